@@ -70,6 +70,7 @@ func importRules() map[string]importRule {
 		// for the command lines of all programs
 		"internal/cli":         {none, []string{"github.com/alecthomas/kong"}},
 		"internal/budget":      {none, none},
+		"internal/browsertest": {none, []string{"github.com/chromedp"}},
 		"internal/watchdog":    {none, none},
 		"internal/longtest":    {none, none},
 		"internal/testcluster": {[]string{"client", "node", "replica/controller"}, none},

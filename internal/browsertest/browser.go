@@ -1,0 +1,100 @@
+// Package browsertest tests pages in headless Chromium, by what a person sees and does.
+//
+// A test fails if its page throws an exception, breaks its content security policy, or sends a
+// request to a host that the test did not open. Without Chromium a test is skipped, or fails with
+// KVORUM_CI=1.
+package browsertest
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// Browser is one Chromium with one tab. Its methods end the test if they fail, so only the
+// goroutine of the test may call them.
+type Browser struct {
+	// Timeout limits each call. It is long, because only a test that fails waits for it.
+	Timeout time.Duration
+
+	t        testing.TB
+	tab      context.Context
+	problems *problems
+}
+
+// Start starts a browser that ends with the test. Its window is light, and has 1280 x 800 pixels.
+func Start(t testing.TB) *Browser {
+	t.Helper()
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(findChromium(t)),
+		chromedp.NoSandbox, // the sandbox does not start as root
+		chromedp.DisableGPU,
+		chromedp.IgnoreCertErrors, // clusters in tests have an authority of their own
+		chromedp.WSURLReadTimeout(3*time.Minute))
+	process, stop := chromedp.NewExecAllocator(context.Background(), options...)
+	found := &problems{hosts: map[string]bool{}}
+	tab, closeTab := chromedp.NewContext(process, chromedp.WithListener(found.observe))
+	t.Cleanup(func() { closeTab(); stop() })
+	// A time limit on the first call would end the browser with that call.
+	if err := chromedp.Do(tab); err != nil {
+		t.Fatalf("start Chromium: %v", err)
+	}
+	b := (&Browser{Timeout: 2 * time.Minute, tab: tab, problems: found}).For(t)
+	b.Viewport(1280, 800)
+	b.Dark(false)
+	return b
+}
+
+// For returns the same browser for a subtest. That is much faster than to start another.
+func (b *Browser) For(t testing.TB) *Browser {
+	sub := *b
+	sub.t = t
+	t.Cleanup(sub.reportProblems)
+	return &sub
+}
+
+func findChromium(t testing.TB) string {
+	t.Helper()
+	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	const reason = "Chromium is not installed (Debian: package chromium)"
+	if os.Getenv("KVORUM_CI") == "1" {
+		t.Fatal("KVORUM_CI=1 and " + reason)
+	}
+	t.Skip(reason)
+	return ""
+}
+
+// Open loads a page. From now on pages may send requests to its host and port.
+func (b *Browser) Open(url string) {
+	b.t.Helper()
+	b.problems.allow(url)
+	run(b, "open "+url, chromedp.Navigate(url))
+}
+
+// Reload loads the page again.
+func (b *Browser) Reload() {
+	b.t.Helper()
+	run(b, "reload", chromedp.Reload())
+}
+
+func try[T any](b *Browser, action chromedp.Action[T]) (T, error) {
+	ctx, cancel := context.WithTimeout(b.tab, b.Timeout)
+	defer cancel()
+	return chromedp.Run(ctx, action)
+}
+
+func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
+	b.t.Helper()
+	value, err := try(b, action)
+	if err != nil {
+		b.t.Fatalf("%s: %v", what, err)
+	}
+	return value
+}

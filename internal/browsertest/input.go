@@ -1,0 +1,75 @@
+package browsertest
+
+import (
+	"fmt"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+)
+
+// Keys for Press. A character stands for its own key.
+const (
+	Enter     = kb.Enter
+	Tab       = kb.Tab
+	Escape    = kb.Escape
+	Backspace = kb.Backspace
+	Left      = kb.ArrowLeft
+	Right     = kb.ArrowRight
+	Up        = kb.ArrowUp
+	Down      = kb.ArrowDown
+	Home      = kb.Home
+	End       = kb.End
+)
+
+// Click clicks with the mouse on the first element of a selector that is visible, enabled and not
+// covered. It waits until there is one.
+func (b *Browser) Click(selector string) {
+	b.t.Helper()
+	b.click(selector, visible(selector))
+}
+
+// ClickText is Click for an element that shows a text. Buttons and links come first, then the
+// elements with the least other text.
+func (b *Browser) ClickText(text string) {
+	b.t.Helper()
+	b.click(fmt.Sprintf("%q", text), fmt.Sprintf(`((all, text) => {
+		const shown = e => (e.innerText ?? e.textContent).trim(), has = e => shown(e).includes(text);
+		const passive = e => !e.closest('a, button, summary, label, [role=button], [role=tab]');
+		const found = all.filter(e => has(e) && ![...e.children].some(has));
+		return (found.every(passive) ? found : found.filter(e => !passive(e)))
+			.sort((a, b) => shown(a).length - shown(b).length);
+	})(%s, %s)`, visible("body *"), quote(text)))
+}
+
+func (b *Browser) click(what, candidates string) {
+	b.t.Helper()
+	at := await[[2]float64](b, what+" to be clickable", `(candidates => {
+		for (const e of candidates.filter(e => !e.closest(':disabled'))) {
+			for (const block of ['nearest', 'center']) {
+				e.scrollIntoView({block, inline: block, behavior: 'instant'});
+				const r = e.getClientRects()[0], at = [r.x + r.width / 2, r.y + r.height / 2];
+				if (e.contains(document.elementFromPoint(...at))) return at;
+			}
+		}
+		return null;
+	})(`+candidates+`)`)
+	run(b, "click "+what, chromedp.MouseClickXY(at[0], at[1]))
+}
+
+// Type replaces the text of a field, key by key.
+func (b *Browser) Type(selector, text string) {
+	b.t.Helper()
+	b.Click(selector)
+	if Eval[bool](b, "document.activeElement.select(), document.activeElement.value != ''") {
+		b.Press(Backspace)
+	}
+	b.Press(text)
+}
+
+// Press presses keys, one after another.
+func (b *Browser) Press(keys ...string) {
+	b.t.Helper()
+	for _, key := range keys {
+		run(b, fmt.Sprintf("press %q", key), chromedp.KeyEvent(key))
+	}
+}

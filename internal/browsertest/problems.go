@@ -1,0 +1,68 @@
+package browsertest
+
+import (
+	"net/url"
+	"strings"
+	"sync"
+
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+)
+
+// problems collects what no page may do.
+type problems struct {
+	mu    sync.Mutex
+	hosts map[string]bool // those that the test opened
+	found []string
+}
+
+func hostOf(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return address
+	}
+	return u.Host
+}
+
+func (p *problems) allow(address string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.hosts[hostOf(address)] = true
+}
+
+func (p *problems) observe(event any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch e := event.(type) {
+	case *runtime.EventExceptionThrown:
+		text := e.ExceptionDetails.Text
+		if thrown := e.ExceptionDetails.Exception; thrown != nil {
+			text += " " + thrown.Description
+		}
+		p.found = append(p.found, "exception: "+text)
+	case *log.EventEntryAdded:
+		if strings.Contains(e.Entry.Text, "Content Security Policy") {
+			p.found = append(p.found, "policy violation: "+e.Entry.Text)
+		}
+	case *network.EventRequestWillBeSent:
+		if strings.HasPrefix(e.Request.URL, "http") && !p.hosts[hostOf(e.Request.URL)] {
+			p.found = append(p.found, "request to another host: "+e.Request.URL)
+		}
+	}
+}
+
+func (p *problems) take() (found []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	found, p.found = p.found, nil
+	return found
+}
+
+func (b *Browser) reportProblems() {
+	_, _ = try(b, chromedp.Evaluate[bool]("true")) // earlier events arrive before this reply
+	for _, problem := range b.problems.take() {
+		b.t.Errorf("%s", problem)
+	}
+}
