@@ -87,6 +87,12 @@ var rightsTable = []struct{ method, path, body, needs string }{
 	{"HEAD", "/v1/health/leader", "", nothing},
 	{"GET", "/v1/openapi.yaml", "", nothing},
 	{"HEAD", "/v1/openapi.yaml", "", nothing},
+	{"GET", "/console", "", nothing},
+	{"GET", "/console/api/sign-in", "", nothing},
+	{"POST", "/console/api/sign-in", "", someRight},
+	{"GET", "/console/api/overview", "", everything},
+	{"GET", "/console/api/split-plan/0", "", everything},
+	{"GET", "/console/api/drain-plan/n1", "", everything},
 	{"GET", "/metrics", "", everything},
 	{"HEAD", "/metrics", "", everything},
 }

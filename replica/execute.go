@@ -43,7 +43,7 @@ func (r *Replica) read(ctx context.Context, req *httpapi.Request) (httpapi.Reply
 }
 
 // readable checks that the shard owns the key's slot in the view that is read. Otherwise the sender
-// has an old slot table.
+// has an old slot table. It counts the read.
 func (r *Replica) readable(view *store.View, key []byte) error {
 	if _, known := view.Identity(); !known {
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
@@ -52,6 +52,7 @@ func (r *Replica) readable(view *store.View, key []byte) error {
 	if owned := view.Ownership(slot); !owned.Owned {
 		return r.notOwner(slot, view.Epoch(), owned.MovedTo)
 	}
+	r.slotReads[slot].Add(1)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -61,6 +62,7 @@ type Replica struct {
 	ids        *httpapi.RequestIDs
 	metrics    *metrics
 	handler    http.Handler
+	slotReads  [store.SlotCount]atomic.Uint64
 }
 
 // New makes the request handler of c.

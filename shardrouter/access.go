@@ -1,6 +1,7 @@
 package shardrouter
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -34,6 +35,8 @@ type caller struct {
 	id     string // of the token; "" if it can't be revoked
 	rights wire.Rights
 	hash   string
+	// expires is set if the caller sent the cookie of the console instead of the token.
+	expires time.Time
 }
 
 type callerKey struct{}
@@ -53,6 +56,9 @@ func (r *Router) authenticate(req *http.Request) (*http.Request, error) {
 	if err != nil {
 		return req, err
 	}
+	if who == &r.auth.anonymous {
+		who = cmp.Or(r.signedIn(req), who)
+	}
 	return req.WithContext(context.WithValue(req.Context(), callerKey{}, who)), nil
 }
 
@@ -64,7 +70,7 @@ func (r *Router) identify(h http.Header) (*caller, error) {
 	if access.IsOfCluster(token) {
 		for _, hash := range r.auth.adminHashes {
 			if access.Matches(token, hash) {
-				return &caller{name: "the cluster's secret", rights: wire.Rights{Admin: true}}, nil
+				return holderOfSecret(), nil
 			}
 		}
 		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is derived from another secret than that of this cluster")
@@ -77,6 +83,11 @@ func (r *Router) identify(h http.Header) (*caller, error) {
 		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or was revoked: 'kvorum token list' shows those that there are")
 	}
 	return who, nil
+}
+
+// holderOfSecret is a caller whose token is derived from a secret of the cluster.
+func holderOfSecret() *caller {
+	return &caller{name: "the cluster's secret", rights: wire.Rights{Admin: true}}
 }
 
 // callersOf returns who the tokens of a table belong to, by the ids of the tokens.

@@ -25,16 +25,24 @@ func (r *Router) serveCluster(w http.ResponseWriter, req *http.Request) error {
 	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the cluster's status"); err != nil {
 		return err
 	}
+	status, err := r.clusterStatus(req.Context())
+	if err != nil {
+		return err
+	}
+	return httpapi.WriteJSON(w, status)
+}
+
+func (r *Router) clusterStatus(ctx context.Context) (wire.ClusterStatus, error) {
 	routing := r.routing()
 	if r.cfg.Waiting != nil && routing.table.Version == 0 {
 		if reason := r.cfg.Waiting(); reason != "" {
-			return wire.Errorf(wire.CodeNotReady, "node %s belongs to no cluster yet: %s", r.cfg.Self.Node, reason)
+			return wire.ClusterStatus{}, wire.Errorf(wire.CodeNotReady, "node %s belongs to no cluster yet: %s", r.cfg.Self.Node, reason)
 		}
 	}
 	shards := routing.shards()
 	nodes := routing.table.Nodes
 	status := wire.ClusterStatus{Table: r.publicTable(), Nodes: make([]wire.NodeState, len(nodes)), Shards: make([]wire.ShardStatus, len(shards))}
-	ctx, cancel := context.WithTimeout(req.Context(), statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
 	for i, n := range nodes {
@@ -44,7 +52,7 @@ func (r *Router) serveCluster(w http.ResponseWriter, req *http.Request) error {
 		asking.Go(func() { status.Shards[i] = r.shardStatus(ctx, shard) })
 	}
 	asking.Wait()
-	return httpapi.WriteJSON(w, status)
+	return status, nil
 }
 
 func (r *Router) nodeState(ctx context.Context, n wire.Node) wire.NodeState {

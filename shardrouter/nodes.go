@@ -166,16 +166,24 @@ const newNodeTime = 5 * time.Second
 // person who replaces a node has often just started the new one.
 func (r *Router) mayDrain(ctx context.Context, node string) error {
 	for end := time.Now().Add(newNodeTime); ; sleep(ctx, registerInterval) {
-		o, err := r.observeAllShards(ctx, node)
-		if err == nil {
-			if _, refusal := placement.Drain(o.cluster, node); refusal != nil {
-				err = wire.Errorf(wire.CodeConflict, "%v", refusal)
-			}
-		}
+		_, err := r.planDrain(ctx, node)
 		if err == nil || ctx.Err() != nil || time.Now().After(end) {
 			return err
 		}
 	}
+}
+
+// planDrain returns how the replicas of a node would move, or why they cannot.
+func (r *Router) planDrain(ctx context.Context, node string) (placement.Plan, error) {
+	o, err := r.observeAllShards(ctx, node)
+	if err != nil {
+		return placement.Plan{}, err
+	}
+	plan, err := placement.Drain(o.cluster, node)
+	if err != nil {
+		return plan, wire.Errorf(wire.CodeConflict, "%v", err)
+	}
+	return plan, nil
 }
 
 // serveRemoveNode removes a node from the cluster for good. It must have no replicas.
@@ -200,13 +208,18 @@ func (r *Router) serveRemoveNode(w http.ResponseWriter, req *http.Request) error
 	return httpapi.WriteJSON(w, node)
 }
 
-// observeAllShards is observe, with an error unless every shard has a leader that answers.
+// observeAllShards is observe, with an error unless every shard has a leader that answers. It waits
+// for an election, as leaders change often while a node is drained.
 func (r *Router) observeAllShards(ctx context.Context, node string) (observed, error) {
-	o := r.observe(ctx)
-	if len(o.leaders) < len(r.routing().shards()) {
-		return o, wire.Errorf(wire.CodeNotReady, "not every shard has a leader at the moment, so nobody knows whether one needs node %s: try again", node)
+	for end := time.Now().Add(r.cfg.LeaderWait / 2); ; sleep(ctx, movingInterval) {
+		o := r.observe(ctx)
+		if len(o.leaders) >= len(r.routing().shards()) {
+			return o, nil
+		}
+		if ctx.Err() != nil || time.Now().After(end) {
+			return o, wire.Errorf(wire.CodeNotReady, "not every shard has a leader at the moment, so nobody knows whether one needs node %s: try again", node)
+		}
 	}
-	return o, nil
 }
 
 // CommittedMembers asks the other replicas of a shard for its committed members, by a linearizable

@@ -33,7 +33,9 @@ func (r *Router) planOfCluster(ctx context.Context) wire.PlacementPlan {
 	}
 	var plan wire.PlacementPlan
 	to := target{node: leader, address: at.PeerAddress, isNode: true}
-	if err := r.ask(ctx, to, http.MethodGet, pathPeerPlan, nil, &plan); err != nil {
+	asking, cancel := context.WithTimeout(ctx, 3*reportTimeout) // the leader may hang
+	defer cancel()
+	if err := r.ask(asking, to, http.MethodGet, pathPeerPlan, nil, &plan); err != nil {
 		return r.plan(ctx)
 	}
 	return plan
@@ -43,10 +45,7 @@ func (r *Router) planOfCluster(ctx context.Context) wire.PlacementPlan {
 func (r *Router) plan(ctx context.Context) wire.PlacementPlan {
 	o := r.observe(ctx)
 	next := placement.Rebalance(o.cluster)
-	plan := wire.PlacementPlan{Nodes: []wire.PlacementNode{}, Shards: []wire.PlacementShard{}, Steps: []wire.PlacementStep{}, Blocked: next.Blocked, Bytes: next.Bytes()}
-	for _, s := range next.Steps {
-		plan.Steps = append(plan.Steps, wire.PlacementStep{Step: strings.TrimSpace(s.String()), Shard: uint32(s.Shard), Node: s.Node, Bytes: s.Bytes, Reason: s.Reason})
-	}
+	plan := wire.PlacementPlan{Nodes: []wire.PlacementNode{}, Shards: []wire.PlacementShard{}, Steps: stepsOf(next), Blocked: next.Blocked, Bytes: next.Bytes()}
 	for _, s := range o.cluster.Shards {
 		plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: uint32(s.Number), Bytes: s.Bytes, OperationsPerSecond: r.loads.of(uint32(s.Number))})
 	}
@@ -80,6 +79,14 @@ func (r *Router) plan(ctx context.Context) wire.PlacementPlan {
 		plan.Nodes = append(plan.Nodes, node)
 	}
 	return plan
+}
+
+func stepsOf(plan placement.Plan) []wire.PlacementStep {
+	steps := []wire.PlacementStep{}
+	for _, s := range plan.Steps {
+		steps = append(steps, wire.PlacementStep{Step: strings.TrimSpace(s.String()), Shard: uint32(s.Shard), Node: s.Node, Bytes: s.Bytes, Reason: s.Reason})
+	}
+	return steps
 }
 
 // mayStop returns an error if a shard would have no majority while a node is stopped.

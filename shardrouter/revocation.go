@@ -16,6 +16,7 @@ import (
 type authentication struct {
 	anonymous   caller
 	adminHashes []string // of Access.AdminTokens
+	cookies     access.CookieSigner
 	// confirmed is when the node last made sure that its table has all changes; nil: never.
 	confirmed atomic.Pointer[time.Time]
 	mu        sync.Mutex
@@ -28,15 +29,29 @@ func (a *authentication) init(rules Access) {
 	for _, token := range rules.AdminTokens {
 		a.adminHashes = append(a.adminHashes, access.HashToken(token))
 	}
+	a.cookies = access.NewCookieSigner(rules.AdminTokens)
 	a.streams = map[string]map[*stream]struct{}{}
 }
 
 // stream is a request that goes on until its client disconnects, such as a watch.
 type stream struct{ end context.CancelCauseFunc }
 
-// whileValid returns a context that ends when the token of the caller is revoked. The function must
-// be called at the end.
+// whileValid returns a context that ends when the token of the caller is revoked, or its cookie
+// expires. The function must be called at the end.
 func (a *authentication) whileValid(ctx context.Context) (context.Context, func()) {
+	ctx, end := a.untilRevoked(ctx)
+	who := callerOf(ctx)
+	if who == nil || who.expires.IsZero() {
+		return ctx, end
+	}
+	ctx, cancel := context.WithDeadlineCause(ctx, who.expires, errRevoked)
+	return ctx, func() {
+		cancel()
+		end()
+	}
+}
+
+func (a *authentication) untilRevoked(ctx context.Context) (context.Context, func()) {
 	who := callerOf(ctx)
 	if who == nil || who.id == "" {
 		return ctx, func() {}
@@ -70,7 +85,7 @@ func (r *Router) isRevoked(ctx context.Context) error {
 }
 
 // errRevoked ends streams.
-var errRevoked = wire.Errorf(wire.CodeUnauthorized, "the token was revoked")
+var errRevoked = wire.Errorf(wire.CodeUnauthorized, "the token was revoked, or its cookie has expired")
 
 // endRevoked ends the streams of tokens that are not valid any more.
 func (a *authentication) endRevoked(valid func(id string) bool) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/diagnosis"
 	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/peer"
@@ -130,6 +131,8 @@ type Router struct {
 	leaders      leaderCache
 	silent       silentNodes
 	loads        loads
+	ownFindings  diagnosis.Ages // of this node and its replicas
+	overviews    overviews
 	started      time.Time
 	unresponsive unresponsiveNodes
 	seeds        sharedAnswer[struct{}]

@@ -61,6 +61,7 @@ func (r *Router) routes() http.Handler {
 	}
 	m.Path(pathOpenAPI).Handler(r.serve("openapi", http.MethodGet, r.serveOpenAPI))
 	m.Path(pathMetrics).HandlerFunc(r.serveMetrics)
+	r.consoleRoutes(m)
 	m.NotFoundHandler = http.HandlerFunc(r.serveNoSuchPath)
 	return m
 }
@@ -102,6 +103,10 @@ func (r *Router) fail(w http.ResponseWriter, req *http.Request, operation string
 		r.log.Info("request failed", "request", w.Header().Get(wire.HeaderRequestID), "method", req.Method, "operation", operation,
 			"code", failed.Code, "outcome", failed.Outcome(), "detail", failed.Detail, "took", time.Since(start))
 	}
+	if failed.Code == wire.CodeUnauthorized && isFromScript(req) {
+		// With "Basic" the browser would ask for a password, in front of the console's own form.
+		w.Header()["Www-Authenticate"] = []string{wire.BearerChallenge}
+	}
 	httpapi.Fail(w, failed)
 }
 
@@ -113,7 +118,7 @@ func (r *Router) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
 		r.fail(w, req, "none", wire.Errorf(wire.CodeMethodNotAllowed, "%s is not allowed for *", req.Method), start)
 		return
 	}
-	hint := "the API's description is at " + pathOpenAPI
+	hint := "the console is at " + pathConsole + ", and the API's description is at " + pathOpenAPI
 	if strings.HasPrefix(req.URL.Path, httpapi.KeyPath) {
 		hint = "percent-encode keys only, not " + httpapi.KeyPath + " in front of them"
 	}

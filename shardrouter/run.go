@@ -36,6 +36,7 @@ func (r *Router) Run(ctx context.Context) error {
 		running.Go(func() { r.keepSplitting(ctx) })
 		running.Go(func() { r.keepBalanced(ctx) })
 		running.Go(func() { r.keepTransactions(ctx) })
+		running.Go(func() { r.keepTimingFindings(ctx) })
 	}
 	running.Wait()
 	r.transport.CloseIdleConnections()

@@ -26,13 +26,9 @@ func (r *Router) serveSplit(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	table := r.routing().table
-	slots := slotsToHandOver(table, shard)
-	if slots.Len() == 0 {
-		return wire.Errorf(wire.CodeConflict, "shard %d has one slot only, and a slot can't be split: create the cluster with --slot-function hash if keys end alike", shard)
-	}
-	if r.isSplitting(shard) {
-		return wire.Errorf(wire.CodeConflict, "another split of shard %d is not finished: 'kvorum cluster status' shows which nodes it waits for", shard)
+	slots, err := r.planSplit(shard)
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
 	defer cancel()
@@ -41,6 +37,18 @@ func (r *Router) serveSplit(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	return httpapi.WriteJSON(w, wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: slots.Len()})
+}
+
+// planSplit returns the slots that would leave a shard, or why it cannot split now.
+func (r *Router) planSplit(shard uint32) (store.SlotSet, error) {
+	slots := slotsToHandOver(r.routing().table, shard)
+	if slots.Len() == 0 {
+		return slots, wire.Errorf(wire.CodeConflict, "shard %d has one slot only, and a slot can't be split: create the cluster with --slot-function hash if keys end alike", shard)
+	}
+	if r.isSplitting(shard) {
+		return slots, wire.Errorf(wire.CodeConflict, "another split of shard %d is not finished: 'kvorum cluster status' shows which nodes it waits for", shard)
+	}
+	return slots, nil
 }
 
 // slotsToHandOver are the slots that leave a shard when it splits. They follow linear hashing:

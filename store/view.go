@@ -136,6 +136,11 @@ func (v *View) LargestSlot() (largest Slot, keys int) {
 	return largest, keys
 }
 
+// SlotSize returns the number of keys in a slot, and their size as in DataBytes.
+func (v *View) SlotSize(s Slot) (keys, bytes uint64) {
+	return uint64(v.slot(s).rows.Len()), v.slot(s).dataBytes
+}
+
 // Ownership returns the ownership of a slot. Check it in the view from which you read: a slot that
 // this shard does not own looks empty.
 func (v *View) Ownership(s Slot) Ownership { return v.slot(s).ownership }

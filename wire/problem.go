@@ -142,14 +142,17 @@ func NewProblem(code Code, detail string) Problem {
 // ContentTypeProblem is the media type of Problem.
 const ContentTypeProblem = "application/problem+json"
 
+// BearerChallenge is the value of WWW-Authenticate that asks for a token (RFC 6750).
+const BearerChallenge = `Bearer realm="kvorum"`
+
 // Write sends the problem with its status, outcome and Retry-After headers.
 func (p Problem) Write(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Type", ContentTypeProblem)
 	h.Set(HeaderOutcome, string(p.Outcome))
 	h.Del("ETag")
-	if p.Code == CodeUnauthorized {
-		h["Www-Authenticate"] = []string{`Bearer realm="kvorum"`, `Basic realm="kvorum", charset="UTF-8"`}
+	if p.Code == CodeUnauthorized && h["Www-Authenticate"] == nil {
+		h["Www-Authenticate"] = []string{BearerChallenge, `Basic realm="kvorum", charset="UTF-8"`}
 	}
 	if s := Codes[p.Code].RetryAfter; s > 0 {
 		h.Set("Retry-After", strconv.Itoa(s))

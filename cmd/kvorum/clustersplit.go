@@ -162,3 +162,12 @@ func pause(p *program, d time.Duration) {
 	case <-p.ctx.Done():
 	}
 }
+
+// seconds prints a duration in seconds for people.
+func seconds(s float64) string {
+	d := time.Duration(s * float64(time.Second))
+	if d < time.Second {
+		return d.Round(time.Millisecond).String()
+	}
+	return d.Round(100 * time.Millisecond).String()
+}

@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/kvorum/kvorum/diagnosis"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -70,12 +71,12 @@ func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 // printStatus prints the nodes, the shards, and then what is wrong and what to do about it. It
 // returns an error if something is wrong.
 func printStatus(w io.Writer, status wire.ClusterStatus, plan wire.PlacementPlan) error {
-	nodes := nodesOf(status)
+	nodes := diagnosis.Nodes(status)
 	fmt.Fprintf(w, "cluster %s: %s, %s, slot function %s\n\n", status.Table.Cluster, counted(len(nodes), "node"), counted(len(status.Shards), "shard"), status.Table.SlotFunction)
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(out, "NODE\tREADY\tREPLICAS\tLEADS\tKEYS\tMEMORY\tDISK\tVERSION\tAPI")
 	for _, n := range nodes {
-		n.print(out)
+		printNode(out, n)
 	}
 	if err := out.Flush(); err != nil {
 		return err
@@ -87,109 +88,36 @@ func printStatus(w io.Writer, status wire.ClusterStatus, plan wire.PlacementPlan
 	if err := out.Flush(); err != nil {
 		return err
 	}
-	wrong := slices.Concat(problemsOfNodes(nodes), problemsOfShards(status.Shards))
-	if notes := slices.Concat(wrong, plan.Blocked, notesOf(status), movesOf(plan)); len(notes) > 0 {
-		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
+	return printFindings(w, diagnosis.Findings(status, plan))
+}
+
+// printFindings returns an error if one of the findings is a failure.
+func printFindings(w io.Writer, findings []diagnosis.Finding) error {
+	if len(findings) > 0 {
+		fmt.Fprintln(w)
 	}
-	if len(wrong) > 0 {
+	for _, f := range findings {
+		fmt.Fprint(w, f.Text)
+		if f.Age() > 0 {
+			fmt.Fprintf(w, "; this began %s ago", f.Age())
+		}
+		for _, remedy := range f.Remedies {
+			fmt.Fprintf(w, "; %s: '%s'", remedy.Purpose, commandText(remedy.Command))
+		}
+		fmt.Fprintln(w)
+	}
+	if slices.ContainsFunc(findings, func(f diagnosis.Finding) bool { return f.Severity == diagnosis.Failure }) {
 		return errors.New("the cluster is not whole: see above")
 	}
 	return nil
 }
 
-// nodeSummary is what is known of one node and all of its replicas.
-type nodeSummary struct {
-	name, api string
-	starting  bool              // it answers, but has not opened its replicas
-	silent    string            // why it could not be asked
-	replicas  []wire.NodeStatus // those that answer
-	shards    int               // that it has a replica of
-	reasons   byReason          // why replicas are not ready, or could not be asked
-}
-
-// byReason collects the shards that the same is said of.
-type byReason struct {
-	texts  []string // in order
-	shards map[string][]uint32
-}
-
-func (b *byReason) add(text string, shard uint32) {
-	if b.shards == nil {
-		b.shards = map[string][]uint32{}
-	}
-	if len(b.shards[text]) == 0 {
-		b.texts = append(b.texts, text)
-	}
-	b.shards[text] = append(b.shards[text], shard)
-}
-
-// nodesOf lists the nodes of the cluster: those of its table, and members of shards that are not in
-// the table yet.
-func nodesOf(status wire.ClusterStatus) (nodes []*nodeSummary) {
-	find := func(name, api string) *nodeSummary {
-		at := slices.IndexFunc(nodes, func(n *nodeSummary) bool { return n.name == name })
-		if at < 0 {
-			at, nodes = len(nodes), append(nodes, &nodeSummary{name: name, api: api})
-		}
-		return nodes[at]
-	}
-	for _, n := range status.Table.Nodes {
-		find(n.Name, n.APIAddress)
-	}
-	for _, state := range status.Nodes {
-		n := find(state.Name, "")
-		n.silent, n.starting = state.Error, state.Error == "" && !state.Joined
-	}
-	for _, shard := range status.Shards {
-		for _, replica := range shard.Replicas {
-			n := find(replica.ID, replica.APIAddress)
-			n.shards++
-			if replica.Status == nil {
-				n.reasons.add(replica.Error, shard.Shard)
-				continue
-			}
-			n.replicas = append(n.replicas, *replica.Status)
-			if !replica.Status.Ready {
-				n.reasons.add(strings.Join(replica.Status.NotReady, ", "), shard.Shard)
-			}
-		}
-	}
-	slices.SortStableFunc(nodes, func(a, b *nodeSummary) int {
-		return cmp.Or(len(a.name)-len(b.name), strings.Compare(a.name, b.name)) // n2 before n10
-	})
-	return nodes
-}
-
-func (n *nodeSummary) ready() string {
-	switch {
-	case n.silent != "":
-		return "no answer"
-	case n.starting:
-		return "starting"
-	case len(n.reasons.texts) > 0:
-		return "no"
-	}
-	return "yes"
-}
-
-func (n *nodeSummary) print(out io.Writer) {
-	if len(n.replicas) == 0 {
-		fmt.Fprintf(out, "%s\t%s\t%d\t-\t-\t-\t-\t-\t%s\n", n.name, n.ready(), n.shards, n.api)
+func printNode(out io.Writer, n *diagnosis.Node) {
+	if n.Answering == 0 {
+		fmt.Fprintf(out, "%s\t%s\t%d\t-\t-\t-\t-\t-\t%s\n", n.Name, n.Ready, n.Replicas, n.API)
 		return
 	}
-	var keys, bytes uint64
-	leads, disk := 0, "ok"
-	for _, s := range n.replicas {
-		keys, bytes = keys+s.Keys, bytes+s.Bytes
-		if s.Role == "leader" {
-			leads++
-		}
-		if s.Disk != "ok" {
-			disk = s.Disk
-		}
-	}
-	one := n.replicas[0]
-	fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%d\t%s of %s\t%s\t%s\t%s\n", n.name, n.ready(), n.shards, leads, keys, byteSize(bytes), byteSize(one.Quota), disk, one.Version, n.api)
+	fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%d\t%s of %s\t%s\t%s\t%s\n", n.Name, n.Ready, n.Replicas, n.Leads, n.Keys, byteSize(n.Bytes), byteSize(n.Quota), n.Disk, n.Version, n.API)
 }
 
 func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
@@ -213,4 +141,4 @@ func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 }
 
 // percent is part of all in percent, rounded; 0 if all is 0.
-func percent[N int | uint64](part, all N) N { return (100*part + all/2) / max(all, 1) }
+func percent(part, all int) int { return (100*part + all/2) / max(all, 1) }

@@ -110,7 +110,7 @@ func (c *devCmd) printAddresses(p *program, dev *node.Dev, url, folder string) {
 	if c.Data == "" {
 		kept = "temporary; keep it with --data DIR"
 	}
-	fmt.Fprintf(p.stdout, "Ready.\n\n  API   %s\n  data  %s (%s)\n\n", url, folder, kept)
+	fmt.Fprintf(p.stdout, "Ready.\n\n  API   %s\n  web   %s/console\n  data  %s (%s)\n\n", url, url, folder, kept)
 	out := tabwriter.NewWriter(p.stdout, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(out, "  NODE\tAPI\tPEERS")
 	for _, n := range dev.Nodes {

@@ -72,8 +72,23 @@ func (s *security) config() (node.Security, error) {
 }
 
 type secretCmd struct {
-	New newSecretCmd `cmd:"" help:"Make a file with a new secret."`
-	CA  secretCACmd  `cmd:"" name:"ca" help:"Print the certificate authority that is derived from a secret, for --ca-cert and curl."`
+	New   newSecretCmd   `cmd:"" help:"Make a file with a new secret."`
+	CA    secretCACmd    `cmd:"" name:"ca" help:"Print the certificate authority that is derived from a secret, for --ca-cert and curl."`
+	Token secretTokenCmd `cmd:"" help:"Print the token for administration that is derived from a secret. It works while shard 0 has no leader, and cannot be revoked."`
+}
+
+type secretTokenCmd struct {
+	File string `arg:"" help:"File with the secret."`
+}
+
+// Run prints the token of the first secret in the file.
+func (c *secretTokenCmd) Run(p *program) error {
+	secrets, err := access.ReadSecrets(c.File)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(p.stdout, secrets[0].AdminToken())
+	return err
 }
 
 type secretCACmd struct {

@@ -22,6 +22,8 @@ func importRules() map[string]importRule {
 		"archive":               {[]string{"wire"}, none},
 		"network":               {none, none},
 		"access":                {none, none},
+		"diagnosis":             {[]string{"wire"}, none},
+		"console":               {none, none},
 		"placement":             {none, none},
 		"store":                 {none, []string{"github.com/zeebo/xxh3"}},
 		"peer":                  {[]string{"access", "network", "wire"}, none},
@@ -29,7 +31,7 @@ func importRules() map[string]importRule {
 		"replica/controller":    {[]string{"replica/raftstore", "store", "peer", "wire"}, nil},
 		"httpapi":               {[]string{"internal/budget", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"}},
 		"replica":               {[]string{"httpapi", "internal/budget", "replica/controller", "store", "wire"}, nil},
-		"shardrouter":           {[]string{"access", "archive", "httpapi", "internal/budget", "internal/watchdog", "placement", "replica", "replica/controller", "store", "peer", "wire", "network"}, nil},
+		"shardrouter":           {[]string{"access", "archive", "console", "diagnosis", "httpapi", "internal/budget", "internal/watchdog", "placement", "replica", "replica/controller", "store", "peer", "wire", "network"}, nil},
 		"shardrouter/proxysync": {[]string{"internal/atomicfile", "shardrouter", "network", "wire"}, []string{"github.com/prometheus/client_golang"}},
 		"membership":            {[]string{"peer", "placement", "replica/raftstore", "store", "wire"}, none},
 		// assembles all of them
@@ -43,7 +45,7 @@ func importRules() map[string]importRule {
 		"client/election": {[]string{"client", "client/lock", "wire"}, none},
 		"client/queue":    {[]string{"client", "client/lock", "wire"}, none},
 		"examples":        {[]string{"client", "client/lock", "client/queue", "wire"}, none},
-		"cmd/kvorum":      {[]string{"access", "archive", "internal/atomicfile", "internal/cli", "node", "node/nodelog", "client", "client/lock", "wire", "network"}, nil},
+		"cmd/kvorum":      {[]string{"access", "archive", "diagnosis", "internal/atomicfile", "internal/cli", "node", "node/nodelog", "client", "client/lock", "wire", "network"}, nil},
 		"cmd/lincheck":    {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, nil},
 		"linearizability": {none, []string{"github.com/anishathalye/porcupine"}},
 		// it shares the file formats

@@ -16,6 +16,7 @@ func readOnlyTables() map[string]string {
 		"httpserver.started":                          "a moment that times are counted from, and that never changes",
 		"wire.batchFields":                            "the names of a batch line's fields, looked through for each line",
 		"wire.Codes":                                  "the table of problem codes, shared by server, client and checker",
+		"console.files":                               "embedded files",
 		"wire.openAPI":                                "the embedded OpenAPI file",
 		"httpapi.octetStream":                         "a header value that many replies share",
 		"httpapi.plainText":                           "a header value that many replies share",

@@ -1,0 +1,143 @@
+package console_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/browsertest"
+	"github.com/kvorum/kvorum/node"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const healthy = "The cluster is healthy"
+
+// hasReplicasOn is true of a plan with so many nodes, in which only leaders still have to move.
+func hasReplicasOn(nodes int) func(wire.PlacementPlan) bool {
+	return func(plan wire.PlacementPlan) bool {
+		return len(plan.Nodes) == nodes && len(plan.Blocked) == 0 &&
+			!slices.ContainsFunc(plan.Nodes, func(n wire.PlacementNode) bool { return n.Replicas == 0 }) &&
+			!slices.ContainsFunc(plan.Steps, func(s wire.PlacementStep) bool { return strings.Contains(s.Step, "replica") })
+	}
+}
+
+// TestOperatorFindsAndMendsTroubles never loads the page again: it must follow the cluster.
+func TestOperatorFindsAndMendsTroubles(t *testing.T) {
+	t.Parallel()
+	b := browsertest.Start(t)
+	c := startCluster(t, node.Config{ShardCount: 3, MemoryQuota: 8 << 20})
+	c.fill(t, "user:", 2000, 200)
+	b.Open(c.url + "/console")
+	b.WaitText("1 node · 3 shards · 2,000 keys")
+	for _, name := range []string{"n2", "n3", "n4"} {
+		c.start(name)
+	}
+	b.WaitTextIn(".job", "Replicas and leaders move")
+	c.awaitPlan(hasReplicasOn(4))
+
+	mendDrainedNode(b, c)
+	mendLostNode(b, c)
+	mendFullMemory(b, c)
+
+	b.ClickText("Operations")
+	b.Click(`[aria-label="Drain node n2"]`)
+	b.WaitTextIn("dialog", "there is no other node")
+	b.WaitNoText("Start the drain")
+	c.stop("n1")
+	b.WaitText("This node does not answer")
+}
+
+func mendDrainedNode(b *browsertest.Browser, c *cluster) {
+	b.ClickText("Operations")
+	b.Click(`[aria-label="Drain node n4"]`)
+	b.WaitTextIn("dialog", "kvorum cluster drain n4 --endpoint "+c.url)
+	confirm(b, "will be copied", "Start the drain", "are moving")
+	b.ClickText("Cluster")
+	b.WaitText("Node n4 is drained and has no replicas")
+	b.ClickText("Use node n4 again…")
+	confirm(b, "will move to node n4", "End the drain", "may have replicas again")
+	c.awaitPlan(hasReplicasOn(4))
+	b.WaitText(healthy)
+}
+
+func mendLostNode(b *browsertest.Browser, c *cluster) {
+	c.stop("n4")
+	b.WaitText("Node n4 does not answer")
+	b.Wait(`/Failure for at least [1-9]/.test(document.body.innerText)`)
+	b.WaitNoText("has a leader")
+	b.Viewport(1280, 1320)
+	b.Screenshot("console-cluster")
+	b.ClickText("Remove node n4…")
+	b.WaitTextIn("dialog", "will be copied")
+	b.Viewport(1000, 560)
+	b.Screenshot("console-plan")
+	confirm(b, "leaves the cluster", "Remove the node", "Node n4 is removed")
+	c.awaitPlan(hasReplicasOn(3))
+	b.WaitText(healthy)
+}
+
+func mendFullMemory(b *browsertest.Browser, c *cluster) {
+	for i := range 50 {
+		c.put(c.t, fmt.Sprint("cache:", i), strings.Repeat("x", 128<<10))
+	}
+	b.WaitText("Memory is almost full on n1")
+	b.ClickText("Open the data")
+	b.WaitTextIn(".keys", "128.0 KiB")
+	find(b, "cache:")
+	b.ClickText("Delete all found…")
+	confirm(b, "cache:10", "Delete these keys", "Deleted 50 keys")
+	b.ClickText("Cluster")
+	b.WaitText(healthy)
+	b.WaitText("2,000 keys")
+}
+
+// TestLargeCluster has 64 shards and 10,000 keys. With -v it prints how long an update takes.
+func TestLargeCluster(t *testing.T) {
+	t.Parallel()
+	b := browsertest.Start(t)
+	c := startCluster(t, node.Config{ShardCount: 64})
+	c.fill(t, "key:", 10_000, 20)
+	c.put(t, "large:m", strings.Repeat("x", 10_000))
+	b.Open(c.url + "/console/")
+	b.WaitText("64 shards · 10,001 keys")
+	t.Logf("an update of the cluster's view takes %.1f ms", updateTime(b))
+
+	b.WaitTextIn("#slot", "Slot 109 (keys that end with m), shard 45: 386 keys")
+	b.ClickText("By load")
+	for tries := 0; !strings.Contains(b.Text("#slot"), "end with b"); tries++ {
+		if c.expect(t, "key:00001b", strings.Repeat("x", 20)); tries > 100_000 {
+			t.Fatal("the map does not show the slot that is read:", b.Text("#slot"))
+		}
+	}
+	b.ClickText("By bytes")
+	b.WaitTextIn("#slot", "Slot 109")
+	b.Press(browsertest.Tab, browsertest.Tab, browsertest.Right, browsertest.Tab)
+	b.WaitTextIn("#slot", "Slot 110")
+
+	b.Click(`[aria-label="Split shard 1"]`)
+	confirm(b, "New shard", "Start the split", "Shard 64 gets 2 slots")
+	b.WaitText("65 shards")
+
+	b.Viewport(390, 844)
+	for _, page := range []string{"Operations", "Cluster", "Data"} {
+		b.Click(fmt.Sprintf(`nav [href="#%s"]`, strings.ToLower(page)))
+		b.WaitTextIn("h1", page)
+		b.Wait(`document.querySelector('td') && document.documentElement.scrollWidth <= 390`)
+	}
+	b.ClickText("Next")
+	b.WaitText("key:00050y")
+	b.WaitNoText("key:00049x")
+	t.Logf("an update of the data's view takes %.1f ms", updateTime(b))
+	b.ClickText("Previous")
+	b.WaitText("key:00049x")
+}
+
+// updateTime is the mean time of a redraw with layout, in ms.
+func updateTime(b *browsertest.Browser) float64 {
+	return browsertest.Eval[float64](b, `import('/console/dom.js').then(dom => {
+		const began = performance.now()
+		for (let i = 0; i < 20; i++) { dom.redrawNow(); document.body.offsetHeight }
+		return (performance.now() - began) / 20
+	})`)
+}

@@ -1,0 +1,35 @@
+// Package console has the files of the web console, which each node serves at /console.
+//
+// The scripts in files/ are ES modules that browsers run as they are: there is no build step.
+// main.js starts the page and chooses one of the views cluster.js, data.js and operations.js. A
+// view is a function from state to elements, and dom.js makes the page equal to its result. api.js
+// has all requests; their handlers are in shardrouter/console.go.
+package console
+
+import (
+	"cmp"
+	"embed"
+	"path"
+)
+
+//go:embed files
+var files embed.FS
+
+// SecurityPolicy is the Content-Security-Policy of all files. The page loads nothing from other
+// origins, cannot be put into a frame, and cannot turn text into HTML or code.
+const SecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
+// File returns a file with its media type. The name "" stands for the page itself.
+func File(name string) (content []byte, contentType string, found bool) {
+	name = cmp.Or(name, "index.html")
+	content, err := files.ReadFile("files/" + name)
+	// Package mime would read its table from the machine.
+	contentType = map[string]string{
+		".html": "text/html; charset=utf-8",
+		".css":  "text/css; charset=utf-8",
+		".js":   "text/javascript; charset=utf-8",
+		".svg":  "image/svg+xml",
+	}[path.Ext(name)]
+	return content, contentType, err == nil
+}

@@ -1,0 +1,135 @@
+// Requests to the node, and who sends them.
+
+import { fromJSON, fromText, toURL } from './bytes.js'
+import { redraw } from './dom.js'
+
+const signInPath = '/console/api/sign-in'
+const requestTimeout = 30_000 // ms; above that of nodes and HAProxy, whose errors say more
+const reconnectPause = 1000 // ms
+
+// user has the name and rights of the token. expired: the sign-in has ended without a sign-out.
+export const user = { known: false, name: '', rights: {}, expired: false }
+// The event "change" says that user is another one.
+export const userEvents = new EventTarget()
+
+const within = (key, prefixes = []) => prefixes.some(prefix => key.startsWith(fromText(prefix)))
+export const mayWrite = key => Boolean(user.rights.admin) || within(key, user.rights.write)
+export const mayRead = key => mayWrite(key) || within(key, user.rights.read)
+export const readablePrefixes = () => user.rights.admin ? [''] : [...new Set([...user.rights.write ?? [], ...user.rights.read ?? []])]
+
+function setUser(now, expired) {
+  if (user.known && now.name === user.name) return
+  Object.assign(user, now, { known: true, expired })
+  userEvents.dispatchEvent(new Event('change'))
+}
+
+export async function loadUser() {
+  const now = await call('GET', signInPath)
+  setUser(now, user.name !== '' && now.name === '')
+}
+
+// signIn exchanges a token for a cookie that scripts cannot read.
+export async function signIn(token) {
+  if (!/^[!-~]+$/.test(token)) throw new Error('this is not a token: it begins with kvt_ and has no spaces')
+  const reply = await send('POST', signInPath, { headers: { Authorization: 'Bearer ' + token } })
+  setUser(JSON.parse(reply), false)
+}
+
+export async function signOut() {
+  setUser(await call('DELETE', signInPath), false)
+}
+
+// errorOf turns a problem of the API into an error. For a change it names the outcome.
+function errorOf({ code, detail, outcome }, isChange) {
+  const result = outcome === 'not-applied' ? 'Nothing was changed: ' : 'It is not known whether this was applied, so check before you repeat it: '
+  return Object.assign(new Error((isChange ? result : '') + detail), { code })
+}
+
+// send returns the body of the reply, or throws.
+async function send(method, path, { body, headers } = {}) {
+  let problem = { detail: 'there was no reply from kvorum', outcome: 'unknown' }
+  try {
+    const response = await fetch(path, { method, body, headers: { 'Kvorum-Console': '1', ...headers }, signal: AbortSignal.timeout(requestTimeout) })
+    if (response.ok) return await response.text()
+    if (response.headers.has('Kvorum-Outcome')) problem = await response.json()
+  } catch {
+    // problem says it
+  }
+  if (problem.code === 'token-needed' && path !== signInPath) loadUser().catch(() => {})
+  throw errorOf(problem, method !== 'GET' && path !== signInPath)
+}
+
+export async function call(method, path, body) {
+  return JSON.parse(await send(method, path, { body: body && JSON.stringify(body) }))
+}
+
+const lines = text => text.trimEnd().split('\n').map(line => JSON.parse(line))
+
+// rowOf reads a line of a listing, or an event of a watch. expires is by performance.now().
+export function rowOf(json) {
+  const expires = json.ttl_ms ? performance.now() + json.ttl_ms : null
+  return { key: fromJSON(json, 'key'), value: fromJSON(json, 'value'), revision: json.revision, expires }
+}
+
+// list returns rows in the order of their keys, and a cursor if there may be more.
+export async function list(prefix, limit, cursor) {
+  const query = `prefix=${toURL(prefix)}&limit=${limit}` + (cursor ? '&cursor=' + encodeURIComponent(cursor) : '')
+  const rows = lines(await send('GET', '/v1/kv?' + query))
+  const end = rows.pop()
+  if (!end.complete) throw new Error(end.problem?.detail ?? 'the listing was cut off: try again')
+  return { rows: rows.map(rowOf), cursor: end.cursor }
+}
+
+// get and write keep the key out of the path, where browsers would change keys such as "..".
+export async function get(key) {
+  return (await list(key, 1)).rows.find(row => row.key === key)
+}
+
+// write executes one operation of a batch, and returns the new revision.
+export async function write(key, operation) {
+  // Browsers repeat a request when its connection breaks. Without an idempotency key, the second
+  // attempt would fail on its condition and report "not applied".
+  const idempotencyKey = 'console-' + crypto.getRandomValues(new Uint32Array(4)).join('-')
+  const body = JSON.stringify({ ...operation, key_base64: btoa(key), idempotency_key: idempotencyKey })
+  const [result] = lines(await send('POST', '/v1/batch', { body }))
+  if (result.outcome !== 'applied') throw errorOf({ ...result.problem, outcome: result.outcome }, true)
+  return result.revision
+}
+
+export const deletePrefix = prefix => call('DELETE', '/v1/kv?prefix=' + toURL(prefix))
+
+// subscribe passes server-sent events to the handlers of their names, and begins anew after a
+// break. With maxSilence (ms), so long without an event is a break, too. It returns a function that
+// ends the stream.
+export function subscribe(path, handlers, onBreak, maxSilence) {
+  let source, timer
+  function close() {
+    source.close()
+    clearTimeout(timer)
+  }
+  function broken() {
+    close()
+    timer = setTimeout(open, reconnectPause)
+    loadUser().catch(() => {}) // the cookie may have expired
+    onBreak()
+    redraw()
+  }
+  function expectEvent() {
+    clearTimeout(timer)
+    if (maxSilence) timer = setTimeout(broken, maxSilence)
+  }
+  function open() {
+    source = new EventSource(path)
+    source.onerror = broken
+    expectEvent()
+    for (const [name, handler] of Object.entries(handlers)) {
+      source.addEventListener(name, event => {
+        expectEvent()
+        handler(JSON.parse(event.data), name)
+        redraw()
+      })
+    }
+  }
+  open()
+  return close
+}

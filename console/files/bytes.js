@@ -1,0 +1,62 @@
+// Keys and values are any bytes. Here they are strings with one character for each byte, which
+// compare as the server compares them.
+
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const hex = byte => byte.charCodeAt(0).toString(16).padStart(2, '0')
+
+export function fromText(text) {
+  if (/^[\0-\x7f]*$/.test(text)) return text
+  return Array.from(new TextEncoder().encode(text), code => String.fromCharCode(code)).join('')
+}
+
+// toText returns null for bytes that a text field would hide or change: invalid UTF-8, and control
+// characters other than tab and line feed.
+export function toText(bytes) {
+  if (/[\0-\x08\x0b-\x1f\x7f]/.test(bytes)) return null
+  if (!/[\x80-\xff]/.test(bytes)) return bytes
+  try {
+    return decoder.decode(Uint8Array.from(bytes, byte => byte.charCodeAt(0)))
+  } catch {
+    return null
+  }
+}
+
+// fromJSON reads the field "key" or "value" of a reply, which may be in base64.
+export function fromJSON(object, name) {
+  return name in object ? fromText(object[name]) : atob(object[name + '_base64'] ?? '')
+}
+
+// printable quotes bytes that could not be told from others on one line.
+export function printable(bytes) {
+  const text = toText(bytes)
+  if (text !== null && !/\p{C}|^[\s"]|\s$/u.test(text)) return text
+  return `"${bytes.replace(/[^ -~]|["\\]/g, byte => '\\x' + hex(byte))}"`
+}
+
+export const toURL = bytes => bytes.replace(/\W/g, byte => '%' + hex(byte))
+
+export function toHex(bytes) {
+  return Array.from(bytes, (byte, i) => hex(byte) + (i % 16 === 15 ? '\n' : ' ')).join('').trimEnd()
+}
+
+export function fromHex(text) {
+  const digits = text.replace(/\s/g, '')
+  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error('write each byte as two hexadecimal digits, such as 4f')
+  return digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)))
+}
+
+const maxIndent = 20 // levels; deeper nesting would make the text grow with the square of its length
+
+// indentJSON changes white space only: JSON.stringify would round large numbers. It throws if the
+// text is not JSON.
+export function indentJSON(text) {
+  JSON.parse(text)
+  let depth = 0
+  const newLine = change => '\n' + '  '.repeat(Math.min(depth += change, maxIndent))
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:]|\s+/g, token => {
+    if (token === '{' || token === '[') return token + newLine(1)
+    if (token === '}' || token === ']') return newLine(-1) + token
+    if (token === ',') return token + newLine(0)
+    return token === ':' ? ': ' : token.trim()
+  })
+}

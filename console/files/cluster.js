@@ -1,0 +1,60 @@
+// The view "Cluster": nodes with their replicas, shards, and slots.
+
+import { split } from './changes.js'
+import { propose } from './dialog.js'
+import { h } from './dom.js'
+import { findingsView, jobsView } from './findings.js'
+import { counted, number, size } from './format.js'
+import { overview, placementOf, slotsOf, total, withOverview } from './overview.js'
+import { slotMapView } from './slotmap.js'
+import { table } from './widgets.js'
+
+const roles = { leader: 'leader', follower: 'follower', 'not-ready': 'not ready', down: 'no answer' }
+
+export const clusterView = () => withOverview(() => [
+  h('h1', `Cluster ${overview.table.cluster}`),
+  h('p.muted', [
+    counted(overview.nodes.length, 'node'), counted(overview.shards.length, 'shard'), counted(total('keys'), 'key'),
+    size(total('bytes')), `${number(total('load'))} operations/s`,
+  ].join(' · ')),
+  findingsView(),
+  jobsView(),
+  h('section.card',
+    h('div.heading', h('h2', 'Nodes'), h('div.legend', 'Replica of a shard:',
+      Object.entries(roles).map(([role, text]) => h('span', h('span.replica.' + role), text)))),
+    h('div.nodes', overview.nodes.map(nodeView))),
+  h('div.columns', shardsView(), slotMapView()),
+])
+
+export function stateBadge(node) {
+  if (node.ready !== 'yes') return h('span.badge.failure', node.ready === 'no' ? 'not ready' : node.ready)
+  return placementOf(node.name).draining ? h('span.badge.warning', 'drained') : h('span.badge.good', 'ready')
+}
+
+function nodeView(node) {
+  const { zone, version } = placementOf(node.name)
+  const replicas = overview.shards.filter(shard => Object.hasOwn(shard.replicas, node.name)).map(({ shard, replicas }) => {
+    const label = `shard ${shard}: ${roles[replicas[node.name]]}`
+    return h('span.replica.' + replicas[node.name], { role: 'img', title: label, 'aria-label': label }, shard)
+  })
+  return h('article.node',
+    h('div.heading', h('h3', node.name), stateBadge(node)),
+    h('div.replicas', replicas.length > 0 ? replicas : h('span.muted', 'No replicas')),
+    node.answering > 0 && h('label.muted', `Memory: ${size(node.bytes)} of ${size(node.quota)}`,
+      h('meter', { high: 0.8, value: Math.min(1, node.bytes / node.quota) })),
+    h('p.muted', [node.api, zone && `zone ${zone}`, version].filter(Boolean).join(' · ')))
+}
+
+export function shardsView() {
+  const rows = overview.shards.map(({ shard, leader, replicas }) => {
+    const slots = slotsOf(shard)
+    const all = Object.values(replicas)
+    const up = all.filter(role => role !== 'down').length
+    return [
+      shard, leader || h('span.badge.failure', 'none'), h(up < all.length ? 'span.badge.warning' : 'span', `${up} of ${all.length}`),
+      number(total('keys', slots)), size(total('bytes', slots)), number(total('load', slots)),
+      h('button', { type: 'button', 'aria-label': `Split shard ${shard}`, onclick: () => propose(split(shard)) }, 'Split…'),
+    ]
+  })
+  return h('section.card.shards', h('h2', 'Shards'), table(['Shard', 'Leader', 'Up', 'Keys', 'Data', 'Operations/s', ''], rows))
+}

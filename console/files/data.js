@@ -1,0 +1,149 @@
+// The view "Data": one page of the keys with a prefix, which a watch keeps up to date.
+
+import { deletePrefix, list, mayRead, mayWrite, readablePrefixes, rowOf, subscribe } from './api.js'
+import { fromText, printable, toText, toURL } from './bytes.js'
+import { propose } from './dialog.js'
+import { h, redraw } from './dom.js'
+import { editorView, noteChange, openKey, openNewKey, timeLeft } from './editor.js'
+import { counted, size } from './format.js'
+import { button, errorBox, field, table } from './widgets.js'
+
+const pageSize = 50
+const shownChanges = 10
+const previewLength = 80 // characters
+const reloadPause = 300 // ms; many changes in this time cause one listing
+
+const state = {
+  input: '', prefix: '', // as typed, and as bytes when it was submitted
+  pages: [{ after: '' }], // up to the open one: their cursors, and the last key before each
+  rows: null, cursor: null, error: null,
+  loading: null, // the latest listing, until it has ended
+  follow: true, live: false, changes: [], stopWatch: null, reloadTimer: null,
+}
+
+// followData loads the open page and keeps it up to date. It returns a function that ends this.
+export function followData() {
+  if (mayRead(state.prefix)) start()
+  else find(readablePrefixes()[0])
+  return stop
+}
+
+function find(input) {
+  Object.assign(state, { input, prefix: fromText(input), pages: [{ after: '' }], rows: null, cursor: null, changes: [] })
+  start()
+}
+
+function start() {
+  stop()
+  load()
+  if (!state.follow || !mayRead(state.prefix)) return
+  function ready() {
+    state.live = true
+    loadSoon() // for what has changed before the watch began
+  }
+  const handlers = { ready, put: changed, deleted: changed, expired: changed }
+  state.stopWatch = subscribe(`/v1/watch?from=now&prefix=${toURL(state.prefix)}`, handlers, () => { state.live = false })
+}
+
+function stop() {
+  state.stopWatch?.()
+  clearTimeout(state.reloadTimer)
+  Object.assign(state, { live: false, reloadTimer: null })
+}
+
+async function load() {
+  const loading = state.loading = list(state.prefix, pageSize, state.pages.at(-1).cursor)
+  const result = await loading.then(
+    ({ rows, cursor }) => ({ rows: rows.map(summary), cursor, error: null }),
+    error => ({ rows: null, cursor: null, error }))
+  if (state.loading === loading) Object.assign(state, result, { loading: null })
+  redraw()
+}
+
+function loadSoon() {
+  state.reloadTimer ??= setTimeout(() => {
+    state.reloadTimer = null
+    if (state.loading) loadSoon()
+    else load()
+  }, reloadPause)
+}
+
+function summary({ value, ...row }) {
+  return { ...row, bytes: value.length, preview: toText(value)?.slice(0, previewLength) }
+}
+
+function changed(event, kind) {
+  const row = rowOf(event)
+  state.changes = [{ kind, key: row.key, at: new Date() }, ...state.changes.slice(0, shownChanges - 1)]
+  noteChange(row)
+  if (state.loading || !state.rows) return loadSoon()
+  const at = state.rows.findIndex(shown => shown.key === row.key)
+  const isOnPage = row.key > state.pages.at(-1).after && (!state.cursor || row.key <= state.rows.at(-1).key)
+  if (at >= 0 && kind === 'put') {
+    if (row.revision > state.rows[at].revision) state.rows[at] = summary(row)
+  } else if (isOnPage) {
+    loadSoon()
+  }
+}
+
+function turnTo(pages) {
+  state.pages = pages
+  return load()
+}
+
+const deleteAll = prefix => ({
+  title: `Delete all keys that begin with ${printable(prefix)}`,
+  command: toText(prefix) && ['delete', '--prefix=' + toText(prefix)],
+  confirm: 'Delete these keys',
+  dangerous: true,
+  async plan() {
+    const { rows, cursor } = await list(prefix, pageSize)
+    return [
+      h('p', `This deletes ${cursor ? 'at least ' : ''}${counted(rows.length, 'key')}. It cannot be undone.`),
+      h('ul.steps', rows.map(row => h('li', h('code', printable(row.key))))),
+    ]
+  },
+  async run() {
+    const { deleted, complete, problem } = await deletePrefix(prefix)
+    turnTo(state.pages.slice(0, 1))
+    if (!complete) throw new Error(`Deleted at least ${counted(deleted, 'key')}, but not all. Repeat it for the rest: ${problem.detail}`)
+    return `Deleted ${counted(deleted, 'key')}.`
+  },
+})
+
+export const dataView = () => [
+  h('h1', 'Data'),
+  h('form.row', { onsubmit: () => find(state.input) },
+    field('Keys that begin with', state, 'input', { type: 'search' }),
+    h('button.primary', 'Find'),
+    readablePrefixes().some(prefix => mayWrite(fromText(prefix))) && button('New key', () => openNewKey(state.input)),
+    state.prefix !== '' && mayWrite(state.prefix) && state.rows?.length > 0 && button('Delete all found…', () => propose(deleteAll(state.prefix)))),
+  !mayRead('') && h('div.row', h('span.muted', 'You may read:'), readablePrefixes().map(prefix => button(prefix, () => find(prefix)))),
+  h('div.columns', keysView(), h('div', editorView(load), changesView())),
+]
+
+function keysView() {
+  const { rows, pages, cursor } = state
+  const cells = row => [
+    button(printable(row.key), () => openKey(row.key), 'key'),
+    h('span.preview', row.preview ?? h('em', 'binary')), size(row.bytes), timeLeft(row),
+  ]
+  const turn = (text, possible, to) => h('button', { type: 'button', disabled: !possible, onclick: () => turnTo(to()) }, text)
+  return h('section.card.keys',
+    h('div.heading', h('h2', 'Keys'), h('div',
+      turn('Previous', pages.length > 1, () => pages.slice(0, -1)), ` Page ${pages.length} `,
+      turn('Next', cursor, () => cursor === pages.at(-1).cursor ? pages : [...pages, { cursor, after: rows.at(-1).key }]))),
+    errorBox(state.error),
+    rows?.length > 0 ? table(['Key', 'Value', 'Size', 'Expires'], rows.map(cells)) : !state.error && h('p.muted', rows ? 'No keys found.' : 'Loading…'))
+}
+
+function changesView() {
+  function toggle(event) {
+    state.follow = event.target.checked
+    start()
+  }
+  return h('section.card.changes',
+    h('div.heading', h('h2', 'Changes'), h('label', h('input', { type: 'checkbox', checked: state.follow, onchange: toggle }), ' Follow')),
+    h('p.muted', state.live ? 'Changes appear as they happen.' : state.follow ? 'Not connected. The keys may be out of date.' : 'Paused.'),
+    h('ul', state.changes.map(({ at, kind, key }) => h('li', h('span.muted', at.toLocaleTimeString()), ` ${kind} `, h('code', printable(key))))))
+}

@@ -1,0 +1,60 @@
+// The dialog that shows the plan of a change before anything is changed.
+
+import { focus, h, mount, redraw, redrawNow } from './dom.js'
+import { button, command, errorBox } from './widgets.js'
+
+const element = document.querySelector('dialog')
+let open = null
+
+// propose opens the dialog. A change has:
+//   title
+//   command   the arguments of kvorum that do the same; optional
+//   plan      async; returns what will happen, or throws why it cannot
+//   confirm   the text of the button that starts it; without one there is nothing to start
+//   run       async; returns what has happened. It gets a function that shows progress
+//   dangerous true if it cannot be undone
+export async function propose(change) {
+  const dialog = open = { change, stage: 'planning', content: h('p', 'Planning…'), error: null }
+  redrawNow()
+  element.showModal()
+  await advance(dialog, change.plan, 'planned')
+}
+
+export const closeDialog = () => element.close()
+
+async function advance(dialog, action, nextStage) {
+  try {
+    dialog.content = await action()
+    dialog.stage = nextStage
+  } catch (error) {
+    Object.assign(dialog, { content: null, error, stage: 'ended' })
+  }
+  redraw()
+}
+
+function run(dialog) {
+  if (dialog.stage !== 'planned') return // the second click of a double click
+  function showProgress(text) {
+    dialog.content = h('p', text)
+    redraw()
+  }
+  dialog.stage = 'running'
+  showProgress('Working…')
+  focus('dialog .actions button')
+  return advance(dialog, async () => h('p.box.good', await dialog.change.run(showProgress)), 'ended')
+}
+
+mount(element, () => {
+  if (!open) return []
+  const { change, stage, content, error } = open
+  const mayStart = stage === 'planned' && change.confirm
+  return [
+    h('h2', { id: 'dialog-title' }, change.title),
+    h('div', { 'aria-live': 'polite' }, content),
+    errorBox(error),
+    change.command && h('div', h('p.muted', 'The same in a terminal:'), command(change.command)),
+    h('div.actions',
+      h('button', { type: 'button', autofocus: true, onclick: closeDialog }, mayStart ? 'Cancel' : 'Close'),
+      mayStart && button(change.confirm, () => run(open), change.dangerous ? 'danger' : 'primary')),
+  ]
+})

@@ -1,0 +1,152 @@
+// Shows and changes one key. Each write has the revision that the user has seen as its condition,
+// so it never replaces what somebody else has written meanwhile.
+
+import { get, mayRead, mayWrite, write } from './api.js'
+import { fromHex, fromText, indentJSON, printable, toHex, toText } from './bytes.js'
+import { propose } from './dialog.js'
+import { focus, h } from './dom.js'
+import { duration, parseDuration, size } from './format.js'
+import { button, choice, errorBox, field } from './widgets.js'
+
+const formats = {
+  Text: { show: showText, read: fromText },
+  JSON: { show: bytes => checkedJSON(showText(bytes)), read: text => checkedJSON(text) && fromText(text) },
+  Hex: { show: toHex, read: fromHex },
+}
+
+function showText(bytes) {
+  const text = toText(bytes)
+  if (text === null) throw new Error('the value has bytes that a text field would change: use Hex')
+  return text
+}
+
+function checkedJSON(text) {
+  try {
+    return indentJSON(text)
+  } catch (error) {
+    throw new Error(`this is not JSON (${error.message})`)
+  }
+}
+
+let editor = null
+
+function newEditor(fields) {
+  return {
+    row: null, // as it was read or saved; null for a new key
+    name: '', // of a new key
+    // text shows value in format. value stays as it is until text is edited, so that a look at
+    // indented JSON changes no byte.
+    value: '', format: 'Text', text: '', edited: false,
+    ttl: '', newestRevision: 0, busy: false, error: null, result: '', ...fields,
+  }
+}
+
+export const timeLeft = row => row.expires ? 'in ' + duration((row.expires - performance.now()) / 1000) : 'never'
+const valueOf = e => e.edited ? formats[e.format].read(e.text) : e.value
+
+function showAs(e, format) {
+  const value = valueOf(e)
+  Object.assign(e, { text: formats[format].show(value), value, format, edited: false })
+}
+
+// attempt runs one action at a time, and shows the text that it returns, or its error.
+async function attempt(e, action) {
+  if (e.busy) return
+  Object.assign(e, { busy: true, error: null, result: '' })
+  try {
+    e.result = await action()
+  } catch (error) {
+    e.error = error
+  }
+  e.busy = false
+}
+
+export async function openKey(key) {
+  const e = editor = newEditor({ key })
+  await attempt(e, async () => {
+    e.row = await get(key)
+    if (!e.row) throw new Error('this key does not exist any more')
+    e.value = e.row.value
+    showAs(e, toText(e.value) === null ? 'Hex' : 'Text')
+  })
+  focus('.editor')
+}
+
+export function openNewKey(prefix) {
+  editor = newEditor({ name: prefix })
+  focus('.editor input')
+}
+
+// noteChange takes an event of the watch.
+export function noteChange({ key, revision }) {
+  if (editor?.key === key) editor.newestRevision = Math.max(editor.newestRevision, revision)
+}
+
+async function writeIfUnchanged(e, key, operation) {
+  try {
+    return await write(key, { ...operation, ...e.row ? { if_revision: e.row.revision } : { if_absent: true } })
+  } catch (error) {
+    if (error.code !== 'precondition-failed' && error.code !== 'not-found') throw error
+    if (!e.row) throw new Error('Nothing was changed: this key exists already')
+    e.newestRevision = Infinity
+    throw new Error('Nothing was changed: the key is not as you have read it')
+  }
+}
+
+// timeToLive is in ms; undefined for a key that does not expire.
+function timeToLive({ ttl, row }) {
+  if (ttl.trim() === 'never') return undefined
+  if (ttl.trim() !== '') return parseDuration(ttl)
+  return row?.expires ? Math.max(1, Math.ceil(row.expires - performance.now())) : undefined
+}
+
+async function save(e) {
+  const key = e.key ?? fromText(e.name)
+  const value = valueOf(e)
+  const ttl = timeToLive(e)
+  const revision = await writeIfUnchanged(e, key, { op: 'put', value_base64: btoa(value), ttl_ms: ttl })
+  Object.assign(e, { key, ttl: '', row: { key, value, revision, expires: ttl && performance.now() + ttl } })
+  return `Saved as revision ${revision}.`
+}
+
+const deleteKey = (e, onWritten) => ({
+  title: `Delete ${printable(e.key)}`,
+  confirm: 'Delete this key',
+  dangerous: true,
+  plan: async () => h('p', `The key is deleted if it is still at revision ${e.row.revision}. This cannot be undone.`),
+  async run() {
+    await writeIfUnchanged(e, e.key, { op: 'delete' })
+    if (editor === e) editor = null
+    onWritten()
+    return 'The key is deleted.'
+  },
+})
+
+export function editorView(onWritten) {
+  const e = editor
+  if (!e || (e.key && !mayRead(e.key))) return null
+  const writable = !e.key || mayWrite(e.key)
+  return h('form.card.editor', { tabindex: -1, onsubmit: () => attempt(e, () => save(e).finally(onWritten)) },
+    h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => { editor = null })),
+    (e.row || !e.key) && h('div', valueView(e, writable), writable && h('div.row',
+      field('Expires in', e, 'ttl', { placeholder: e.row?.expires ? 'as before; 30s, 7d, never' : 'never; 30s, 5m, 7d' }),
+      h('button.primary', 'Save'),
+      e.row && button('Delete…', () => propose(deleteKey(e, onWritten))))),
+    errorBox(e.error),
+    !e.busy && e.newestRevision > e.row?.revision
+      ? h('div.box.warning', h('p', 'This key was changed or deleted after you opened it.'), button('Discard this and load it again', () => openKey(e.key)))
+      : e.result && h('p.box.good', { role: 'status' }, e.result))
+}
+
+function valueView(e, writable) {
+  return [
+    e.row
+      ? h('p.muted', `Revision (ETag) ${e.row.revision} · ${size(e.row.value.length)} · expires ${timeLeft(e.row)}`)
+      : field('Key', e, 'name', { required: true }),
+    choice('Format', Object.keys(formats), e.format, format => attempt(e, () => showAs(e, format))),
+    h('textarea', {
+      'aria-label': 'Value', rows: 10, spellcheck: 'false', autocapitalize: 'off', readonly: !writable, value: e.text,
+      oninput: event => Object.assign(e, { text: event.target.value, edited: true, result: '' }),
+    }),
+  ]
+}

@@ -1,0 +1,30 @@
+// Numbers, times and commands as people read and type them.
+
+export const number = n => Math.round(n).toLocaleString('en')
+export const counted = (n, noun) => `${number(n)} ${noun}${n === 1 ? '' : 's'}`
+export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + (text.endsWith('.') ? '' : '.')
+
+export function size(bytes) {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1)
+  return `${(bytes / 1024 ** power).toFixed(power ? 1 : 0)} ${units[power]}`
+}
+
+const secondsOf = { d: 86400, h: 3600, min: 60, m: 60, s: 1 }
+
+// duration rounds down.
+export function duration(seconds) {
+  const unit = ['d', 'h', 'min'].find(unit => seconds >= 2 * secondsOf[unit]) ?? 's'
+  return `${Math.max(0, Math.floor(seconds / secondsOf[unit]))} ${unit}`
+}
+
+// parseDuration returns milliseconds.
+export function parseDuration(text) {
+  const [, amount, unit] = text.trim().match(/^(\d+(?:\.\d+)?) ?(d|h|min|m|s)$/) ?? []
+  if (!(amount > 0)) throw new Error(`"${text}" is not a time: write it as 30s, 5m, 12h or 7d`)
+  return Math.ceil(amount * secondsOf[unit] * 1000)
+}
+
+export function shellWord(word) {
+  return /^[\w.,:/=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+}

@@ -1,0 +1,42 @@
+// The state of the cluster, as the node sends it: see shardrouter/overview.go.
+
+import { subscribe } from './api.js'
+import { h } from './dom.js'
+import { sentence } from './format.js'
+
+const maxSilence = 10_000 // ms; the node sends an overview each second
+
+export let overview = null
+export let mostSteps = 0 // of the plan, since it was empty
+let receivedAt = null
+let broken = false
+
+// followOverview keeps overview up to date. It returns a function that ends this.
+export function followOverview() {
+  function receive(now) {
+    overview = now
+    receivedAt = new Date()
+    broken = false
+    const steps = now.plan.steps?.length
+    mostSteps = steps ? Math.max(mostSteps, steps) : 0
+  }
+  return subscribe('/console/api/overview', { overview: receive }, () => { broken = true }, maxSilence)
+}
+
+// withOverview shows a view as soon as there is an overview, and says when that is out of date.
+export function withOverview(view) {
+  const old = overview && (broken || Date.now() - receivedAt > maxSilence)
+  return [
+    (broken || old) && h('p.box.warning', { role: 'alert' },
+      broken ? 'This node does not answer. The console keeps trying; other nodes have a console, too.' : 'Connecting.',
+      old && ` You see the state of ${receivedAt.toLocaleTimeString()}.`),
+    h(old ? 'div.old' : 'div', !overview ? h('p', 'Loading…') : overview.waiting ? h('p.box.warning', sentence(overview.waiting)) : view()),
+  ]
+}
+
+export const slotsOf = shard => overview.table.slots.flatMap((owner, slot) => owner === shard ? [slot] : [])
+
+// total adds up the keys, bytes or load of slots.
+export const total = (measure, slots = [...overview.slots.keys()]) => slots.reduce((sum, slot) => sum + overview.slots[slot][measure], 0)
+
+export const placementOf = node => overview.plan.nodes.find(n => n.name === node) ?? {}

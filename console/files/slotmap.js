@@ -1,0 +1,48 @@
+// The 256 slots as a square, coloured by their data or load.
+
+import { printable } from './bytes.js'
+import { h } from './dom.js'
+import { counted, number, size } from './format.js'
+import { overview } from './overview.js'
+import { choice } from './widgets.js'
+
+const columns = 16
+const levels = 5 // of colour, besides that for zero
+const measures = {
+  'By bytes': { field: 'bytes', format: size },
+  'By load': { field: 'load', format: load => `${number(load)}/s` },
+}
+const state = { measure: 'By bytes', selected: null }
+
+export function slotMapView() {
+  const { field, format } = measures[state.measure]
+  const values = overview.slots.map(slot => slot[field])
+  const most = Math.max(...values)
+  const selected = state.selected ?? values.indexOf(most)
+  const select = slot => () => { state.selected = slot }
+  const cell = (value, slot) => h(`span.level${value && Math.ceil(levels * value / most)}${slot === selected ? '.selected' : ''}`,
+    { onpointermove: select(slot), onclick: select(slot) }, overview.table.slots[slot])
+  return h('section.card',
+    h('div.heading', h('h2', 'Slots'),
+      choice('Colour', Object.keys(measures), state.measure, measure => Object.assign(state, { measure, selected: null }))),
+    h('p.muted', 'Each key belongs to one of 256 slots. The number is the shard that has the slot.'),
+    h('div.slots', {
+      tabindex: 0, role: 'application', 'aria-label': 'Slots. The arrow keys select one.', 'aria-describedby': 'slot',
+      onkeydown: event => move(event, state.selected ?? selected),
+    }, values.map(cell)),
+    h('div.scale', '0', Array.from({ length: levels + 1 }, (_, level) => h('span.level' + level)), format(most)),
+    h('p', { id: 'slot' }, describe(selected)))
+}
+
+function move(event, from) {
+  const step = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -columns, ArrowDown: columns }[event.key]
+  if (!step) return
+  event.preventDefault()
+  if (overview.slots[from + step]) state.selected = from + step
+}
+
+function describe(slot) {
+  const { keys, bytes, load } = overview.slots[slot]
+  const ending = overview.table.slot_function === 'last-byte' ? ` (keys that end with ${printable(String.fromCharCode(slot))})` : ''
+  return `Slot ${slot}${ending}, shard ${overview.table.slots[slot]}: ${counted(keys, 'key')}, ${size(bytes)}, ${number(load)} operations/s`
+}

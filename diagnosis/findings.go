@@ -1,0 +1,224 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Severity says how urgent a finding is.
+type Severity string
+
+// The severities, the most urgent one first.
+const (
+	Failure  Severity = "failure"  // a node or shard does not serve
+	Warning  Severity = "warning"  // an operator should act
+	Progress Severity = "progress" // it ends by itself
+)
+
+// Finding is one thing that an operator should know.
+type Finding struct {
+	// ID stays the same while the numbers in Text change.
+	ID       string   `json:"id"`
+	Severity Severity `json:"severity"`
+	Text     string   `json:"text"`
+	Remedies []Remedy `json:"remedies,omitempty"`
+	// Seconds is for how long it has been so, at least.
+	Seconds float64 `json:"seconds"`
+}
+
+// Remedy is a command that helps.
+type Remedy struct {
+	Purpose string   `json:"purpose"`
+	Command []string `json:"command"` // arguments of kvorum
+}
+
+// IDNotReady is the ID of the finding that replicas of a node are not ready.
+func IDNotReady(node string) string { return "not-ready/" + node }
+
+// IDMemory is the ID of the finding that a node's memory is almost full.
+func IDMemory(node string) string { return "memory/" + node }
+
+// IDDrained is the ID of the finding that a node is drained.
+func IDDrained(node string) string { return "drained/" + node }
+
+// IDNoLeader is the ID of the finding that a shard has no leader, and perhaps later ones, too.
+func IDNoLeader(shard uint32) string { return fmt.Sprint("no-leader/", shard) }
+
+// Findings lists what is wrong with a cluster, and what is under way. Failures come first.
+func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
+	nodes := Nodes(status)
+	return slices.Concat(ofNodes(nodes, plan), ofLeaders(status.Shards), ofMemory(nodes), ofKeys(status), ofPlan(plan), ofSplits(status.Table))
+}
+
+func ofNodes(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
+	for _, n := range nodes {
+		switch n.Ready {
+		case Silent:
+			all = append(all, ofSilentNode(n, plan))
+		case Starting:
+			all = append(all, Finding{ID: "starting/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s is starting: its log says what it waits for", n.Name)})
+		case NotReady:
+			for _, reason := range n.reasons.texts {
+				where := ""
+				if shards := n.reasons.shards[reason]; len(shards) < n.Replicas {
+					where = " with " + shardList(shards)
+				}
+				all = append(all, Finding{ID: IDNotReady(n.Name), Severity: Failure, Text: fmt.Sprintf("node %s is not ready%s: %s%s", n.Name, where, reason, adviceFor(reason))})
+			}
+		}
+	}
+	return all
+}
+
+func ofSilentNode(n *Node, plan wire.PlacementPlan) Finding {
+	why := strings.TrimPrefix(n.whySilent, "node "+n.Name+" could not be reached: ")
+	f := Finding{ID: "silent/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s does not answer: start it, or repair the network (%s)", n.Name, why)}
+	// If the leader of shard 0 still reaches the node, only a link is broken.
+	for _, planned := range plan.Nodes {
+		if planned.Name == n.Name && planned.SilentSeconds > 0 {
+			f.Seconds = planned.SilentSeconds
+			f.Remedies = []Remedy{{"if it is lost for good", []string{"cluster", "remove", n.Name}}}
+		}
+	}
+	return f
+}
+
+// Age returns Seconds as a duration in whole seconds.
+func (f Finding) Age() time.Duration { return time.Duration(f.Seconds) * time.Second }
+
+// adviceFor says what to do about a reason that a replica gives; "" if it goes away by itself.
+func adviceFor(reason string) string {
+	switch {
+	case strings.Contains(reason, "disk full"):
+		return "; free space on its disk"
+	case strings.Contains(reason, "disk stalled"):
+		return "; check its disk and the log of the kernel"
+	case strings.Contains(reason, "failed: "):
+		return "; its log says more"
+	}
+	return ""
+}
+
+// ofLeaders names the shards without a leader, and what they need.
+func ofLeaders(shards []wire.ShardStatus) (all []Finding) {
+	var without byReason
+	for _, shard := range shards {
+		var missing []string
+		for _, replica := range shard.Replicas {
+			if replica.Status == nil {
+				missing = append(missing, replica.ID)
+			}
+		}
+		slices.Sort(missing)
+		switch {
+		case len(shard.Replicas) == 0:
+			without.add("start the nodes with its replicas", shard.Shard)
+		case shard.Leader == "" && 2*len(missing) >= len(shard.Replicas):
+			without.add("a majority of the replicas must be up, and those on "+strings.Join(missing, ", ")+" are not", shard.Shard)
+		case shard.Leader == "":
+			without.add("an election takes some seconds", shard.Shard)
+		}
+	}
+	for _, reason := range without.texts {
+		shards := without.shards[reason]
+		all = append(all, Finding{ID: IDNoLeader(shards[0]), Severity: Failure, Text: fmt.Sprintf("no leader of %s: %s", shardList(shards), reason)})
+	}
+	return all
+}
+
+// IsAlmostFull reports whether data takes more than 80 % of the memory quota, as the alert
+// MemoryAlmostFull does. Both are in bytes; quota 0 means no limit.
+func IsAlmostFull(data, quota uint64) bool { return quota > 0 && data > quota/5*4 }
+
+// ofMemory gives one finding for all nodes, because replicas fill up together.
+func ofMemory(nodes []*Node) []Finding {
+	full := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !IsAlmostFull(n.Bytes, n.Quota) })
+	if len(full) == 0 {
+		return nil
+	}
+	var shares []string
+	for _, n := range full {
+		shares = append(shares, fmt.Sprintf("%s (%.0f %%)", n.Name, percent(n.Bytes, n.Quota)))
+	}
+	text := "memory is almost full on " + strings.Join(shares, ", ") + ": puts that do not fit are refused; delete keys, raise --memory-quota, or add a node"
+	return []Finding{{ID: IDMemory(full[0].Name), Severity: Warning, Text: text, Remedies: []Remedy{{"to see the keys", []string{"list", "--keys-only"}}}}}
+}
+
+// fewKeys are too few to say how keys are spread.
+const fewKeys = 1000
+
+// ofKeys finds a slot with most of the keys, which no split can divide.
+func ofKeys(status wire.ClusterStatus) []Finding {
+	var keys, most uint64
+	slot := 0
+	for _, shard := range status.Shards {
+		var fullest wire.NodeStatus
+		for _, replica := range shard.Replicas {
+			if replica.Status != nil && replica.Status.Keys > fullest.Keys {
+				fullest = *replica.Status
+			}
+		}
+		keys += fullest.Keys
+		if fullest.LargestSlotKeys > most {
+			slot, most = fullest.LargestSlot, fullest.LargestSlotKeys
+		}
+	}
+	if keys < fewKeys || 2*most <= keys || status.Table.SlotFunction != "last-byte" {
+		return nil
+	}
+	text := fmt.Sprintf("%.0f %% of all keys end with %q, so one shard has them: a new cluster with --slot-function hash spreads them (kvorum backup, kvorum restore)", percent(most, keys), string([]byte{byte(slot)}))
+	return []Finding{{ID: "keys-end-alike", Severity: Warning, Text: text}}
+}
+
+// ofPlan says what cannot move, which nodes are drained, and what moves next.
+func ofPlan(plan wire.PlacementPlan) (all []Finding) {
+	for _, reason := range plan.Blocked {
+		all = append(all, Finding{ID: "blocked/" + reason, Severity: Warning, Text: reason})
+	}
+	for _, n := range plan.Nodes {
+		switch {
+		case n.Draining && n.Replicas > 0:
+			all = append(all, Finding{ID: IDDrained(n.Name), Severity: Progress, Text: fmt.Sprintf("node %s is drained: %s left", n.Name, counted(n.Replicas, "replica"))})
+		case n.Draining:
+			all = append(all, Finding{ID: IDDrained(n.Name), Severity: Warning, Text: fmt.Sprintf("node %s is drained and has no replicas", n.Name), Remedies: []Remedy{
+				{"to use it again", []string{"cluster", "drain", n.Name, "--cancel"}},
+				{"to take it out of the cluster", []string{"cluster", "remove", n.Name}},
+			}})
+		}
+	}
+	if len(plan.Steps) > 0 {
+		all = append(all, Finding{ID: "moves", Severity: Progress, Text: "next: " + plan.Steps[0].Step, Remedies: []Remedy{
+			{counted(len(plan.Steps), "step") + " in all", []string{"cluster", "rebalance", "--dry-run"}},
+		}})
+	}
+	return all
+}
+
+func ofSplits(table wire.Table) (all []Finding) {
+	for _, s := range table.Splits {
+		all = append(all, Finding{ID: fmt.Sprint("split/", s.NewShard), Severity: Progress, Text: fmt.Sprintf("shard %d is splitting: shard %d gets %s", s.Shard, s.NewShard, counted(s.Slots, "slot"))})
+	}
+	return all
+}
+
+func shardList(shards []uint32) string {
+	name := "shards "
+	if len(shards) == 1 {
+		name = "shard "
+	}
+	return name + strings.Trim(strings.ReplaceAll(fmt.Sprint(shards), " ", ", "), "[]")
+}
+
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
+func percent(part, all uint64) float64 { return 100 * float64(part) / float64(cmp.Or(all, 1)) }

@@ -1,0 +1,109 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Readiness says whether a node serves requests.
+type Readiness string
+
+// The values of Readiness, as people read them.
+const (
+	Ready    Readiness = "yes"
+	NotReady Readiness = "no"
+	Starting Readiness = "starting" // it answers, but has not opened its replicas
+	Silent   Readiness = "no answer"
+)
+
+// Node sums up one node and its replicas.
+type Node struct {
+	Name      string    `json:"name"`
+	API       string    `json:"api"` // host:port
+	Ready     Readiness `json:"ready"`
+	Replicas  int       `json:"replicas"`
+	Answering int       `json:"answering"` // replicas; the fields below are about these
+	Leads     int       `json:"leads"`     // shards
+	Keys      uint64    `json:"keys"`
+	Bytes     uint64    `json:"bytes"`
+	Quota     uint64    `json:"quota"` // bytes
+	Disk      string    `json:"disk"`  // ok, full or stalled
+	Version   string    `json:"version"`
+
+	whySilent string
+	reasons   byReason // why replicas are not ready, or could not be asked
+}
+
+// Nodes lists the nodes of a cluster by name: those of its table, and members of shards that are
+// not in the table yet.
+func Nodes(status wire.ClusterStatus) []*Node {
+	nodes := []*Node{}
+	find := func(name, api string) *Node {
+		at := slices.IndexFunc(nodes, func(n *Node) bool { return n.Name == name })
+		if at < 0 {
+			at, nodes = len(nodes), append(nodes, &Node{Name: name, API: api, Ready: Ready, Disk: "ok"})
+		}
+		return nodes[at]
+	}
+	for _, n := range status.Table.Nodes {
+		find(n.Name, n.APIAddress)
+	}
+	for _, shard := range status.Shards {
+		for _, replica := range shard.Replicas {
+			find(replica.ID, replica.APIAddress).add(shard.Shard, replica)
+		}
+	}
+	for _, state := range status.Nodes {
+		switch n := find(state.Name, ""); {
+		case state.Error != "":
+			n.Ready, n.whySilent = Silent, state.Error
+		case !state.Joined:
+			n.Ready = Starting
+		}
+	}
+	slices.SortStableFunc(nodes, func(a, b *Node) int {
+		return cmp.Or(len(a.Name)-len(b.Name), strings.Compare(a.Name, b.Name)) // n2 before n10
+	})
+	return nodes
+}
+
+func (n *Node) add(shard uint32, replica wire.ReplicaStatus) {
+	n.Replicas++
+	s := replica.Status
+	if s == nil {
+		n.Ready = NotReady
+		n.reasons.add(replica.Error, shard)
+		return
+	}
+	if !s.Ready {
+		n.Ready = NotReady
+		n.reasons.add(strings.Join(s.NotReady, ", "), shard)
+	}
+	n.Answering++
+	n.Keys, n.Bytes, n.Quota, n.Version = n.Keys+s.Keys, n.Bytes+s.Bytes, s.Quota, s.Version
+	if s.Role == "leader" {
+		n.Leads++
+	}
+	if s.Disk != "ok" {
+		n.Disk = s.Disk
+	}
+}
+
+// byReason collects the shards that the same is said of.
+type byReason struct {
+	texts  []string // in order
+	shards map[string][]uint32
+}
+
+func (b *byReason) add(text string, shard uint32) {
+	if b.shards == nil {
+		b.shards = map[string][]uint32{}
+	}
+	if len(b.shards[text]) == 0 {
+		b.texts = append(b.texts, text)
+	}
+	b.shards[text] = append(b.shards[text], shard)
+}
