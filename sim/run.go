@@ -31,6 +31,9 @@ type Options struct {
 	Find    []string // texts to look for in the log
 }
 
+// AnyOracle as Options.Until ends a run at its first failure.
+const AnyOracle = "*"
+
 // Programs are compiled. Any number of simulations can use them at the same time.
 type Programs struct {
 	Node, Client machine.Program

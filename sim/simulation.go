@@ -158,7 +158,7 @@ func (w *Simulation) failSince(since timeline.Time, oracle, detail string) {
 	}
 	w.failed[oracle]++
 	w.failures = append(w.failures, Failure{oracle, w.now().Seconds(), detail, time.Duration(since).Seconds()})
-	w.stopped = w.stopped || oracle == w.options.Until
+	w.stopped = w.stopped || oracle == w.options.Until || w.options.Until == AnyOracle
 	w.logEvent("FAIL %s: %s", oracle, detail)
 }
 

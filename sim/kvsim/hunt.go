@@ -134,7 +134,8 @@ type hunter struct {
 	fine  map[uint64]bool // by seed
 	say   func(format string, args ...any)
 
-	shrink time.Duration // time limit for making each schedule shorter; 0: do not try
+	combined map[string]bool // names of the patches that the plain program can switch on
+	shrink   time.Duration   // time limit for making each schedule shorter; 0: do not try
 }
 
 func (p *program) hunter() (*hunter, error) {
@@ -190,6 +191,11 @@ func (h *hunter) close() {
 // hunt looks for a seed that finds the bug. name is used in the output; path is the file of the
 // patch, or "" if it has none.
 func (h *hunter) hunt(name, path string, text []byte, c lab.Campaign) (lab.HuntResult, error) {
+	if h.combined[name] {
+		k, err := lab.Hunt(h.p.ctx, h.kept.With(name), h.plainPasses, c)
+		k.Patch = name
+		return k, err
+	}
 	patched, err := h.p.patchedLab(name, text, h.say)
 	if err != nil {
 		return lab.HuntResult{}, err

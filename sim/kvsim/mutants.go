@@ -2,7 +2,9 @@ package kvsim
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -10,17 +12,20 @@ import (
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/astmutants"
+	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/lab"
 	"github.com/kvorum/kvorum/sim/mutants"
 )
 
 type mutantsCmd struct {
-	Only     string `help:"Only patches whose name contains this text."`
+	Only     string `placeholder:"REGEXP" help:"Only patches whose name contains this text, or matches this regular expression."`
 	Class    string `help:"Only patches of a class: raft, disk, read, outcome, store."`
 	Harmless bool   `help:"Use the patches that plant no bug. Checks that fail with them are wrong."`
 	AST      int    `name:"ast" placeholder:"N" help:"Instead of the patches, plant N bugs by rules, such as a changed comparison."`
 	ASTSeed  uint64 `name:"ast-seed" default:"1" help:"Seed that selects the bugs of --ast (default ${default})."`
 	Seeds    string `default:"1-1000" placeholder:"A-B" help:"Seeds to run for each patch (default ${default})."`
+	Shards   *int   `help:"Number of shards (default: chosen by the seed, mostly 1)."`
+	Quick    bool   `help:"Compile all patches into one program, and end each run at its first failure. A seed then gives another run than with --patch."`
 	Workers  int    `help:"Number of parallel runs (default: one per core)."`
 	Out      string `placeholder:"DIR" help:"Folder for the schedules that found a bug (default: they are not written). A folder that kvsim wrote before is replaced."`
 
@@ -29,7 +34,9 @@ type mutantsCmd struct {
 
 // Run looks for the bug of each patch with the same settings and prints a table of the results.
 func (c *mutantsCmd) Run(p *program) error {
-	campaign, err := many{c.Seeds, c.Workers, defaultFlags()}.campaign()
+	flags := defaultFlags()
+	flags.Shards = c.Shards
+	campaign, err := many{c.Seeds, c.Workers, flags}.campaign()
 	if err != nil {
 		return err
 	}
@@ -42,6 +49,12 @@ func (c *mutantsCmd) Run(p *program) error {
 	list, err := c.list(p, h.root)
 	if err != nil {
 		return err
+	}
+	if c.Quick {
+		campaign.Until = sim.AnyOracle
+		if err := c.combine(h); err != nil {
+			return err
+		}
 	}
 	if err := c.folder(h); err != nil {
 		return err
@@ -58,6 +71,30 @@ func (c *mutantsCmd) Run(p *program) error {
 		return p.finish(hunts, sim.Failed)
 	}
 	return p.finish(hunts, p.goodUnlessInterrupted())
+}
+
+// combine gives the hunter one program with all patches. That includes those which were not asked
+// for, so that a result does not depend on --only.
+func (c *mutantsCmd) combine(h *hunter) error {
+	if c.Out != "" || c.Shrink > 0 || c.AST > 0 {
+		return cli.Usagef("--quick cannot be used with --out, --shrink or --ast")
+	}
+	patches := map[string][]byte{}
+	for _, m := range slices.Concat(mutants.List(), mutants.Harmless()) {
+		patches[m.Name] = []byte(m.Patch)
+	}
+	l, leftOut, err := lab.NewCombined(h.p.ctx, lab.Config{Build: build.Config{Root: h.root, Say: h.say}, Engine: h.p.engine, Patched: true}, patches)
+	if err != nil {
+		return err
+	}
+	h.kept, h.combined = l, map[string]bool{}
+	h.plain = func() (*lab.Lab, error) { return l, nil }
+	for _, name := range slices.Sorted(maps.Keys(patches)) {
+		if h.combined[name] = leftOut[name] == nil; !h.combined[name] {
+			h.say("%s needs a program of its own: %v", name, leftOut[name])
+		}
+	}
+	return nil
 }
 
 // huntAll returns the results of the patches that were tried before an interruption.
@@ -136,6 +173,10 @@ func defaultFlags() runFlags {
 }
 
 func (c *mutantsCmd) list(p *program, root string) (list []mutants.Mutant, err error) {
+	only, err := regexp.Compile(c.Only)
+	if err != nil {
+		return nil, cli.Usagef("--only: %v", err)
+	}
 	all := mutants.List()
 	switch {
 	case c.Harmless:
@@ -151,7 +192,7 @@ func (c *mutantsCmd) list(p *program, root string) (list []mutants.Mutant, err e
 		}
 	}
 	for _, m := range all {
-		if (c.Class == "" || m.Class == c.Class) && strings.Contains(m.Name, c.Only) {
+		if (c.Class == "" || m.Class == c.Class) && only.MatchString(m.Name) {
 			list = append(list, m)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 // Campaign says which seeds to run, and how.
 type Campaign struct {
+	Until    string // for Hunt, see sim.Options
 	From, To uint64
 	Workers  int
 	Defaults schedule.Defaults

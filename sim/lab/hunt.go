@@ -70,7 +70,9 @@ func Passes(r *sim.Result) bool { return r.Verdict == sim.Good || r.Verdict == s
 // the bug passes. plainPasses is only called for seeds that have failed. Lower seeds that are still
 // running are run to their end, so the result is always the lowest seed.
 func Hunt(ctx context.Context, patched *Lab, plainPasses func(*schedule.Schedule) (bool, error), c Campaign) (HuntResult, error) {
-	return hunt(ctx, func(s *schedule.Schedule) *sim.Result { return patched.Run(ctx, s, sim.Options{Without: c.Without}) }, plainPasses, c)
+	return hunt(ctx, func(s *schedule.Schedule) *sim.Result {
+		return patched.Run(ctx, s, sim.Options{Without: c.Without, Until: c.Until})
+	}, plainPasses, c)
 }
 
 func hunt(ctx context.Context, one func(*schedule.Schedule) *sim.Result, plainPasses func(*schedule.Schedule) (bool, error), c Campaign) (HuntResult, error) {

@@ -50,6 +50,14 @@ func NewPatched(ctx context.Context, c Config, text []byte) (*Lab, error) {
 
 // patchedBuild returns the build configuration with the patch applied.
 func patchedBuild(ctx context.Context, plain build.Config, text []byte) (build.Config, error) {
+	changes, err := changesOf(ctx, plain.Root, text)
+	if err != nil {
+		return plain, &BuildError{fmt.Errorf("does not apply: %w", err)}
+	}
+	return changedBuild(ctx, plain, changes)
+}
+
+func changedBuild(ctx context.Context, plain build.Config, changes []patch.Change) (build.Config, error) {
 	work := plain.Work
 	if work == "" {
 		cache, err := os.UserCacheDir()
@@ -57,10 +65,6 @@ func patchedBuild(ctx context.Context, plain build.Config, text []byte) (build.C
 			return plain, fmt.Errorf("no cache folder: %w", err)
 		}
 		work = filepath.Join(cache, "kvorum", "patched")
-	}
-	changes, err := changesOf(ctx, plain.Root, text)
-	if err != nil {
-		return plain, &BuildError{fmt.Errorf("does not apply: %w", err)}
 	}
 	ready, err := patch.Write(changes, work)
 	if err != nil {
@@ -79,11 +83,15 @@ func patchedBuild(ctx context.Context, plain build.Config, text []byte) (build.C
 }
 
 func changesOf(ctx context.Context, root string, text []byte) ([]patch.Change, error) {
-	parsed, err := patch.Parse(text)
+	tree, err := patch.OpenTree(ctx, root)
 	if err != nil {
 		return nil, err
 	}
-	tree, err := patch.OpenTree(ctx, root)
+	return changesIn(tree, text)
+}
+
+func changesIn(tree *patch.Tree, text []byte) ([]patch.Change, error) {
+	parsed, err := patch.Parse(text)
 	if err != nil {
 		return nil, err
 	}

@@ -85,6 +85,28 @@ func TestAllApplyAndCompile(t *testing.T) {
 	}
 }
 
+// TestPatchesCompileTogether is for kvsim mutants --quick.
+func TestPatchesCompileTogether(t *testing.T) {
+	tree := open(t)
+	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client", "./membership", "./node")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all patch.Combination
+	for _, m := range slices.Concat(List(), Harmless()) {
+		changes, err := apply(tree, m)
+		if err == nil {
+			err = all.Add(m.Name, changes)
+		}
+		if err != nil {
+			t.Logf("%s needs a program of its own: %v", m.Name, err)
+		}
+	}
+	if err := checker.Check(all.Changes()); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestBadPatchesAreReported: the checks above find patches that do not apply, do not compile or
 // change no code.
 func TestBadPatchesAreReported(t *testing.T) {
