@@ -31,6 +31,9 @@ type Finding struct {
 	Seconds float64 `json:"seconds"`
 }
 
+// Age returns Seconds as a duration in whole seconds.
+func (f Finding) Age() time.Duration { return time.Duration(f.Seconds) * time.Second }
+
 // Remedy is a command that helps.
 type Remedy struct {
 	Purpose string   `json:"purpose"`
@@ -52,7 +55,7 @@ func IDNoLeader(shard uint32) string { return fmt.Sprint("no-leader/", shard) }
 // Findings lists what is wrong with a cluster, and what is under way. Failures come first.
 func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 	nodes := Nodes(status)
-	return slices.Concat(ofNodes(nodes, plan), ofLeaders(status.Shards), ofMemory(nodes), ofKeys(status), ofPlan(plan), ofSplits(status.Table))
+	return slices.Concat(ofNodes(nodes, plan), ofLeaders(status.Shards), ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofPlan(plan), ofSplits(status.Table))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
@@ -88,8 +91,17 @@ func ofSilentNode(n *Node, plan wire.PlacementPlan) Finding {
 	return f
 }
 
-// Age returns Seconds as a duration in whole seconds.
-func (f Finding) Age() time.Duration { return time.Duration(f.Seconds) * time.Second }
+// ofLinks finds nodes that are silent only for the leader of shard 0, which will replace them.
+func ofLinks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
+	for _, planned := range plan.Nodes {
+		isSilent := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && n.Ready == Silent })
+		if planned.SilentSeconds > 0 && !isSilent {
+			text := fmt.Sprintf("node %s does not answer the leader of shard 0: check the network between them", planned.Name)
+			all = append(all, Finding{ID: "silent/" + planned.Name, Severity: Warning, Text: text, Seconds: planned.SilentSeconds})
+		}
+	}
+	return all
+}
 
 // adviceFor says what to do about a reason that a replica gives; "" if it goes away by itself.
 func adviceFor(reason string) string {

@@ -79,7 +79,7 @@ func TestStatusShowsMoves(t *testing.T) {
 		t.Error(err)
 	}
 	for _, part := range []string{
-		"n1 is drained: 2 replicas left", "n3 is drained and has no replicas", "cluster remove n3", "next: add a replica (2 steps in all", "n2 has been silent for 1m30s", "no room",
+		"n1 is drained: 2 replicas left", "n3 is drained and has no replicas", "cluster remove n3", "next: add a replica; 2 steps in all", "n2 does not answer the leader of shard 0: check the network between them; this began 1m30s ago", "no room",
 	} {
 		if !strings.Contains(out.String(), part) {
 			t.Errorf("%s\ndoes not contain %q", &out, part)

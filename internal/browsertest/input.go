@@ -41,14 +41,36 @@ func (b *Browser) ClickText(text string) {
 	})(%s, %s)`, visible("body *"), quote(text)))
 }
 
+// clickGuard stops a click that misses its element because the page has changed just before it.
+const clickGuard = `(e => {
+	window.clickMissed = false;
+	addEventListener('click', event => {
+		window.clickMissed = e.isConnected && !e.contains(event.target);
+		if (window.clickMissed) { event.preventDefault(); event.stopImmediatePropagation(); }
+	}, {capture: true, once: true});
+})`
+
 func (b *Browser) click(what, candidates string) {
+	b.t.Helper()
+	const attempts = 5
+	for range attempts {
+		b.clickOnce(what, candidates)
+		// An error means that the click has opened another page.
+		if missed, _ := try(b, chromedp.Evaluate[bool]("window.clickMissed === true")); !missed {
+			return
+		}
+	}
+	b.t.Fatalf("%d clicks have missed %s", attempts, what)
+}
+
+func (b *Browser) clickOnce(what, candidates string) {
 	b.t.Helper()
 	at := await[[2]float64](b, what+" to be clickable", `(candidates => {
 		for (const e of candidates.filter(e => !e.closest(':disabled'))) {
 			for (const block of ['nearest', 'center']) {
 				e.scrollIntoView({block, inline: block, behavior: 'instant'});
 				const r = e.getClientRects()[0], at = [r.x + r.width / 2, r.y + r.height / 2];
-				if (e.contains(document.elementFromPoint(...at))) return at;
+				if (e.contains(document.elementFromPoint(...at))) return `+clickGuard+`(e), at;
 			}
 		}
 		return null;
