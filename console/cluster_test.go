@@ -44,6 +44,19 @@ func TestOperatorFindsAndMendsTroubles(t *testing.T) {
 	b.Click(`[aria-label="Drain node n2"]`)
 	b.WaitTextIn("dialog", "there is no other node")
 	b.WaitNoText("Start the drain")
+	b.Press(browsertest.Escape)
+	showLossOfMajority(b, c)
+}
+
+func showLossOfMajority(b *browsertest.Browser, c *cluster) {
+	b.Click(`nav [href="#data"]`)
+	b.WaitText("Changes appear as they happen")
+	c.stop("n2")
+	c.stop("n3")
+	b.WaitText("The keys may be out of date")
+	b.ClickText("Cluster")
+	b.WaitText("a majority of the replicas must be up, and those on n2, n3 are not")
+	b.WaitNoText("Remove node")
 	c.stop("n1")
 	b.WaitText("This node does not answer")
 }
@@ -65,7 +78,7 @@ func mendLostNode(b *browsertest.Browser, c *cluster) {
 	c.stop("n4")
 	b.WaitText("Node n4 does not answer")
 	b.Wait(`/Failure for at least [1-9]/.test(document.body.innerText)`)
-	b.WaitNoText("has a leader")
+	b.WaitText("Remove node n4…")
 	b.Viewport(1280, 1320)
 	b.Screenshot("console-cluster")
 	b.ClickText("Remove node n4…")
@@ -86,7 +99,7 @@ func mendFullMemory(b *browsertest.Browser, c *cluster) {
 	b.WaitTextIn(".keys", "128.0 KiB")
 	find(b, "cache:")
 	b.ClickText("Delete all found…")
-	confirm(b, "cache:10", "Delete these keys", "Deleted 50 keys")
+	confirm(b, "cache:10", "Delete these keys", "The keys are deleted")
 	b.ClickText("Cluster")
 	b.WaitText(healthy)
 	b.WaitText("2,000 keys")

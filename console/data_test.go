@@ -72,6 +72,7 @@ func worksByKeyboard(t *testing.T, b *browsertest.Browser, c *cluster) {
 	b.WaitText("No keys found")
 	b.Press(tab, tab, enter, "7", tab, tab, tab, tab, "online", tab, "5.5h", enter)
 	b.WaitTextIn(".keys", "in 5 h")
+	b.WaitText("Saved as revision 1")
 	c.expect(t, "session:7", "online")
 	b.Type("textarea", "away")
 	b.Press(tab, enter)

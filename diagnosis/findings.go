@@ -55,7 +55,15 @@ func IDNoLeader(shard uint32) string { return fmt.Sprint("no-leader/", shard) }
 // Findings lists what is wrong with a cluster, and what is under way. Failures come first.
 func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 	nodes := Nodes(status)
-	return slices.Concat(ofNodes(nodes, plan), ofLeaders(status.Shards), ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofPlan(plan), ofSplits(status.Table))
+	failedNodes, noLeaders := ofNodes(nodes, plan), ofLeaders(status.Shards)
+	if len(noLeaders) > 0 {
+		// Leaders come first: without them no node can be removed, and nothing can move.
+		plan.Blocked = nil
+		for i := range failedNodes {
+			failedNodes[i].Remedies = nil
+		}
+	}
+	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofPlan(plan), ofSplits(status.Table))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kvorum/kvorum/console"
 	"github.com/kvorum/kvorum/httpapi"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -84,13 +83,7 @@ func (r *Router) serveSplitPlan(w http.ResponseWriter, req *http.Request) error 
 	if err != nil {
 		return err
 	}
-	var slots []int
-	for slot := range store.SlotCount {
-		if leaving.Has(store.Slot(slot)) {
-			slots = append(slots, slot)
-		}
-	}
-	return httpapi.WriteJSON(w, slots)
+	return httpapi.WriteJSON(w, formatSlots(leaving))
 }
 
 // serveDrainPlan replies with the steps by which the replicas of a node would move.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +21,8 @@ import (
 
 // serveSplit starts the split of a shard.
 func (r *Router) serveSplit(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a split"); err != nil {
+	query, err := httpapi.ParseQuery(req.URL.RawQuery, "a split", "slots")
+	if err != nil {
 		return err
 	}
 	shard, err := r.shardOfPath(req)
@@ -30,6 +33,9 @@ func (r *Router) serveSplit(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if query.Has("slots") && query.Get("slots") != formatSlots(slots) {
+		return wire.Errorf(wire.CodeConflict, "a split of shard %d would now hand over other slots than you named: it may have been split meanwhile", shard)
+	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
 	defer cancel()
 	split, err := r.changeSplit(ctx, 0, store.CommandPlanSplit, store.Split{Parent: store.Shard(shard), Slots: slots})
@@ -37,6 +43,17 @@ func (r *Router) serveSplit(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	return httpapi.WriteJSON(w, wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: slots.Len()})
+}
+
+// formatSlots lists slots in ascending order, such as "3,9,15".
+func formatSlots(slots store.SlotSet) string {
+	var numbers []string
+	for slot := range store.SlotCount {
+		if slots.Has(store.Slot(slot)) {
+			numbers = append(numbers, strconv.Itoa(slot))
+		}
+	}
+	return strings.Join(numbers, ",")
 }
 
 // planSplit returns the slots that would leave a shard, or why it cannot split now.

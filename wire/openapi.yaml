@@ -761,6 +761,12 @@ paths:
       tags: [cluster]
       summary: Split a shard in two
       parameters:
+        - name: slots
+          in: query
+          description: |
+            Split only if exactly these slots would go to the new shard: ascending numbers, separated by commas.
+            Then a repeated request does not split the shard again.
+          schema: {type: string}
         - $ref: '#/components/parameters/Shard'
         - $ref: '#/components/parameters/RequestID'
       responses:
@@ -778,7 +784,7 @@ paths:
           headers: *plain
           content: *problem
         '409':
-          description: The shard has one slot only, or another split of it is not finished
+          description: The shard has one slot only, another split of it is not finished, or other slots would leave it
           headers: *plain
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}

@@ -39,17 +39,24 @@ export async function signOut() {
   setUser(await call('DELETE', signInPath), false)
 }
 
+// A browser repeats a request without notice when its connection breaks. So "not applied" may be
+// about the second attempt only. These refusals would have met the first attempt, too.
+const finalRefusals = ['invalid-request', 'not-allowed', 'key-too-long', 'value-too-large']
+export const isFinal = error => finalRefusals.includes(error.code)
+
 // errorOf turns a problem of the API into an error. For a change it names the outcome.
-function errorOf({ code, detail, outcome }, isChange) {
-  const result = outcome === 'not-applied' ? 'Nothing was changed: ' : 'It is not known whether this was applied, so check before you repeat it: '
-  return Object.assign(new Error((isChange ? result : '') + detail), { code })
+function errorOf(problem, isChange) {
+  let message = problem.detail
+  if (isChange && isFinal(problem)) message = 'Nothing was changed: ' + message
+  else if (isChange) message += '. It is not known whether the change was made: check before you repeat it'
+  return Object.assign(new Error(message), { code: problem.code })
 }
 
 // send returns the body of the reply, or throws.
-async function send(method, path, { body, headers } = {}) {
-  let problem = { detail: 'there was no reply from kvorum', outcome: 'unknown' }
+async function send(method, path, { body, headers, timeout = requestTimeout } = {}) {
+  let problem = { detail: 'there was no reply from kvorum' }
   try {
-    const response = await fetch(path, { method, body, headers: { 'Kvorum-Console': '1', ...headers }, signal: AbortSignal.timeout(requestTimeout) })
+    const response = await fetch(path, { method, body, headers: { 'Kvorum-Console': '1', ...headers }, signal: AbortSignal.timeout(timeout) })
     if (response.ok) return await response.text()
     if (response.headers.has('Kvorum-Outcome')) problem = await response.json()
   } catch {
@@ -80,6 +87,11 @@ export async function list(prefix, limit, cursor) {
   return { rows: rows.map(rowOf), cursor: end.cursor }
 }
 
+// isUpToDate reports whether the node can confirm with all shards that it has their newest data.
+export function isUpToDate(prefix, timeout) {
+  return send('HEAD', `/v1/kv?limit=1&prefix=${toURL(prefix)}`, { timeout }).then(() => true, () => false)
+}
+
 // get and write keep the key out of the path, where browsers would change keys such as "..".
 export async function get(key) {
   return (await list(key, 1)).rows.find(row => row.key === key)
@@ -87,12 +99,11 @@ export async function get(key) {
 
 // write executes one operation of a batch, and returns the new revision.
 export async function write(key, operation) {
-  // Browsers repeat a request when its connection breaks. Without an idempotency key, the second
-  // attempt would fail on its condition and report "not applied".
+  // Without an idempotency key, a second attempt of the browser would fail on its condition.
   const idempotencyKey = 'console-' + crypto.getRandomValues(new Uint32Array(4)).join('-')
   const body = JSON.stringify({ ...operation, key_base64: btoa(key), idempotency_key: idempotencyKey })
   const [result] = lines(await send('POST', '/v1/batch', { body }))
-  if (result.outcome !== 'applied') throw errorOf({ ...result.problem, outcome: result.outcome }, true)
+  if (result.outcome !== 'applied') throw errorOf(result.problem, true)
   return result.revision
 }
 

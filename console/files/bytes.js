@@ -6,7 +6,11 @@ const hex = byte => byte.charCodeAt(0).toString(16).padStart(2, '0')
 
 export function fromText(text) {
   if (/^[\0-\x7f]*$/.test(text)) return text
-  return Array.from(new TextEncoder().encode(text), code => String.fromCharCode(code)).join('')
+  const codes = new TextEncoder().encode(text)
+  const piece = 8192 // a call takes a limited number of arguments
+  let bytes = ''
+  for (let at = 0; at < codes.length; at += piece) bytes += String.fromCharCode.apply(null, codes.subarray(at, at + piece))
+  return bytes
 }
 
 // toText returns null for bytes that a text field would hide or change: invalid UTF-8, and control
@@ -14,12 +18,17 @@ export function fromText(text) {
 export function toText(bytes) {
   if (/[\0-\x08\x0b-\x1f\x7f]/.test(bytes)) return null
   if (!/[\x80-\xff]/.test(bytes)) return bytes
+  const codes = new Uint8Array(bytes.length)
+  for (let i = 0; i < bytes.length; i++) codes[i] = bytes.charCodeAt(i)
   try {
-    return decoder.decode(Uint8Array.from(bytes, byte => byte.charCodeAt(0)))
+    return decoder.decode(codes)
   } catch {
     return null
   }
 }
+
+// beginning returns about so many bytes, and does not cut a character of UTF-8.
+export const beginning = (bytes, length) => bytes.slice(0, length) + bytes.slice(length, length + 3).match(/^[\x80-\xbf]*/)[0]
 
 // fromJSON reads the field "key" or "value" of a reply, which may be in base64.
 export function fromJSON(object, name) {

@@ -14,7 +14,8 @@ export const split = shard => ({
   command: ['cluster', 'split', String(shard)],
   confirm: 'Start the split',
   async plan() {
-    const leaving = await call('GET', '/console/api/split-plan/' + shard)
+    this.slots = await call('GET', '/console/api/split-plan/' + shard)
+    const leaving = this.slots.split(',').map(Number)
     const staying = slotsOf(shard).filter(slot => !leaving.includes(slot))
     const row = (name, slots) => [name, slots.length, number(total('keys', slots)), size(total('bytes', slots)), number(total('load', slots))]
     return [
@@ -25,7 +26,7 @@ export const split = shard => ({
     ]
   },
   async run() {
-    const reply = await call('POST', `/v1/cluster/shards/${shard}/split`)
+    const reply = await call('POST', `/v1/cluster/shards/${shard}/split?slots=${this.slots}`)
     return `The split has begun. Shard ${reply.new_shard} gets ${counted(reply.slots, 'slot')}.`
   },
 })

@@ -1,7 +1,7 @@
 // The view "Data": one page of the keys with a prefix, which a watch keeps up to date.
 
-import { deletePrefix, list, mayRead, mayWrite, readablePrefixes, rowOf, subscribe } from './api.js'
-import { fromText, printable, toText, toURL } from './bytes.js'
+import { deletePrefix, isFinal, isUpToDate, list, mayRead, mayWrite, readablePrefixes, rowOf, subscribe } from './api.js'
+import { beginning, fromText, printable, toText, toURL } from './bytes.js'
 import { propose } from './dialog.js'
 import { h, redraw } from './dom.js'
 import { editorView, noteChange, openKey, openNewKey, timeLeft } from './editor.js'
@@ -10,7 +10,8 @@ import { button, errorBox, field, table } from './widgets.js'
 
 const pageSize = 50
 const shownChanges = 10
-const previewLength = 80 // characters
+const previewLength = 120 // bytes
+const checkInterval = 5000 // ms
 const reloadPause = 300 // ms; many changes in this time cause one listing
 
 const state = {
@@ -19,6 +20,7 @@ const state = {
   rows: null, cursor: null, error: null,
   loading: null, // the latest listing, until it has ended
   follow: true, live: false, changes: [], stopWatch: null, reloadTimer: null,
+  upToDate: true, checkTimer: null,
 }
 
 // followData loads the open page and keeps it up to date. It returns a function that ends this.
@@ -37,6 +39,7 @@ function start() {
   stop()
   load()
   if (!state.follow || !mayRead(state.prefix)) return
+  state.checkTimer = setInterval(checkNode, checkInterval)
   function ready() {
     state.live = true
     loadSoon() // for what has changed before the watch began
@@ -45,7 +48,15 @@ function start() {
   state.stopWatch = subscribe(`/v1/watch?from=now&prefix=${toURL(state.prefix)}`, handlers, () => { state.live = false })
 }
 
+// checkNode is needed because a watch is silent both when nothing changes, and when its node hangs
+// or is cut off.
+async function checkNode() {
+  state.upToDate = await isUpToDate(state.prefix, checkInterval)
+  if (state.upToDate && state.error && !isFinal(state.error)) loadSoon()
+}
+
 function stop() {
+  clearInterval(state.checkTimer)
   state.stopWatch?.()
   clearTimeout(state.reloadTimer)
   Object.assign(state, { live: false, reloadTimer: null })
@@ -69,7 +80,7 @@ function loadSoon() {
 }
 
 function summary({ value, ...row }) {
-  return { ...row, bytes: value.length, preview: toText(value)?.slice(0, previewLength) }
+  return { ...row, bytes: value.length, preview: toText(beginning(value, previewLength)) }
 }
 
 function changed(event, kind) {
@@ -107,7 +118,7 @@ const deleteAll = prefix => ({
     const { deleted, complete, problem } = await deletePrefix(prefix)
     turnTo(state.pages.slice(0, 1))
     if (!complete) throw new Error(`Deleted at least ${counted(deleted, 'key')}, but not all. Repeat it for the rest: ${problem.detail}`)
-    return `Deleted ${counted(deleted, 'key')}.`
+    return 'The keys are deleted.' // deleted does not count those of an attempt that the browser repeated
   },
 })
 
@@ -144,6 +155,8 @@ function changesView() {
   }
   return h('section.card.changes',
     h('div.heading', h('h2', 'Changes'), h('label', h('input', { type: 'checkbox', checked: state.follow, onchange: toggle }), ' Follow')),
-    h('p.muted', state.live ? 'Changes appear as they happen.' : state.follow ? 'Not connected. The keys may be out of date.' : 'Paused.'),
+    !state.follow ? h('p.muted', 'Paused.')
+      : state.live && state.upToDate ? h('p.muted', 'Changes appear as they happen.')
+      : h('p.box.warning', 'Not connected to all shards. The keys may be out of date.'),
     h('ul', state.changes.map(({ at, kind, key }) => h('li', h('span.muted', at.toLocaleTimeString()), ` ${kind} `, h('code', printable(key))))))
 }

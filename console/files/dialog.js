@@ -17,7 +17,7 @@ export async function propose(change) {
   const dialog = open = { change, stage: 'planning', content: h('p', 'Planning…'), error: null }
   redrawNow()
   element.showModal()
-  await advance(dialog, change.plan, 'planned')
+  await advance(dialog, () => change.plan(), 'planned')
 }
 
 export const closeDialog = () => element.close()

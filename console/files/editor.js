@@ -4,7 +4,7 @@
 import { get, mayRead, mayWrite, write } from './api.js'
 import { fromHex, fromText, indentJSON, printable, toHex, toText } from './bytes.js'
 import { propose } from './dialog.js'
-import { focus, h } from './dom.js'
+import { focus, h, redraw } from './dom.js'
 import { duration, parseDuration, size } from './format.js'
 import { button, choice, errorBox, field } from './widgets.js'
 
@@ -37,7 +37,7 @@ function newEditor(fields) {
     // text shows value in format. value stays as it is until text is edited, so that a look at
     // indented JSON changes no byte.
     value: '', format: 'Text', text: '', edited: false,
-    ttl: '', newestRevision: 0, busy: false, error: null, result: '', ...fields,
+    unsaved: false, ttl: '', newestRevision: 0, busy: false, error: null, result: '', ...fields,
   }
 }
 
@@ -59,9 +59,14 @@ async function attempt(e, action) {
     e.error = error
   }
   e.busy = false
+  redraw()
 }
 
-export async function openKey(key) {
+const mayDiscard = () => !editor?.unsaved || confirm('Discard your changes to the value?')
+
+export const openKey = key => mayDiscard() && load(key)
+
+async function load(key) {
   const e = editor = newEditor({ key })
   await attempt(e, async () => {
     e.row = await get(key)
@@ -73,6 +78,7 @@ export async function openKey(key) {
 }
 
 export function openNewKey(prefix) {
+  if (!mayDiscard()) return
   editor = newEditor({ name: prefix })
   focus('.editor input')
 }
@@ -94,18 +100,21 @@ async function writeIfUnchanged(e, key, operation) {
 }
 
 // timeToLive is in ms; undefined for a key that does not expire.
-function timeToLive({ ttl, row }) {
+async function timeToLive({ ttl, row }) {
   if (ttl.trim() === 'never') return undefined
   if (ttl.trim() !== '') return parseDuration(ttl)
-  return row?.expires ? Math.max(1, Math.ceil(row.expires - performance.now())) : undefined
+  if (!row?.expires) return undefined
+  // It is read again, because the page's clock stands still while the computer sleeps.
+  const expires = (await get(row.key))?.expires ?? row.expires
+  return Math.max(1, Math.ceil(expires - performance.now()))
 }
 
 async function save(e) {
   const key = e.key ?? fromText(e.name)
   const value = valueOf(e)
-  const ttl = timeToLive(e)
+  const ttl = await timeToLive(e)
   const revision = await writeIfUnchanged(e, key, { op: 'put', value_base64: btoa(value), ttl_ms: ttl })
-  Object.assign(e, { key, ttl: '', row: { key, value, revision, expires: ttl && performance.now() + ttl } })
+  Object.assign(e, { key, ttl: '', unsaved: false, row: { key, value, revision, expires: ttl && performance.now() + ttl } })
   return `Saved as revision ${revision}.`
 }
 
@@ -126,15 +135,15 @@ export function editorView(onWritten) {
   const e = editor
   if (!e || (e.key && !mayRead(e.key))) return null
   const writable = !e.key || mayWrite(e.key)
-  return h('form.card.editor', { tabindex: -1, onsubmit: () => attempt(e, () => save(e).finally(onWritten)) },
-    h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => { editor = null })),
+  return h('form.card.editor', { tabindex: -1, onsubmit: () => attempt(e, () => save(e)).then(onWritten) },
+    h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => { if (mayDiscard()) editor = null })),
     (e.row || !e.key) && h('div', valueView(e, writable), writable && h('div.row',
-      field('Expires in', e, 'ttl', { placeholder: e.row?.expires ? 'as before; 30s, 7d, never' : 'never; 30s, 5m, 7d' }),
-      h('button.primary', 'Save'),
+      field('Expires in', e, 'ttl', { readonly: e.busy, placeholder: e.row?.expires ? 'as before; 30s, 7d, never' : 'never; 30s, 5m, 7d' }),
+      h('button.primary', e.busy ? 'Saving…' : 'Save'),
       e.row && button('Delete…', () => propose(deleteKey(e, onWritten))))),
     errorBox(e.error),
     !e.busy && e.newestRevision > e.row?.revision
-      ? h('div.box.warning', h('p', 'This key was changed or deleted after you opened it.'), button('Discard this and load it again', () => openKey(e.key)))
+      ? h('div.box.warning', h('p', 'This key was changed or deleted after you opened it.'), button('Discard this and load it again', () => load(e.key)))
       : e.result && h('p.box.good', { role: 'status' }, e.result))
 }
 
@@ -145,8 +154,8 @@ function valueView(e, writable) {
       : field('Key', e, 'name', { required: true }),
     choice('Format', Object.keys(formats), e.format, format => attempt(e, () => showAs(e, format))),
     h('textarea', {
-      'aria-label': 'Value', rows: 10, spellcheck: 'false', autocapitalize: 'off', readonly: !writable, value: e.text,
-      oninput: event => Object.assign(e, { text: event.target.value, edited: true, result: '' }),
+      'aria-label': 'Value', rows: 10, spellcheck: 'false', autocapitalize: 'off', readonly: !writable || e.busy, value: e.text,
+      oninput: event => Object.assign(e, { text: event.target.value, edited: true, unsaved: true, result: '' }),
     }),
   ]
 }

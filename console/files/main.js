@@ -44,7 +44,7 @@ function signInView() {
   }
   return h('form.card.narrow', { onsubmit: submit },
     h('h1', 'Sign in'),
-    user.expired && h('p.box.warning', 'Your sign-in has ended. Sign in again to continue.'),
+    user.expired && h('p.box.warning', 'Your sign-in has ended, or this node cannot check it because it is cut off from the majority. Sign in again to continue.'),
     field('Token', state, 'token', { type: 'password', required: true, autofocus: true, autocomplete: 'current-password' }),
     h('p', h('button.primary', 'Sign in with this token')),
     h('p.muted', 'You see what the token allows. To get one that allows everything:'),
@@ -82,4 +82,5 @@ userEvents.addEventListener('change', () => {
   openPage()
 })
 setInterval(redraw, 1000) // times to live count down
+setInterval(() => user.expired && loadUser().catch(() => {}), 5000) // the majority may be back
 attempt(loadUser)
