@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
@@ -43,99 +44,105 @@ func openRows(s *slowReplies, view *store.View) *Rows {
 // TestSlowListingEndsWhenMemoryIsShort: a listing to a slow client continues while there is memory
 // for the old rows. Then it ends with an error, and not with missing rows.
 func TestSlowListingEndsWhenMemoryIsShort(t *testing.T) {
-	const size = 10 << 10
-	m, put := rowsOfMachine(t, 100, size)
-	b := budget.New(1 << 20)
-	s := newSlowReplies(b, m.View)
-	slow := openRows(s, m.View())
-	defer slow.Close()
-	if _, more, err := slow.Next(); !more || err != nil {
-		t.Fatal(more, err)
-	}
-	for i := range 20 {
-		put(fmt.Sprintf("%04d", i))
-	}
-	s.check()
-	if slow.view.Load() == nil || b.Used() < 20*size {
-		t.Fatalf("20 rows were replaced: %d bytes are counted, view taken away: %v", b.Used(), slow.view.Load() == nil)
-	}
-	young := openRows(s, m.View())
-	defer young.Close()
-	for i := range 45 {
-		put(fmt.Sprintf("%04d", i))
-	}
-	s.check()
-	if slow.view.Load() != nil || young.view.Load() == nil {
-		t.Fatalf("65 and 45 rows were replaced since: views taken away: old %v, young %v", slow.view.Load() == nil, young.view.Load() == nil)
-	}
-	count, err := 0, error(nil)
-	for more := true; more; count++ {
-		_, more, err = slow.Next()
-	}
-	if wire.AsError(err).Code != wire.CodeOverloaded || count > 10 {
-		t.Errorf("the listing ended after %d more rows with %v", count, err)
-	}
-	slow.Close()
-	young.Close()
-	s.check()
-	if b.Used() != 0 {
-		t.Errorf("%d bytes are still counted", b.Used())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const size = 10 << 10
+		m, put := rowsOfMachine(t, 100, size)
+		b := budget.New(1 << 20)
+		s := newSlowReplies(b, m.View)
+		slow := openRows(s, m.View())
+		defer slow.Close()
+		if _, more, err := slow.Next(); !more || err != nil {
+			t.Fatal(more, err)
+		}
+		for i := range 20 {
+			put(fmt.Sprintf("%04d", i))
+		}
+		s.check()
+		if slow.view.Load() == nil || b.Used() < 20*size {
+			t.Fatalf("20 rows were replaced: %d bytes are counted, view taken away: %v", b.Used(), slow.view.Load() == nil)
+		}
+		young := openRows(s, m.View())
+		defer young.Close()
+		for i := range 45 {
+			put(fmt.Sprintf("%04d", i))
+		}
+		s.check()
+		if slow.view.Load() != nil || young.view.Load() == nil {
+			t.Fatalf("65 and 45 rows were replaced since: views taken away: old %v, young %v", slow.view.Load() == nil, young.view.Load() == nil)
+		}
+		count, err := 0, error(nil)
+		for more := true; more; count++ {
+			_, more, err = slow.Next()
+		}
+		if wire.AsError(err).Code != wire.CodeOverloaded || count > 10 {
+			t.Errorf("the listing ended after %d more rows with %v", count, err)
+		}
+		slow.Close()
+		young.Close()
+		s.check()
+		if b.Used() != 0 {
+			t.Errorf("%d bytes are still counted", b.Used())
+		}
+	})
 }
 
 // TestSlowBatchLosesUnsentValuesWhenMemoryIsShort: writes keep their results, and gets that were
 // not sent yet fail as not applied.
 func TestSlowBatchLosesUnsentValuesWhenMemoryIsShort(t *testing.T) {
-	m, put := rowsOfMachine(t, 100, 10<<10)
-	r := &Replica{slow: newSlowReplies(budget.New(1<<20), m.View)}
-	row, _ := m.View().Get([]byte("0000"))
-	results := r.newResults([]wire.BatchResult{
-		{Index: 0, Status: 201, Outcome: wire.Applied}, {Index: 1, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
-		{Index: 2, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
-	}, m.View())
-	defer results.Close()
-	first, _ := results.Next()
-	for i := range 100 {
-		put(fmt.Sprintf("%04d", i))
-	}
-	r.slow.check()
-	second, _ := results.Next()
-	third, more := results.Next()
-	if first.Outcome != wire.Applied || second.Outcome != wire.NotApplied || second.Value != nil || !more || third.Index != 2 || third.Problem == nil {
-		t.Errorf("results: %+v, %+v, %+v", first, second, third)
-	}
-	if _, more = results.Next(); more {
-		t.Error("there is a result too many")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m, put := rowsOfMachine(t, 100, 10<<10)
+		r := &Replica{slow: newSlowReplies(budget.New(1<<20), m.View)}
+		row, _ := m.View().Get([]byte("0000"))
+		results := r.newResults([]wire.BatchResult{
+			{Index: 0, Status: 201, Outcome: wire.Applied}, {Index: 1, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
+			{Index: 2, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
+		}, m.View())
+		defer results.Close()
+		first, _ := results.Next()
+		for i := range 100 {
+			put(fmt.Sprintf("%04d", i))
+		}
+		r.slow.check()
+		second, _ := results.Next()
+		third, more := results.Next()
+		if first.Outcome != wire.Applied || second.Outcome != wire.NotApplied || second.Value != nil || !more || third.Index != 2 || third.Problem == nil {
+			t.Errorf("results: %+v, %+v, %+v", first, second, third)
+		}
+		if _, more = results.Next(); more {
+			t.Error("there is a result too many")
+		}
+	})
 }
 
 // TestSlowValueIsCounted: the value of a get whose client does not read is taken from the budget.
 // If it does not fit the connection is closed.
 func TestSlowValueIsCounted(t *testing.T) {
-	m, _ := rowsOfMachine(t, 1, 1)
-	b := budget.New(1 << 20)
-	s := newSlowReplies(b, m.View)
-	var deadline time.Time
-	fits := s.begin(&slowReply{w: deadlineNoter{at: &deadline}, size: 100 << 10})
-	large := s.begin(&slowReply{w: deadlineNoter{at: &deadline}, size: 1 << 20})
-	if s.check(); b.Used() != 0 && fits.checks < 2 {
-		t.Errorf("%d bytes are counted for replies that may be prompt", b.Used())
-	}
-	s.check()
-	if b.Used() != 100<<10 {
-		t.Errorf("%d bytes are counted, want those of the value that fits", b.Used())
-	}
-	if deadline.IsZero() || time.Until(deadline) > 0 {
-		t.Error("the connection of the other one is not cut")
-	}
-	large.end()
-	fits.end()
-	if b.Used() != 0 {
-		t.Errorf("%d bytes are still counted", b.Used())
-	}
-	if !deadline.IsZero() {
-		t.Error("the connection can't be used again")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := rowsOfMachine(t, 1, 1)
+		b := budget.New(1 << 20)
+		s := newSlowReplies(b, m.View)
+		var deadline time.Time
+		fits := s.begin(&slowReply{w: deadlineNoter{at: &deadline}, size: 100 << 10})
+		large := s.begin(&slowReply{w: deadlineNoter{at: &deadline}, size: 1 << 20})
+		if s.check(); b.Used() != 0 && fits.checks < 2 {
+			t.Errorf("%d bytes are counted for replies that may be prompt", b.Used())
+		}
+		s.check()
+		if b.Used() != 100<<10 {
+			t.Errorf("%d bytes are counted, want those of the value that fits", b.Used())
+		}
+		if deadline.IsZero() || time.Until(deadline) > 0 {
+			t.Error("the connection of the other one is not cut")
+		}
+		large.end()
+		fits.end()
+		if b.Used() != 0 {
+			t.Errorf("%d bytes are still counted", b.Used())
+		}
+		if !deadline.IsZero() {
+			t.Error("the connection can't be used again")
+		}
+	})
 }
 
 // deadlineNoter is a ResponseWriter that has write deadlines, and nothing else.

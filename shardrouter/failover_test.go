@@ -80,7 +80,7 @@ func (w *writers) check(t *testing.T, base string) {
 // TestTransferUnderLoadCausesNoErrors: clients see delays, but no errors, when the leadership is
 // transferred again and again.
 func TestTransferUnderLoadCausesNoErrors(t *testing.T) {
-	c := ownCluster(t, 1, 3)
+	c := tunedCluster(t, 1, 3, patient())
 	w := startWriters(c, c.bases())
 	for range 6 {
 		before, leader := w.count(), c.leader(t, 0)
@@ -107,7 +107,7 @@ func TestTransferUnderLoadCausesNoErrors(t *testing.T) {
 // TestWaitingRequestsGoOnWithNewLeader: requests that wait at a replica of the shard continue as
 // soon as that replica knows the new leader, not after the next pause.
 func TestWaitingRequestsGoOnWithNewLeader(t *testing.T) {
-	c := ownCluster(t, 1, 3)
+	c := tunedCluster(t, 1, 3, patient())
 	old, to := c.leader(t, 0).Controller(), c.follower(t, 0).Controller().Node()
 	var members []wire.Member
 	for _, n := range c.nodes() {

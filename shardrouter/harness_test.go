@@ -115,7 +115,14 @@ func sharedCluster(t *testing.T) *cluster {
 // ownCluster is a cluster that the test may break.
 func ownCluster(t *testing.T, shards, replicas int) *cluster {
 	t.Helper()
-	c := openCluster(t, t.TempDir(), shards, replicas, quick())
+	return tunedCluster(t, shards, replicas, quick())
+}
+
+// tunedCluster is ownCluster with other timings. A transfer of leadership, for example, fails after
+// one election timeout.
+func tunedCluster(t *testing.T, shards, replicas int, tuning controller.Tuning) *cluster {
+	t.Helper()
+	c := openCluster(t, t.TempDir(), shards, replicas, tuning)
 	t.Cleanup(func() {
 		if err := c.close(); err != nil {
 			t.Log("closing the cluster:", err)

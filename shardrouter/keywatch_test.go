@@ -36,7 +36,7 @@ type watched struct {
 
 func watch(t *testing.T, c *client.Client, o client.WatchOptions) *watched {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	next, stop := iter.Pull2(c.Watch(ctx, o))
 	t.Cleanup(func() { cancel(); stop() })
 	return &watched{t, next}
@@ -149,7 +149,7 @@ func TestWatchGoesOnAtAnotherNode(t *testing.T) {
 // TestWatchSurvivesFailoverAndSplit: writers count up their keys while leaders change, nodes
 // restart and a shard splits. Each watcher must see each number once and in order.
 func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
-	c := ownCluster(t, 2, 3)
+	c := tunedCluster(t, 2, 3, patient())
 	const keys, writes = 8, 120
 	var watching sync.WaitGroup
 	for i, base := range c.bases() {

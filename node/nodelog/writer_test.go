@@ -57,15 +57,17 @@ func pass(d time.Duration) {
 func notice(lines uint64) []byte { return fmt.Appendf(nil, "%d dropped\n", lines) }
 
 func TestTextIsOutWhenWriteReturns(t *testing.T) {
-	out := &output{room: -1}
-	w := NewWriter(out, notice, nil)
-	defer w.Close(time.Minute)
-	for i := range 100 {
-		fmt.Fprintln(w, i)
-		if text := out.take(); text != fmt.Sprintln(i) {
-			t.Errorf("after line %d was written the output got %q", i, text)
+	synctest.Test(t, func(t *testing.T) {
+		out := &output{room: -1}
+		w := NewWriter(out, notice, nil)
+		defer w.Close(time.Minute)
+		for i := range 100 {
+			fmt.Fprintln(w, i)
+			if text := out.take(); text != fmt.Sprintln(i) {
+				t.Errorf("after line %d was written the output got %q", i, text)
+			}
 		}
-	}
+	})
 }
 
 // A pipe that nobody reads: the callers go on, the queue is bounded, and the number of lost lines
