@@ -39,8 +39,8 @@ func (r Report) findings() []Finding {
 
 // finding names the reply that makes the violation visible.
 func (k *KeyReport) finding() Finding {
-	last := lastReturned(k.violating())
-	if last == nil || !k.timeKnown() {
+	last := k.VisibleWith()
+	if last == nil {
 		return Finding{UnknownTime, fmt.Sprintf("key %s: its operations are not linearizable", format.Quote(k.Key))}
 	}
 	return Finding{last.Return, fmt.Sprintf("key %s: not linearizable from this reply to client %d on: %s", format.Quote(k.Key), last.Client, last)}

@@ -72,6 +72,15 @@ func (k *KeyReport) timeKnown() bool {
 	return k.Prefix != nil || k.Verdict != Linearizable && k.visibleAt != UnknownTime
 }
 
+// VisibleWith returns the operation whose reply makes the violation visible, or nil if that is not
+// known.
+func (k *KeyReport) VisibleWith() *Operation {
+	if !k.timeKnown() {
+		return nil
+	}
+	return lastReturned(k.violating())
+}
+
 // Report is the verdict on a history.
 type Report struct {
 	Verdict    Verdict
@@ -98,4 +107,6 @@ type Report struct {
 	Details string
 	// Files are other files of the run, such as logs: paths relative to the report's directory.
 	Files []string
+	// Film is the film of the run, if there is one: a path relative to the report's directory.
+	Film string
 }
