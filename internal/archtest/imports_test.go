@@ -52,18 +52,19 @@ func importRules() map[string]importRule {
 		"nodedisk":  {none, []string{"github.com/hashicorp/go-msgpack/v2", "go.etcd.io/bbolt"}},
 		"commitlog": {[]string{"linearizability", "store"}, none},
 		// network: to find free ports; nothing of the simulator
-		"jepsen-lite":         {[]string{"access", "client", "linearizability", "workload", "wire", "network", "internal/testrun", "nodedisk", "commitlog", "jepsen-lite/faultfs", "jepsen-lite/netns", "jepsen-lite/dockernet"}, none},
+		"jepsen-lite":         {[]string{"access", "client", "film", "linearizability", "workload", "wire", "network", "internal/testrun", "nodedisk", "commitlog", "jepsen-lite/faultfs", "jepsen-lite/netns", "jepsen-lite/dockernet"}, none},
 		"jepsen-lite/faultfs": {none, []string{"github.com/hanwen/go-fuse/v2"}},
 		// network: to dial across a cut; sys: to do so in another namespace
 		"jepsen-lite/netns":     {[]string{"network"}, []string{"golang.org/x/sys"}},
 		"jepsen-lite/dockernet": {[]string{"jepsen-lite/netns"}, none},
 		"workload":              {[]string{"archive", "client", "client/lock", "linearizability", "linearizability/transactions", "wire"}, none},
-		"sim":                   {[]string{"internal/atomicfile", "client", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
+		"sim":                   {[]string{"internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
 		"sim/protocol":          {none, none},
 		"cmd/kvsim":             {[]string{"sim/kvsim"}, none},
-		"cmd/jepsen-lite":       {[]string{"jepsen-lite/cluster", "jepsen-lite/faultfs", "jepsen-lite/growth", "jepsen-lite/nemesis", "jepsen-lite/trial", "internal/cli", "internal/testrun"}, nil},
+		"cmd/jepsen-lite":       {[]string{"film", "jepsen-lite/cluster", "jepsen-lite/faultfs", "jepsen-lite/growth", "jepsen-lite/nemesis", "jepsen-lite/trial", "internal/cli", "internal/testrun"}, nil},
 		// what sim and jepsen-lite share: the folder of a run holds a history
 		"internal/testrun":    {[]string{"linearizability"}, none},
+		"film":                {[]string{"internal/testrun", "linearizability"}, none},
 		"internal/wasmbuild":  {[]string{"internal/atomicfile"}, none},
 		"internal/archtest":   {none, none},
 		"internal/atomicfile": {none, none},

@@ -44,6 +44,7 @@ func readOnlyTables() map[string]string {
 		"cmd/kvorum.otherFlags":                       "a table of words",
 		"linearizability.reportTemplate":              "an embedded file",
 		"internal/wasmbuild/wasm.files":               "embedded files",
+		"film.pageFiles":                              "embedded files",
 		"sim/mutants.files":                           "embedded patches",
 		"linearizability/transactions.reportTemplate": "an embedded file",
 	}
