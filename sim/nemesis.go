@@ -109,7 +109,7 @@ func (x *nemesis) inject(index int, f *schedule.Fault, on *Node) {
 	}
 	inj := &injection{fault: f, index: index, nodes: x.resolve(f.Nodes, on), draw: x.simulation.stream("fault", index)}
 	x.simulation.logEvent("fault %s begins", label(f, inj.nodes))
-	window := x.annotateNodes(f.ID, inj.nodes)
+	window := allOf([]func(){x.annotateNodes(f.ID, inj.nodes), x.simulation.recordFault(f.ID, class.line, inj.nodes)})
 	end := class.inject(x, inj)
 	if end == nil {
 		return

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/sim/disk"
 )
 
@@ -170,6 +171,7 @@ func (x *nemesis) pauseNodes(nodes []*Node) (end func()) {
 			n.pauseCount++
 			n.excused = true // a process that was just stopping may need longer
 			n.machine.Pause()
+			x.simulation.record(film.Subject{State: film.Paused, Node: n.Name}, true)
 			startCounts[n] = n.startCount
 		}
 	}
@@ -180,6 +182,7 @@ func (x *nemesis) pauseNodes(nodes []*Node) (end func()) {
 			}
 			if n.pauseCount--; n.pauseCount == 0 {
 				n.machine.Resume()
+				x.simulation.record(film.Subject{State: film.Paused, Node: n.Name}, false)
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/vnet"
 )
@@ -93,6 +94,7 @@ func (x *nemesis) applyLinkRules() {
 			}
 			if l := w.network.Link(a, b); l.Conditions() != c {
 				l.Set(c)
+				w.record(film.Subject{State: film.Cut, Node: a.Name, Peer: b.Name}, c.Cut || c.Clogged)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
@@ -119,6 +120,7 @@ func (n *Node) start() {
 	n.pauseCount, n.disturbedUntil, n.diskHangsUntil, n.excused = 0, 0, 0, false
 	n.disk.Put(strings.TrimPrefix(schedule.SecretFile, "/"), []byte(clusterSecret))
 	n.host.Start()
+	w.record(film.Subject{State: film.Down, Node: n.Name}, false)
 	w.starts[n.Name] = append(w.starts[n.Name], int64(w.timeline.Now()))
 	w.monitor.started(n)
 	c := machine.Config{
@@ -150,6 +152,7 @@ func (w *Simulation) startMachine(c machine.Config) *machine.Machine {
 func (n *Node) exited(code int, err error) {
 	n.up = false
 	n.host.Crash(false)
+	n.recordDown(fmt.Sprintf("exits with code %d", code))
 	n.simulation.logEvent("%s exited with code %d", n.Name, code)
 	if n.panicked() && !n.beyondRaft { // a panic is always an error
 		n.simulation.fail("exit", fmt.Sprintf("%s ended with a panic: %s", n.Name, n.lastOutput))
@@ -193,6 +196,7 @@ func (n *Node) crash(power bool, plan disk.Plan) disk.Loss {
 	if power {
 		loss = n.disk.Crash(plan, n.simulation.stream("crash/"+n.Name, n.startCount))
 	}
+	n.recordCrash(power, loss)
 	n.simulation.monitor.crashed(n)
 	n.simulation.logEvent("%s crashed, power %t, lost %+v", n.Name, power, loss)
 	return loss
@@ -253,6 +257,7 @@ func (n *Node) readLogLine(line []byte) {
 	if entry.Shard != nil {
 		if strings.HasPrefix(entry.Msg, "deleted a replica") {
 			n.simulation.monitor.tap.Removed(uint32(*entry.Shard), entry.Replica)
+			n.recordLeader(*entry.Shard, false)
 		}
 		n.readReplicaLog(*entry.Shard, entry.Msg)
 		n.simulation.nemesis.event(n, onLog, *entry.Shard, string(line))
@@ -266,8 +271,10 @@ func (n *Node) readReplicaLog(shard int, message string) {
 	switch message {
 	case "entering leader state":
 		n.leads[shard] = true
+		n.recordLeader(shard, true)
 	case "entering follower state", "entering candidate state":
 		n.leads[shard] = false
+		n.recordLeader(shard, false)
 	case "leads the shard":
 		if old := n.simulation.leaders[shard]; old != nil && old != n {
 			n.simulation.reach("another leader")

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/machine"
@@ -88,6 +89,7 @@ type Result struct {
 	Annotations []lin.Annotation `json:"-"`
 	Commits     []lin.Commit     `json:"-"`
 	Report      *lin.Report      `json:"-"`
+	Film        *film.Run        `json:"-"`
 }
 
 // Oracles lists the oracles that failed, each once, the first one first.
@@ -252,6 +254,7 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 	default:
 		r.Verdict = Good
 	}
+	r.Film = w.film(r)
 	return r
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
@@ -39,14 +40,16 @@ type Simulation struct {
 	reached         map[string]int // rare situations that occurred, by name
 	machines        int            // number of machines started so far
 	// hash of the memories of machines that have ended for good
-	memoryHash hash.Hash
-	plainLinks map[[2]*vnet.Host]vnet.Conditions // conditions of the network without faults
-	clients    []*client
-	clockStops []clockStop        // when clocks of nodes stood still
-	starts     map[string][]int64 // by node: when it was started
-	ended      bool               // the run is over; later failures do not count
-	stopped    bool               // the oracle Options.Until has failed
-	found      map[string]bool    // texts of Options.Find that were found
+	memoryHash   hash.Hash
+	plainLinks   map[[2]*vnet.Host]vnet.Conditions // conditions of the network without faults
+	clients      []*client
+	clockStops   []clockStop        // when clocks of nodes stood still
+	starts       map[string][]int64 // by node: when it was started
+	ended        bool               // the run is over; later failures do not count
+	stopped      bool               // the oracle Options.Until has failed
+	found        map[string]bool    // texts of Options.Find that were found
+	recorder     film.Recorder
+	filmFailures []film.Failure // failures with their evidence
 }
 
 // Failure is an error that an oracle has found.
@@ -85,6 +88,7 @@ func newSimulation(s *schedule.Schedule, o Options) *Simulation {
 		n := &Node{Name: schedule.NodeName(i), simulation: w, disk: disk.New(), clock: machine.NewClock(), leads: map[int]bool{}}
 		n.host = w.network.AddHost(n.Name)
 		n.disk.Watch = n.watchDisk
+		n.recordDown("is not switched on yet")
 		w.nodes = append(w.nodes, n)
 	}
 	w.skew()
@@ -158,6 +162,7 @@ func (w *Simulation) failSince(since timeline.Time, oracle, detail string) {
 	}
 	w.failed[oracle]++
 	w.failures = append(w.failures, Failure{oracle, w.now().Seconds(), detail, time.Duration(since).Seconds()})
+	w.recordFailure(cmp.Or(since, w.timeline.Now()), oracle, detail)
 	w.stopped = w.stopped || oracle == w.options.Until
 	w.logEvent("FAIL %s: %s", oracle, detail)
 }

@@ -21,7 +21,7 @@ import (
 )
 
 type campaignCmd struct {
-	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good (default: they are not written). A folder that kvsim wrote before is replaced."`
+	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good, and the films of those that fail (default: they are not written). A folder that kvsim wrote before is replaced."`
 	patched
 	many `embed:""`
 
@@ -94,6 +94,9 @@ func (c *campaignCmd) runSeeds(p *program, l *lab.Lab, patch *lab.Patch, campaig
 			s.Patch = patch
 			if err := lab.WriteSchedule(filepath.Join(c.Out, scheduleOf(s.Seed)), s); err != nil {
 				p.say("%v", err)
+			}
+			if r.Verdict == sim.Failed {
+				p.writeFilm(filepath.Join(c.Out, scheduleOf(s.Seed)), r.Film)
 			}
 		}
 		return true

@@ -82,6 +82,14 @@ func TestPlantedBugIsFoundShrunkAndReplayed(t *testing.T) {
 	if third["trace"] != again["trace"] || third["memory"] != again["memory"] || !strings.Contains(said, "the same run, bit for bit") {
 		t.Error("the replay was another run")
 	}
+	for _, name := range []string{"kill.film.html", "small.film.html", "again/film.html"} {
+		page, err := os.ReadFile(at(name))
+		for _, text := range []string{`"check":"` + oracle, "leads shard 0 in term", "votes for n", "answers client"} {
+			if !strings.Contains(string(page), text) {
+				t.Errorf("%s does not have %s (%v)", name, text, err)
+			}
+		}
+	}
 }
 
 func (c shell) schedule(name string) *schedule.Schedule {

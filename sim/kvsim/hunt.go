@@ -16,7 +16,7 @@ import (
 
 type huntCmd struct {
 	Patch string `required:"" placeholder:"FILE" help:"Unified diff that plants the bug. Paths begin with a/ and are relative to the project, or continue with a dependency's import path."`
-	Out   string `placeholder:"FILE" help:"File for the schedule of the seed that found the bug (default: it is not written). An existing schedule is replaced."`
+	Out   string `placeholder:"FILE" help:"File for the schedule of the seed that found the bug (default: it is not written). An existing schedule is replaced. The film is written beside it."`
 	many  `embed:""`
 
 	Without []string `sep:"," placeholder:"ORACLE,..." help:"Checks to switch off, to see whether the others find the bug too (names: kvsim oracles)."`
@@ -99,6 +99,7 @@ func (c *huntCmd) report(p *program, k lab.HuntResult) error {
 	if err := lab.WriteSchedule(c.Out, k.Schedule); err != nil {
 		return err
 	}
+	p.writeFilm(c.Out, k.Film)
 	p.say("run it again:    %s replay %s --patch %s", p.name, c.Out, c.Patch)
 	p.say("make it shorter: %s shrink %s --patch %s", p.name, c.Out, c.Patch)
 	return nil

@@ -76,6 +76,7 @@ func (c *mutantsCmd) huntAll(h *hunter, list []mutants.Mutant, campaign lab.Camp
 		if s := k.Small; s != nil {
 			h.p.say("  shorter schedule for %s: %d faults, %d operations, %d bytes, after %d runs in %.0f s", s.Oracle, s.Faults, s.Operations, s.Bytes, s.Runs, s.Seconds)
 		}
+		k.Film = nil // save memory: there are more than 100 bugs
 		hunts = append(hunts, k)
 		if h.p.ctx.Err() != nil {
 			break

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/internal/cli"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
@@ -20,7 +21,7 @@ import (
 
 type runCmd struct {
 	Seed uint64 `required:"" help:"Seed of the run."`
-	Out  string `placeholder:"DIR" help:"Folder for the report, the log, the history and the schedule (default kvsim-SEED). A folder that kvsim wrote before is replaced."`
+	Out  string `placeholder:"DIR" help:"Folder for the film, the report, the log, the history and the schedule (default kvsim-SEED). A folder that kvsim wrote before is replaced."`
 	patched
 	runFlags `embed:""`
 }
@@ -131,6 +132,7 @@ func (p *program) printResult(r *lab.Record, out string) {
 		p.say("  the run had faults that Raft does not tolerate (%s), so this verdict proves nothing", listed(r.Beyond))
 	}
 	p.say("written to %s", out)
+	p.say("see the film:    %s", filepath.Join(out, film.File))
 	if r.Verdict != sim.Good {
 		p.say("look at:         %s", filepath.Join(out, lab.ReportFolder, "index.html"))
 		p.say("run it again:    %s replay %s%s", p.name, out, option(r.Patch))

@@ -64,6 +64,7 @@ func (c Campaign) run(ctx context.Context, one func(*schedule.Schedule) *sim.Res
 				if c.Done != nil && !c.Done(s, r) {
 					enough = true
 				}
+				r.Film = nil // only Done gets it
 				mu.Unlock()
 			}
 		})

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/internal/testrun"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
@@ -36,6 +37,11 @@ const (
 	markFile   = ".kvsim" // marks a folder that kvsim wrote and may replace
 )
 
+// FilmOf is the name of the film beside a schedule file.
+func FilmOf(scheduleFile string) string {
+	return strings.TrimSuffix(scheduleFile, ".json") + "." + film.File
+}
+
 // Folder is the output folder of one run. The files of an earlier run stay until this one has
 // ended.
 type Folder struct {
@@ -49,11 +55,11 @@ type Kind []string
 
 // OfRun is the folder of one run.
 func OfRun() Kind {
-	return Kind{ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportFolder, ReadmeFile, ShrunkFile, unfinished}
+	return Kind{ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportFolder, ReadmeFile, ShrunkFile, film.File, FilmOf(ShrunkFile), unfinished}
 }
 
-// OfCampaign is a folder with the schedules that failed.
-func OfCampaign() Kind { return Kind{"seed-*.json"} }
+// OfCampaign is a folder with the schedules that failed, and their films.
+func OfCampaign() Kind { return Kind{"seed-*.json", FilmOf("seed-*.json")} }
 
 // OfHunts is a folder with the schedules that found planted bugs, each named after its patch.
 func OfHunts() Kind { return Kind{"*.json"} }
@@ -134,6 +140,7 @@ func readme(path string, r *Record) string {
 		patch = " --patch " + r.Patch.Path
 	}
 	return fmt.Sprintf(`Seed %d: %s
+See the film:                    %[3]s/%[11]s
 Look at the report:              %[3]s/%[5]s/index.html
 Run it again:                    kvsim replay %[3]s%[4]s
 Make it shorter, if it fails:    kvsim shrink %[3]s%[4]s
@@ -143,16 +150,16 @@ Make it shorter, if it fails:    kvsim shrink %[3]s%[4]s
 %[8]s: the log of all nodes and of the simulation
 %[9]s: the operations of the clients
 %[10]s: the writes that the nodes committed
-`, r.Seed, cmp.Or(r.Reason(), "good"), path, patch, ReportFolder, ScheduleFile, ResultFile, LogFile, HistoryFile, CommitsFile)
+`, r.Seed, cmp.Or(r.Reason(), "good"), path, patch, ReportFolder, ScheduleFile, ResultFile, LogFile, HistoryFile, CommitsFile, film.File)
 }
 
-// Finish writes the result, the history and the report, and replaces the files of an earlier run.
+// Finish writes the result, history, report and film, and replaces the files of an earlier run.
 func (f *Folder) Finish(s *schedule.Schedule, r *Record) error {
 	history := lin.History{Model: lin.Kvorum, Operations: r.History, Annotations: r.Annotations}
 	report := *r.Report
 	// a run can fail although its history is linearizable
 	report.Headline, report.Details = r.Reason(), besides(s, r)
-	report.Findings = findings(r)
+	report.Findings, report.Film = findings(r), "../"+film.File
 	if err := errors.Join(
 		f.text.Flush(), f.log.Close(),
 		f.write(ReadmeFile, func(w io.Writer) error { return writeString(w, readme(f.path, r)) }),
@@ -163,6 +170,7 @@ func (f *Folder) Finish(s *schedule.Schedule, r *Record) error {
 		}),
 		f.write(HistoryFile, func(w io.Writer) error { return testrun.WriteHistory(w, history) }),
 		f.write(CommitsFile, func(w io.Writer) error { return writeCommits(w, r.Result) }),
+		r.Film.WriteFile(filepath.Join(f.path, unfinished, film.File)),
 		lin.WriteReport(context.Background(), filepath.Join(f.path, unfinished, ReportFolder), history, report),
 	); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -37,6 +38,7 @@ type HuntResult struct {
 
 	Small    *Small             `json:"small,omitempty"`
 	Schedule *schedule.Schedule `json:"-"`
+	Film     *film.Run          `json:"-"`
 }
 
 // Small is the result of making a schedule that found a bug shorter.
@@ -90,7 +92,7 @@ func hunt(ctx context.Context, one func(*schedule.Schedule) *sim.Result, plainPa
 		passes, err := plainPasses(s)
 		cpu += cpuSeconds() - before // without the time for the program without the patch
 		if passes && err == nil {
-			found, k.Schedule = r, s
+			found, k.Schedule, k.Film = r, s, r.Film
 		}
 		failure = err
 		return found == nil && failure == nil // continue if the patch is not the cause

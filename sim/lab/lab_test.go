@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -31,7 +32,7 @@ func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
 		if s, err := ReadSchedule(path); err != nil || s.Seed != seed {
 			t.Errorf("%s: the schedule is %v, %v", when, s, err)
 		}
-		want := append([]string{markFile, ReadmeFile, CommitsFile, HistoryFile, LogFile, ReportFolder, ResultFile, ScheduleFile}, others...)
+		want := append([]string{markFile, ReadmeFile, CommitsFile, film.File, HistoryFile, LogFile, ReportFolder, ResultFile, ScheduleFile}, others...)
 		var names []string
 		for _, e := range must(os.ReadDir(path)) {
 			names = append(names, e.Name())
@@ -41,7 +42,7 @@ func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
 		}
 	}
 	over := func() *Record {
-		return NewRecord(&sim.Result{Verdict: sim.Good, Report: &lin.Report{Verdict: lin.Linearizable}}, nil)
+		return NewRecord(&sim.Result{Verdict: sim.Good, Film: &film.Run{}, Report: &lin.Report{Verdict: lin.Linearizable}}, nil)
 	}
 	first := begin(1)
 	if _, err := ReadSchedule(path); err == nil || !strings.Contains(err.Error(), "name "+filepath.Join(path, unfinished)) {

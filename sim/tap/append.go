@@ -11,6 +11,7 @@ func (s *shard) termOf(q *request) *termState {
 		s.leaderSeen(t)
 	}
 	if t.leader != q.from {
+		s.explain(append(s.election(t.leader, q.Term), s.election(q.from, q.Term)...), "%s and %s are both leader in term %d", t.leader, q.from, q.Term)
 		s.fail("raft-one-leader", "%s and %s both lead in term %d: %s", t.leader, q.from, q.Term, q)
 	}
 	return t
@@ -20,6 +21,7 @@ func (s *shard) termOf(q *request) *termState {
 func (s *shard) leaderSeen(t *termState) {
 	s.tap.reach("leader elected")
 	if !s.hasElected(t.leader, t.term) {
+		s.explain(s.election(t.leader, t.term), "%s is leader in term %d without the votes of a majority", t.leader, t.term)
 		s.fail("raft-election", "%s leads in term %d with %s", t.leader, t.term, s.votesText(t.leader, t.term))
 	}
 	if s.voteWasSplit(t) {
@@ -107,6 +109,7 @@ func (s *shard) recordEntry(e *logEntry, previous uint64, q *request) {
 		return
 	}
 	if !k.entry.same(e) {
+		s.explain([]proof{sendsEntry(e.Index, e.Term), s.tap.isCurrent}, "%s and %s sent different log entries with number %d and term %d", q.from, k.by, e.Index, e.Term)
 		s.fail("raft-log-matching", "two entries at index %d and term %d: type %d with %d bytes sent by %s, type %d with %d bytes in %s", e.Index, e.Term, k.entry.Type, len(k.entry.Data), k.by, e.Type, len(e.Data), q)
 	}
 	if k.previous != previous {
@@ -129,6 +132,7 @@ func (s *shard) recordLeaderLog(t *termState, q *request, index, term uint64) {
 	t.log[index] = term
 	t.lastSent = max(t.lastSent, index)
 	if d, ok := s.committed[index]; ok && d.term != term && t.term > d.leaderTerm {
+		s.explain([]proof{storesEntry("", index, d.leaderTerm), s.tap.isCurrent}, "The leader %s has another log entry %d than the one that was committed", q.from, index)
 		s.fail("raft-committed-changed", "entry %d of term %d was committed in term %d, and the leader of term %d has one of term %d there: %s", index, d.term, d.leaderTerm, t.term, term, q)
 	}
 }

@@ -33,6 +33,7 @@ type direction struct {
 	sent, arrived int64
 	parts         []part // parts that have not arrived completely
 	whole         int64  // number of arrived bytes that belong to complete parts
+	underWay      []underWay
 }
 
 // part is a message or a snapshot.
@@ -85,11 +86,11 @@ func (c *connection) sentBytes(back bool, b []byte) {
 
 // cameEncrypted counts encrypted bytes that have arrived.
 func (c *connection) cameEncrypted(back bool, n int) {
-	d, plain := &c.there, c.tls.there.came(n)
+	d, encrypted := &c.there, &c.tls.there
 	if back {
-		d, plain = &c.back, c.tls.back.came(n)
+		d, encrypted = &c.back, &c.tls.back
 	}
-	if plain > d.arrived {
+	if plain := encrypted.came(n); plain > d.arrived {
 		d.came(int(plain - d.arrived))
 	}
 }
@@ -160,6 +161,8 @@ func (c *connection) dialer(d *direction) (int, error) {
 		}
 		c.shard = c.tap.shard(c.greeting.shard)
 		return n, nil
+	case c.greeting.kind == kindControl:
+		return c.recordControl(d.buf), nil
 	case c.greeting.kind != kindRaft: // on other connections, only the replies matter
 		return len(d.buf), nil
 	case d.skip > 0:
@@ -187,6 +190,7 @@ func (c *connection) dialer(d *direction) (int, error) {
 		return 0, err
 	}
 	d.kind = -1
+	c.record(q.recorded(), n+int(q.Size))
 	return n, c.requested(q)
 }
 
@@ -257,6 +261,7 @@ func (c *connection) listener(d *direction) (int, error) {
 		// hashicorp/raft sends no name in the reply to InstallSnapshot
 		return 0, fmt.Errorf("%s speaks for %q", q.to, r.ID)
 	}
+	c.record(q.recordedReply(r), n)
 	c.shard.replied(c, q, r, d.err)
 	return n, nil
 }

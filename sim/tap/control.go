@@ -7,22 +7,26 @@ import "encoding/binary"
 const (
 	kindControl       = 3
 	controlFrameBytes = 1 + 4*8
+	controlConfirm    = 1
+	controlReadIndex  = 2
+	controlReply      = 0x80 // added to the kind of the request
 	// its numbers: 1 if a majority has confirmed the leader, the term, and the commit index
-	readIndexReply = 0x82
+	readIndexReply = controlReadIndex | controlReply
 )
 
 // controlled decodes one frame of the node that accepted the connection. It returns its length, or
 // 0 if it is not complete.
 func (c *connection) controlled(b []byte) int {
-	if len(b) < controlFrameBytes {
+	if c.recordControl(b) == 0 {
 		return 0
 	}
-	number := func(i int) uint64 { return binary.BigEndian.Uint64(b[1+8*i:]) }
-	if b[0] == readIndexReply && number(1) == 1 {
-		c.tap.shard(c.greeting.shard).checkReadIndex(c.greeting.to, c.greeting.from, number(2), number(3))
+	if b[0] == readIndexReply && controlNumber(b, 1) == 1 {
+		c.tap.shard(c.greeting.shard).checkReadIndex(c.greeting.to, c.greeting.from, controlNumber(b, 2), controlNumber(b, 3))
 	}
 	return controlFrameBytes
 }
+
+func controlNumber(frame []byte, i int) uint64 { return binary.BigEndian.Uint64(frame[1+8*i:]) }
 
 // checkReadIndex checks the commit index that a leader sends to a follower for its reads. The
 // follower treats it as committed if its own entry with this index is of the leader's term.

@@ -10,6 +10,7 @@ import (
 func (s *shard) audit(name string, image nodedisk.Image) {
 	n := s.node(name)
 	if image.Term < n.term {
+		s.explain([]proof{namesTerm(name, n.term)}, "%s used term %d in a message, but the synced data on its disk has only term %d", name, n.term, image.Term)
 		s.fail("durable-promise", "%s named term %d, and its disk has term %d", name, n.term, image.Term)
 	}
 	s.auditVote(n, image)
@@ -22,6 +23,7 @@ func (s *shard) audit(name string, image nodedisk.Image) {
 		}
 		h := n.log[i]
 		if have, there := image.EntryTerm(i); !there || have != h.term {
+			s.explain([]proof{sendsEntry(i, h.term), storesEntry(name, i, h.term)}, "%s acknowledged log entry %d, but the synced data on its disk does not have it", name, i)
 			s.fail("durable-promise", "%s acknowledged entry %d (term %d), and its disk has term %d there (0: none; log %d to %d, snapshot %d)",
 				name, i, h.term, have, image.First, image.Last, image.SnapshotIndex())
 			return
@@ -53,8 +55,10 @@ func (s *shard) auditVote(n *node, image nodedisk.Image) {
 	// a candidate asks the others before it has stored its own vote
 	case candidate == n.name && !s.leads(n.name, n.lastVoteTerm):
 	case image.VoteTerm < n.lastVoteTerm:
+		s.explainLostVote(n.name, candidate, n.lastVoteTerm)
 		s.fail("durable-promise", "%s voted for %s in term %d, and the vote on its disk is of term %d", n.name, candidate, n.lastVoteTerm, image.VoteTerm)
 	case image.Vote != candidate:
+		s.explainLostVote(n.name, candidate, n.lastVoteTerm)
 		s.fail("durable-promise", "%s voted for %s in term %d, and on its disk for %q", n.name, candidate, n.lastVoteTerm, image.Vote)
 	}
 }

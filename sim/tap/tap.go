@@ -3,6 +3,7 @@ package tap
 import (
 	"fmt"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/nodedisk"
 	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/sim/vnet"
@@ -39,6 +40,9 @@ type Tap struct {
 	reached     map[string]int
 	acks        int           // number of acknowledgements so far
 	now         timeline.Time // time of the current message
+	messages    []*film.Message
+	current     *film.Message // the one that is being checked, or nil
+	explanation explanation
 }
 
 var _ vnet.Tap = (*Tap)(nil)
@@ -72,6 +76,7 @@ func (t *Tap) Sent(number uint64, back bool, b []byte, at timeline.Time) {
 	if c := t.connections[number]; c != nil {
 		c.sentBytes(back, b)
 	}
+	t.current = nil
 }
 
 // message calls Config.Message.
@@ -82,10 +87,11 @@ func (s *shard) message(what Message, from, to string) {
 }
 
 // Arrived implements vnet.Tap.
-func (t *Tap) Arrived(number uint64, back bool, b []byte, _ timeline.Time) {
+func (t *Tap) Arrived(number uint64, back bool, b []byte, at timeline.Time) {
 	c := t.connections[number]
 	switch {
 	case c == nil:
+		return
 	case c.tls != nil:
 		c.cameEncrypted(back, len(b))
 	case back:
@@ -93,6 +99,8 @@ func (t *Tap) Arrived(number uint64, back bool, b []byte, _ timeline.Time) {
 	default:
 		c.there.came(len(b))
 	}
+	c.there.recordArrivals(at)
+	c.back.recordArrivals(at)
 }
 
 // Closed implements vnet.Tap.
@@ -250,7 +258,9 @@ func newShard(t *Tap, number uint32) *shard {
 }
 
 func (s *shard) fail(oracle, format string, a ...any) {
+	s.tap.explanation.shard = &s.number
 	s.tap.fail(oracle, fmt.Sprintf("shard %d: ", s.number)+fmt.Sprintf(format, a...))
+	s.tap.explanation = explanation{}
 }
 
 func (s *shard) node(name string) *node {
@@ -360,6 +370,7 @@ func (s *shard) replied(c *connection, q *request, r *reply, problem string) {
 func (s *shard) checkTerm(name string, term uint64, in string) {
 	n := s.node(name)
 	if term < n.termBeforeStart {
+		s.explain([]proof{namesTerm(name, n.termBeforeStart), s.tap.isCurrent}, "%s went back from term %d to term %d after a restart", name, n.termBeforeStart, term)
 		s.fail("raft-term-back", "%s names term %d after its restart and named %d before: %s", name, term, n.termBeforeStart, in)
 	}
 	if term > n.term+3 && n.term > 0 {

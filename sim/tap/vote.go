@@ -18,6 +18,7 @@ func (s *shard) voteRequested(q *request) {
 		s.countCandidates(q)
 	}
 	if mine := n.certainEnd(q.Term); !(position{q.LastLogIndex, q.LastLogTerm}).upToDate(mine) {
+		s.explain([]proof{storesEntry(q.from, mine.index, mine.term), s.tap.isCurrent}, "%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
 		s.fail("raft-forgot", "the candidate had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
 	}
 }
@@ -28,6 +29,7 @@ func (s *shard) vote(n *node, term uint64, candidate string, q *request) bool {
 	s.votes[voteGiven{term, n.name, candidate}] = true
 	if old, ok := n.votes[term]; ok {
 		if old != candidate {
+			s.explainSecondVote(n.name, old, candidate, term)
 			s.fail("raft-vote-twice", "%s voted for %s in term %d and votes for %s: %s", n.name, old, term, candidate, q)
 		}
 		return false
@@ -81,6 +83,8 @@ func (s *shard) voted(q *request, a *reply) {
 	s.vote(n, q.Term, q.from, q)
 	// A learner votes for every candidate (guard G9): no entry was committed with its help.
 	if mine := n.certainEnd(q.Term); !claim.upToDate(mine) && mine.index >= s.votesSince(n.name) {
+		s.explain([]proof{storesEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.tap.isCurrent},
+			"%s voted for %s, whose log is older than its own", q.to, q.from)
 		s.fail("raft-vote-stale", "granted by a node that had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
 	}
 	if c := s.committedConfiguration(); s.leads(q.from, q.Term) && s.votesFor(c, q.from, q.Term) > c.quorum() {
