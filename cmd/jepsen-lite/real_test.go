@@ -84,7 +84,7 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 			t.Errorf("%s: fired %d times, proved %d", name, f.Fired, f.Proved)
 		}
 	}
-	for _, name := range []string{"schedule.json", "result.json", "history.jsonl", "commits.jsonl", "logs/n3.log", "report/index.html"} {
+	for _, name := range []string{"schedule.json", "result.json", "history.jsonl", "commits.jsonl", "logs/n3.log", "report/index.html", "film.html"} {
 		if info, err := os.Stat(filepath.Join(out, name)); err != nil || info.Size() == 0 {
 			t.Errorf("%s: missing or empty (%v)", name, err)
 		}
@@ -93,7 +93,7 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, word := range append([]string{"leader shard", "in term", `href="../logs/n3.log"`}, injected...) {
+	for _, word := range append([]string{"leader shard", "in term", `href="../logs/n3.log"`, `href="../film.html"`}, injected...) {
 		if !bytes.Contains(page, []byte(word)) {
 			t.Errorf("the report does not show %q", word)
 		}

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/testrun"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
@@ -269,6 +270,7 @@ func (p *program) sayResult(c trial.Config, r *trial.Result) error {
 			return err
 		}
 	}
+	p.say("see the film: %s", filepath.Join(c.Out, film.File))
 	p.say("%s: %d operations, %d writes acknowledged, longest %.2f s without service (shard %d); see %s", r.Verdict, r.Report.Operations, r.Writes,
 		r.Longest.Seconds, r.Longest.Shard, filepath.Join(c.Out, trial.ReportFolder, "index.html"))
 	line, err := json.Marshal(r)

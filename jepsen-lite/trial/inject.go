@@ -209,8 +209,10 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// annotate marks the fault on its victims in the history, until healing began.
+// annotate marks the fault on its victims in the history and the film, until healing began.
 func (s *injector) annotate(result *InjectedFault, healing int64) {
+	ends := s.rec.film.Fault(result.from, result.Nemesis, s.byName[result.Nemesis].Does, strings.Join(result.Victims, ", "))
+	ends(healing)
 	for _, victim := range result.Victims {
 		s.rec.annotate(lin.Annotation{Kind: "fault", Text: result.Nemesis, Node: victim, Start: result.from, End: healing})
 	}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
@@ -12,6 +13,7 @@ import (
 // all clients share.
 type Recorder struct {
 	start time.Time
+	film  film.Recorder
 
 	mu          sync.Mutex // guards what is below
 	operations  []lin.Operation

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/internal/testrun"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/workload"
@@ -76,6 +77,9 @@ type Result struct {
 	clock  func() int64 // the history's
 	faults []InjectedFault
 	to     int64 // when the clients were told to stop; they began at 0
+
+	periods   []film.Period
+	explained map[string]film.Failure // by finding, where more than its text is known
 }
 
 func newResult(c Config) *Result {
@@ -101,11 +105,13 @@ func (r *Result) finish(ctx context.Context, c Config, h lin.History, clients *c
 	r.judge(c)
 	r.Caught = r.firstSign(r.clock())
 	r.Report.Headline, r.Report.Details, r.Report.Files = r.headline(), r.details(), files(c.Out, known)
+	r.Report.Film = "../" + film.File
 	folder := func(name string) string { return filepath.Join(c.Out, name) }
 	err := errors.Join(
 		testrun.WriteFile(folder(HistoryFile), func(w io.Writer) error { return testrun.WriteHistory(w, h) }),
 		testrun.WriteFile(folder(ResultFile), r.write),
 		known.write(folder(CommitsFile)),
+		r.film(c, h).WriteFile(folder(film.File)),
 		lin.WriteReport(ctx, folder(ReportFolder), r.beforeRecovery(h), r.Report),
 	)
 	if r.Verdict == Linearizable {
@@ -136,7 +142,7 @@ func (r *Result) judgeWeak(order []lin.Commit, operations []lin.Operation) {
 	var broken []workload.Violation
 	r.WeakReads, broken = workload.CheckWeakReads(order, operations)
 	for _, b := range broken[:min(len(broken), maxBrokenReads)] {
-		r.Findings = append(r.Findings, b.Promise+": "+b.Detail)
+		r.addFindingAt(b.At, "A reply broke the promise of "+b.Promise, b.Promise+": "+b.Detail)
 	}
 	if more := len(broken) - maxBrokenReads; more > 0 {
 		r.Findings = append(r.Findings, fmt.Sprintf("%s: and %d more reads", broken[maxBrokenReads].Promise, more))
@@ -205,7 +211,8 @@ func (r *Result) judge(c Config) {
 		}
 		r.Nemeses[s.Nemesis] = f
 		if s.NotHealed != "" {
-			r.Findings = append(r.Findings, fmt.Sprintf("%s at %.1fs: %s", s.Nemesis, s.Began, s.NotHealed))
+			summary := strings.TrimSuffix("The cluster did not recover from "+s.Nemesis+" at "+strings.Join(s.Victims, ", "), " at ")
+			r.addFindingAt(s.to, summary, fmt.Sprintf("%s at %.1fs: %s", s.Nemesis, s.Began, s.NotHealed))
 		}
 	}
 	unproved := len(r.Doubts) > 0

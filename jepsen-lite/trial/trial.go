@@ -48,6 +48,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	r.clock = rec.Now
 	clients := newClients(c, p, rec)
 	r.faults, r.to = runWorkloadAndFaults(ctx, c, p, clients, rec)
+	r.periods = rec.film.Periods()
 	r.Findings = append(r.Findings, clients.unexpectedReplies()...)
 	if ctx.Err() != nil {
 		r.Interrupted = true
@@ -109,7 +110,7 @@ func runWorkloadAndFaults(ctx context.Context, c Config, p system, clients *clie
 		clients.run(working)
 	}()
 	injected := make(chan []InjectedFault, 1)
-	go func() { injected <- newInjector(c, p.nemesisTarget(), rec).run(ctx) }() // waited for below
+	go func() { injected <- newInjector(c, rec.target(p.nemesisTarget()), rec).run(ctx) }() // waited for below
 	up := time.NewTimer(c.Time - time.Since(rec.start))
 	defer up.Stop()
 	tell := time.NewTicker(progressEvery)
