@@ -89,6 +89,9 @@ func FuzzRestore(f *testing.F) {
 			m := New()
 			before := m.View()
 			err := m.Restore(bytes.NewReader(snapshot))
+			if index, _, checked := CheckSnapshot(bytes.NewReader(snapshot)); (checked == nil) != (err == nil) || index != m.View().Index() {
+				t.Fatalf("the check says index %d, %v; Restore says %v", index, checked, err)
+			}
 			switch {
 			case err == nil && !bytes.Equal(snapshotOf(t, m.View()), snapshot):
 				t.Fatal("restored from one encoding, wrote another")

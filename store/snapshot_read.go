@@ -44,6 +44,7 @@ type builder struct {
 	before   uint64         // size of what was read before this state, bytes
 	total    sum            // digest of the slots and parts so far
 	lastKey  uint64         // of the last idempotency row
+	dropRows bool           // of each slot, once it is verified
 	header   struct {       // what the header says
 		totals
 		digest       sum
@@ -77,6 +78,9 @@ func (b *builder) readState() error {
 			return err
 		}
 		last = int(number)
+		if s := &b.state.slots[number]; b.dropRows {
+			*s = slotContent{ownership: s.ownership, digest: s.digest}
+		}
 	}
 	for range b.header.parts {
 		if err := b.part(); err != nil {

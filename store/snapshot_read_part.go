@@ -17,7 +17,7 @@ func (b *builder) part() error {
 	if err := c.finish("part"); err != nil {
 		return err
 	}
-	first := &builder{frames: b.frames, state: new(state), progress: b.progress, before: b.size()}
+	first := &builder{frames: b.frames, state: new(state), progress: b.progress, before: b.size(), dropRows: b.dropRows}
 	if err := first.readHeader(); err != nil {
 		return err
 	}

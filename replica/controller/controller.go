@@ -33,6 +33,7 @@ type Config struct {
 	SlotFunction store.SlotFunction
 	// bound of the shard's idempotency rows; the value of the first Init counts
 	IdempotencyBytes uint64
+	MaxValueBytes    int64         // messages of other members may be longer by this much
 	Members          []wire.Member // initial members of this shard, this node included
 	// Joins: the shard exists, and its leader will add this replica. Members are those at present.
 	Joins bool
@@ -286,11 +287,15 @@ func (c *Controller) failed() error {
 // decides.
 func (c *Controller) checkIdentity(v *store.View) {
 	id, ok := v.Identity()
-	if !ok || (id.Cluster == c.cfg.Cluster && uint32(id.Shard) == c.cfg.Shard && id.ShardCount == c.cfg.ShardCount && id.SlotFunction == c.cfg.SlotFunction) {
+	if !ok || c.isOwn(id) {
 		return
 	}
 	c.fail(fmt.Errorf("this shard was made as shard %d of cluster %q, with %d shards and slot function %s, but its node's record says shard %d of cluster %q, %d and %s: the data folder has parts of two clusters; %s",
 		id.Shard, id.Cluster, id.ShardCount, id.SlotFunction, c.cfg.Shard, c.cfg.Cluster, c.cfg.ShardCount, c.cfg.SlotFunction, raftstore.DamageAdvice))
+}
+
+func (c *Controller) isOwn(id store.Identity) bool {
+	return id.Cluster == c.cfg.Cluster && uint32(id.Shard) == c.cfg.Shard && id.ShardCount == c.cfg.ShardCount && id.SlotFunction == c.cfg.SlotFunction
 }
 
 // StartDraining makes the node not ready while it still serves: the first step of a graceful stop.

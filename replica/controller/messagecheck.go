@@ -3,6 +3,7 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/hashicorp/raft"
 
@@ -27,7 +28,7 @@ func (m *messageCheck) check(command any, term uint64) error {
 		}
 		return m.checkEntries(request)
 	case *raft.InstallSnapshotRequest:
-		return errors.Join(checkTerm(request.Term, term), checkConfiguration(request.Configuration))
+		return errors.Join(checkTerm(request.Term, term), checkSnapshotRequest(request))
 	case *raft.RequestVoteRequest:
 		return checkTerm(request.Term, term)
 	case *raft.RequestPreVoteRequest:
@@ -41,6 +42,28 @@ func checkTerm(theirs, own uint64) error {
 		return fmt.Errorf("term %d is impossible: this replica is in term %d", theirs, own)
 	}
 	return nil
+}
+
+// limitTerm bounds the term of a reply to a vote, which raft takes over. The reply is not refused:
+// members whose terms a faulty one has driven far apart reach the same term again in steps.
+func limitTerm(theirs, own uint64) uint64 {
+	if checkTerm(theirs, own) != nil {
+		return own + maxTermStep
+	}
+	return theirs
+}
+
+// maxIndex is higher than any log gets, and far from an overflow.
+const maxIndex = 1 << 62
+
+func checkSnapshotRequest(request *raft.InstallSnapshotRequest) error {
+	switch {
+	case request.SnapshotVersion != raft.SnapshotVersionMax: // others have their members elsewhere
+		return fmt.Errorf("a snapshot of version %d", request.SnapshotVersion)
+	case request.LastLogIndex > maxIndex || request.ConfigurationIndex > request.LastLogIndex:
+		return fmt.Errorf("a snapshot up to entry %d, with the members of entry %d", request.LastLogIndex, request.ConfigurationIndex)
+	}
+	return checkConfiguration(request.Configuration)
 }
 
 func (m *messageCheck) checkEntries(request *raft.AppendEntriesRequest) error {
@@ -86,6 +109,9 @@ func checkConfiguration(encoded []byte) (err error) {
 	for _, member := range raft.DecodeConfiguration(encoded).Servers {
 		if member.ID == "" || member.Address == "" || seen[member.ID] {
 			return fmt.Errorf("member %q is there twice, or has no name or address", member.ID)
+		}
+		if !utf8.ValidString(string(member.ID)) || !utf8.ValidString(string(member.Address)) {
+			return fmt.Errorf("member %q can't be stored in JSON, as snapshots need it", member.ID)
 		}
 		seen[member.ID] = true
 		if member.Suffrage == raft.Voter {

@@ -37,8 +37,8 @@ func TestMessagesThatMakeNoSenseAreRefused(t *testing.T) {
 		"highest term, heartbeat": {&raft.AppendEntriesRequest{Term: 1<<64 - 1}, true},
 		"after many elections":    {&raft.RequestVoteRequest{Term: 1e6}, false},
 		"earlier term":            {&raft.RequestVoteRequest{Term: 1}, false},
-		"snapshot":                {&raft.InstallSnapshotRequest{Term: 5, Configuration: members}, false},
-		"snapshot of nobody":      {&raft.InstallSnapshotRequest{Term: 5, Configuration: []byte{1}}, true},
+		"snapshot":                {&raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: members}, false},
+		"snapshot of nobody":      {&raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: []byte{1}}, true},
 		"word of a handing":       {&raft.TimeoutNowRequest{}, false},
 	} {
 		var m messageCheck
@@ -79,7 +79,7 @@ func FuzzRaftMessage(f *testing.F) {
 	good := store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{{Kind: store.CommandPut, Key: []byte("k"), Value: []byte("v")}}})
 	for kind, request := range []any{
 		&raft.AppendEntriesRequest{Term: 5, PrevLogEntry: 9, PrevLogTerm: 4, Entries: []*raft.Log{{Index: 10, Term: 5, Data: good}, nil}},
-		&raft.RequestVoteRequest{Term: 6, LastLogIndex: 7}, &raft.InstallSnapshotRequest{Term: 5, Configuration: raft.EncodeConfiguration(raft.Configuration{})},
+		&raft.RequestVoteRequest{Term: 6, LastLogIndex: 7}, &raft.InstallSnapshotRequest{SnapshotVersion: 1, Term: 5, Configuration: raft.EncodeConfiguration(raft.Configuration{})},
 	} {
 		var encoded bytes.Buffer
 		if err := codec.NewEncoder(&encoded, &codec.MsgpackHandle{}).Encode(request); err != nil {

@@ -23,6 +23,7 @@ type streamLayer struct {
 	accept chan net.Conn
 	done   context.Context // ends with the layer, and with it every dial
 	end    context.CancelFunc
+	limit  messageLimit
 
 	mu struct {
 		sync.Mutex
@@ -32,6 +33,7 @@ type streamLayer struct {
 
 func newStreamLayer(c *Controller) *streamLayer {
 	s := &streamLayer{c: c, accept: make(chan net.Conn)}
+	s.limit.bytes = spareMessageBytes + int64(c.cfg.Tuning.BatchBytes) + c.cfg.MaxValueBytes
 	s.done, s.end = context.WithCancel(context.Background())
 	s.mu.conns = map[*raftConn]struct{}{}
 	return s
@@ -42,15 +44,26 @@ type raftConn struct {
 	net.Conn
 	layer    *streamLayer
 	accepted bool
+	received messageSize
 }
 
 // Read implements net.Conn. It closes a connection that misses the deadline of setReadDeadline.
 func (c *raftConn) Read(b []byte) (int, error) {
+	if err := c.layer.limit.check(&c.received); err != nil {
+		return 0, err
+	}
 	n, err := c.Conn.Read(b)
+	c.received.bytes.Add(int64(n))
 	if c.accepted && errors.Is(err, os.ErrDeadlineExceeded) {
 		c.Conn.Close()
 	}
 	return n, err
+}
+
+// Write implements net.Conn.
+func (c *raftConn) Write(b []byte) (int, error) {
+	c.received.bytes.Store(0)
+	return c.Conn.Write(b)
 }
 
 // Close implements net.Conn.
@@ -62,7 +75,7 @@ func (c *raftConn) Close() error {
 }
 
 func (s *streamLayer) keep(conn net.Conn, accepted bool) (net.Conn, error) {
-	c := &raftConn{conn, s, accepted}
+	c := &raftConn{Conn: conn, layer: s, accepted: accepted}
 	s.mu.Lock()
 	over := s.done.Err() != nil
 	if !over {

@@ -50,7 +50,7 @@ func TestCloseDoesNotWaitForFrozenPeers(t *testing.T) {
 func TestSnapshotFromDeadPeerTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const patience = 5 * time.Second
-		layer := newStreamLayer(nil)
+		layer := newStreamLayer(&Controller{})
 		defer layer.Close()
 		sender, receiver := net.Pipe()
 		conn, err := layer.keep(receiver, true)
@@ -76,7 +76,7 @@ func TestSnapshotFromDeadPeerTimesOut(t *testing.T) {
 // TestDialledConnectionsHaveNoReadDeadline: a snapshot that comes says nothing of the replies that
 // this node waits for.
 func TestDialledConnectionsHaveNoReadDeadline(t *testing.T) {
-	layer := newStreamLayer(nil)
+	layer := newStreamLayer(&Controller{})
 	defer layer.Close()
 	far, near := net.Pipe()
 	conn, err := layer.keep(near, false)

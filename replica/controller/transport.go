@@ -61,6 +61,7 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 		case <-stop:
 			return
 		case rpc := <-inner:
+			rpc.Reader = t.g.stream.limit.exempt(rpc.Reader)
 			if t.refuseNonsense(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) {
 				continue
 			}
@@ -69,7 +70,7 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 			}
 			t.openVote(rpc)
 			select {
-			case t.inbound <- rpc:
+			case t.inbound <- t.g.c.withSnapshotCheck(rpc):
 			case <-stop:
 				return
 			}

@@ -59,12 +59,16 @@ func (t *raftTransport) openVote(rpc raft.RPC) {
 
 // RequestVote implements raft.Transport.
 func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return t.requestVoteWithRetry(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	err := t.requestVoteWithRetry(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	resp.Term = limitTerm(resp.Term, args.Term)
+	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return t.requestVoteWithRetry(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	err := t.requestVoteWithRetry(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	resp.Term = limitTerm(resp.Term, args.Term)
+	return err
 }
 
 // requestVoteWithRetry asks for a vote or a pre-vote, unless the disk is not ok (guard G7).

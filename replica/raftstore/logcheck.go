@@ -76,11 +76,14 @@ func (d *Folder) checkEntries(log *Log, snapshot uint64, size *LogSize) error {
 		return fmt.Errorf("data folder %s: the log begins at entry %d, but the newest snapshot ends at %d; %s", d.path, first, snapshot, DamageAdvice)
 	}
 	var entry raft.Log
-	for i := first; i <= last && i > 0; i++ {
+	for i, missing := first, 0; i <= last && i > 0; i++ {
 		err := log.GetLog(i, &entry)
 		if err == raft.ErrLogNotFound && i <= snapshot {
 			// a snapshot from the leader can leave older entries in the log, with a gap behind
 			// them; nobody needs these entries
+			if missing++; missing > longGap {
+				i = lastMissing(log, i, min(snapshot, last))
+			}
 			continue
 		}
 		if err != nil {
@@ -92,4 +95,17 @@ func (d *Folder) checkEntries(log *Log, snapshot uint64, size *LogSize) error {
 		size.add(i, 1, entryBytes([]*raft.Log{&entry}))
 	}
 	return nil
+}
+
+// longGap is how many missing entries are looked up one by one. A faulty member can cause a gap
+// for which that would take years.
+const longGap = 1 << 14
+
+// lastMissing returns the highest index up to high that is not in the log, and at least low.
+func lastMissing(log *Log, low, high uint64) uint64 {
+	var entry raft.Log
+	for high > low && log.GetLog(high, &entry) != raft.ErrLogNotFound {
+		high--
+	}
+	return high
 }

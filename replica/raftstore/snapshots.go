@@ -30,6 +30,9 @@ type Snapshots struct {
 // syncing the folder right after it makes their names durable. It also writes a checksum of the
 // description.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
+	if err := s.checkOrder(index, term); err != nil {
+		return nil, err
+	}
 	sink, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, transport)
 	if err != nil {
 		return nil, err
@@ -49,6 +52,17 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 		return nil, errors.Join(fmt.Errorf("make the snapshot's files durable: %w", err), sink.Cancel())
 	}
 	return sink, nil
+}
+
+// checkOrder refuses a snapshot with more entries but an earlier term than the newest one, and the
+// reverse. Only a faulty member causes that. Raft orders snapshots by term, so the replica would
+// start with one that its log does not reach back to.
+func (s *Snapshots) checkOrder(index, term uint64) error {
+	newest, newestTerm, err := s.Newest()
+	if err == nil && (index > newest && term < newestTerm || index < newest && term > newestTerm) {
+		return fmt.Errorf("a snapshot up to entry %d of term %d contradicts the one up to entry %d of term %d", index, term, newest, newestTerm)
+	}
+	return nil // a damaged snapshot must not prevent a new one
 }
 
 // Open implements raft.SnapshotStore. It reads the description again, so it checks it again: a

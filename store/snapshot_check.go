@@ -1,0 +1,16 @@
+package store
+
+import (
+	"io"
+	"sync/atomic"
+)
+
+// CheckSnapshot verifies a snapshot as Restore does, with the rows of only one slot in memory. It
+// returns the index of its last entry, and its identity, which is nil before the first init.
+func CheckSnapshot(r io.Reader) (index uint64, id *Identity, err error) {
+	b := &builder{frames: newFrameReader(r), state: new(state), progress: new(atomic.Uint64), dropRows: true}
+	if err := b.build(); err != nil {
+		return 0, nil, err
+	}
+	return b.state.index, b.state.identity, nil
+}
