@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -28,9 +29,12 @@ func NewAuthority(s Secret) *Authority {
 	if err != nil {
 		panic(err) // for one secret in 2^32: see NewSecret
 	}
+	// Strict clients refuse a certificate without the id of its authority's key (RFC 7093, 2).
+	public, _ := key.PublicKey.Bytes() // fails only for a key that is not valid
+	id := sha256.Sum256(public)
 	return &Authority{key: key, certificate: &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "kvorum cluster"}, NotBefore: time.Unix(0, 0), NotAfter: lastDay(),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, SubjectKeyId: id[:20],
 	}}
 }
 

@@ -1,8 +1,11 @@
 package access
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
+	"net"
 	"testing"
 
 	"github.com/kvorum/kvorum/network"
@@ -10,12 +13,12 @@ import (
 
 func TestAuthoritySignsForEachName(t *testing.T) {
 	secret := NewSecret()
-	pem, err := NewAuthority(secret).PEM()
+	text, err := NewAuthority(secret).PEM()
 	if err != nil {
 		t.Fatal(err)
 	}
 	trusted := x509.NewCertPool()
-	if !trusted.AppendCertsFromPEM(pem) {
+	if !trusted.AppendCertsFromPEM(text) {
 		t.Fatal("the authority has no certificate")
 	}
 	l, err := network.Listen(t.Context(), "127.0.0.2:0")
@@ -45,5 +48,27 @@ func TestAuthoritySignsForEachName(t *testing.T) {
 			bare.Close()
 			<-done
 		}
+	}
+}
+
+// TestCertificateNamesItsAuthority: RFC 5280 demands it, and so does Python since 3.13.
+func TestCertificateNamesItsAuthority(t *testing.T) {
+	secret := NewSecret()
+	text, err := NewAuthority(secret).PEM()
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, _ := net.Pipe()
+	signed, err := NewAuthority(secret).Sign(&tls.ClientHelloInfo{Conn: conn})
+	if err != nil {
+		t.Fatal(err)
+	}
+	block, _ := pem.Decode(text)
+	both, err := x509.ParseCertificates(append(block.Bytes, signed.Certificate[0]...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if id, named := both[0].SubjectKeyId, both[1].AuthorityKeyId; len(id) == 0 || !bytes.Equal(id, named) {
+		t.Errorf("the authority has the key id %x, the certificate names %x", id, named)
 	}
 }
