@@ -184,8 +184,8 @@ func (k *keyWatch) openState(ctx context.Context) (rows *merge, err error) {
 func (k *keyWatch) sendState(ctx context.Context, rows *merge) *wire.Error {
 	for {
 		entry, more, err := rows.next()
-		if err == nil && context.Cause(ctx) == error(errRevoked) {
-			return errRevoked
+		if ended := endedByToken(ctx); err == nil && ended != nil {
+			return ended
 		}
 		if err != nil {
 			return wire.AsError(listingError(err))
@@ -212,8 +212,8 @@ func (k *keyWatch) run(ctx context.Context) *wire.Error {
 			return nil
 		}
 		news, ok := k.queue.Wait(ctx.Done(), heartbeat)
-		if !ok && context.Cause(ctx) == error(errRevoked) {
-			return errRevoked
+		if ended := endedByToken(ctx); ended != nil {
+			return ended
 		}
 		if !ok {
 			return k.router.drainingError()

@@ -72,16 +72,27 @@ func (r *Router) isRevoked(ctx context.Context) error {
 // errRevoked ends streams.
 var errRevoked = wire.Errorf(wire.CodeUnauthorized, "the token was revoked")
 
-// endRevoked ends the streams of tokens that are not valid any more.
-func (a *authentication) endRevoked(valid func(id string) bool) {
+// errUnconfirmed ends streams whose token may still be valid.
+var errUnconfirmed = wire.Errorf(wire.CodeNotReady, "this node does not reach the leader of shard 0, so it does not know whether the token was revoked: ask another node")
+
+// endedByToken returns why a context of whileValid was ended, or nil.
+func endedByToken(ctx context.Context) *wire.Error {
+	if cause := context.Cause(ctx); cause == error(errRevoked) || cause == error(errUnconfirmed) {
+		return wire.AsError(cause)
+	}
+	return nil
+}
+
+// endStreams ends the streams of all tokens but those of the valid callers.
+func (a *authentication) endStreams(valid map[string]*caller, reason error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for id, streams := range a.streams {
-		if valid(id) {
+		if valid[id] != nil {
 			continue
 		}
 		for s := range streams {
-			s.end(errRevoked)
+			s.end(reason)
 		}
 	}
 }
@@ -91,9 +102,10 @@ func (a *authentication) endRevoked(valid func(id string) bool) {
 func (r *Router) keepRevoking(ctx context.Context) {
 	for ctx.Err() == nil {
 		news := r.tableChanged() // before routing: a change in between is not missed
-		callers := r.routing().callers
-		knows := r.knowsRevoked()
-		r.auth.endRevoked(func(id string) bool { return knows && callers[id] != nil })
+		r.auth.endStreams(r.routing().callers, errRevoked)
+		if !r.knowsRevoked() {
+			r.auth.endStreams(nil, errUnconfirmed)
+		}
 		waiting, cancel := context.WithTimeout(ctx, confirmInterval)
 		select {
 		case <-news:

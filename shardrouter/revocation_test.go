@@ -1,6 +1,7 @@
 package shardrouter
 
 import (
+	"context"
 	"net/http"
 	"testing"
 	"time"
@@ -39,5 +40,18 @@ func TestCutOffNodeRefusesTokens(t *testing.T) {
 		if code != test.want {
 			t.Errorf("confirmed %s ago, token %.12s...: got %q, want %q", test.confirmed, test.token, code, test.want)
 		}
+	}
+}
+
+// TestCutOffNodeDoesNotCallTokensRevoked: the client of a watch should go on at another node.
+func TestCutOffNodeDoesNotCallTokensRevoked(t *testing.T) {
+	r := New(Config{Self: peer.Identity{Cluster: "c"}, Access: Access{AdminTokens: []string{"admin"}}})
+	r.install(wire.Table{Cluster: "c", Version: 1, SlotFunction: "last-byte", Slots: make([]uint32, store.SlotCount), Tokens: []wire.Token{{ID: "a"}}})
+	watch, end := r.auth.whileValid(context.WithValue(t.Context(), callerKey{}, &caller{id: "a"}))
+	defer end()
+	go r.keepRevoking(t.Context())
+	<-watch.Done()
+	if reason := wire.AsError(context.Cause(watch)); reason.Code != wire.CodeNotReady {
+		t.Errorf("the watch ends with %v", reason)
 	}
 }
