@@ -60,7 +60,7 @@ func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 		}
 		table, err := kv.Table(p.ctx)
 		if err == nil && table.ID != known.ID {
-			errs = append(errs, fmt.Errorf("%s belongs to another cluster named %s: name only nodes of one; a node joins a cluster with an empty --data and --join", url, table.Cluster))
+			errs = append(errs, fmt.Errorf("%s belongs to another cluster named %s: name only nodes of one; a node joins a cluster with an empty --data and --join", withoutUser(url), table.Cluster))
 		}
 		kv.Close()
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -118,4 +119,10 @@ func (c *credentials) tls() (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	return config, nil
+}
+
+// withoutUser removes user and password from an endpoint that is printed: either may be a token.
+// The endpoint need not be a valid URL.
+func withoutUser(endpoint string) string {
+	return regexp.MustCompile(`^([^/]*//)?[^/]*@`).ReplaceAllString(endpoint, "$1")
 }

@@ -189,10 +189,20 @@ func TestWildcardAddressBecomesDialable(t *testing.T) {
 // its own, and clients would write to one or the other.
 func TestStatusNoticesEndpointsOfTwoClusters(t *testing.T) {
 	one, two := startDev(t, "--nodes=1", "--shards=1"), startDev(t, "--nodes=1", "--shards=1")
-	if _, stderr, code := kvorum(t, "", "cluster", "status", "--endpoint", one.url, "--endpoint", two.url); code != exitFailed || !strings.Contains(stderr, "belongs to another cluster") {
+	other := strings.Replace(two.url, "://", "://:my-token@", 1)
+	_, stderr, code := kvorum(t, "", "cluster", "status", "--endpoint", one.url, "--endpoint", other)
+	if code != exitFailed || !strings.Contains(stderr, "belongs to another cluster") || strings.Contains(stderr, "my-token") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 	if _, stderr, code := kvorum(t, "", "cluster", "status", "--endpoint", one.url, "--endpoint", one.url); code != exitOK {
 		t.Errorf("endpoints of one cluster: exit code %d: %s", code, stderr)
+	}
+}
+
+func TestHealthPrintsNoPassword(t *testing.T) {
+	for _, endpoint := range []string{"http://u:my-token@127.0.0.1:1", "my-token@127.0.0.1:1", "ftp://u:my-token@a"} {
+		if _, stderr, code := kvorum(t, "", "health", endpoint); code == exitOK || strings.Contains(stderr, "my-token") {
+			t.Errorf("exit code %d: %s", code, stderr)
+		}
 	}
 }

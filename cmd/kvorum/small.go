@@ -36,7 +36,7 @@ func (c *healthCmd) Run(p *program) error {
 	if c.URL == "" {
 		c.URL = connection{Endpoint: c.Endpoint}.urls()[0]
 	}
-	at, err := healthURL(c.URL)
+	at, err := healthURL(withoutUser(c.URL))
 	if err != nil {
 		return cli.UsageError{Err: err}
 	}
