@@ -18,7 +18,7 @@ import (
 
 // growingCluster is a cluster whose nodes come and go, each as 'kvorum serve' starts it.
 type growingCluster struct {
-	t      *testing.T
+	t      testing.TB
 	folder string
 	join   []string
 	// see Config; default: at once
@@ -33,11 +33,11 @@ func newGrowingCluster(t *testing.T, nodes int) *growingCluster {
 	return newSecuredCluster(t, nodes, Security{})
 }
 
-func newSecuredCluster(t *testing.T, nodes int, security Security) *growingCluster {
+func newSecuredCluster(t testing.TB, nodes int, security Security) *growingCluster {
 	return newLoggedCluster(t, nodes, security, nil)
 }
 
-func newLoggedCluster(t *testing.T, nodes int, security Security, log *slog.Logger) *growingCluster {
+func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logger) *growingCluster {
 	c := &growingCluster{t: t, folder: t.TempDir(), createAfter: 1, security: security, log: log, nodes: map[string]*Node{}}
 	listeners := map[string]devListeners{}
 	for i := range nodes {
