@@ -21,7 +21,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-floor fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
+.PHONY: audit grow probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-floor bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -124,6 +124,9 @@ wasm: ## build and vet cmd/kvorum for GOOS=wasip1, as the simulator runs it
 
 bench-floor: ## the two speed floors: kvorum beside a bare raft (puts) and a bare HTTP server (GETs), in turn, and the ratios
 	$(GO) run ./internal/benchfloor
+
+bench-security: ## what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
+	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./node
 
 bench: ## all benchmarks; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...

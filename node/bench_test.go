@@ -5,6 +5,7 @@ package node
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"net"
 	"net/http"
 	"runtime/debug"
@@ -105,7 +106,7 @@ func getFrom(b *testing.B, address string) {
 			defer conn.Close()
 			reader := bufio.NewReader(conn)
 			for left.Add(-1) >= 0 {
-				if err := rawGet(conn, reader); err != nil {
+				if err := rawCall(conn, reader, rawRequest); err != nil {
 					b.Error(err)
 					return
 				}
@@ -131,8 +132,9 @@ func processorTime(b *testing.B) time.Duration {
 
 var rawRequest = []byte("GET /v1/kv/key HTTP/1.1\r\nHost: bench\r\n\r\n")
 
-func rawGet(conn net.Conn, reader *bufio.Reader) error {
-	if _, err := conn.Write(rawRequest); err != nil {
+// rawCall fails if the request is refused: refusals would be measured as fast operations.
+func rawCall(conn net.Conn, reader *bufio.Reader, request []byte) (refusal error) {
+	if _, err := conn.Write(request); err != nil {
 		return err
 	}
 	length := 0
@@ -144,6 +146,9 @@ func rawGet(conn net.Conn, reader *bufio.Reader) error {
 		if len(line) == 2 {
 			break
 		}
+		if status, ok := bytes.CutPrefix(line, []byte("HTTP/1.1 ")); ok && status[0] != '2' {
+			refusal = errors.New(string(status))
+		}
 		if rest, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if length, err = strconv.Atoi(string(bytes.TrimSpace(rest))); err != nil {
 				return err
@@ -151,5 +156,5 @@ func rawGet(conn net.Conn, reader *bufio.Reader) error {
 		}
 	}
 	_, err := reader.Discard(length)
-	return err
+	return errors.Join(refusal, err)
 }
