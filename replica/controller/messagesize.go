@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// spareMessageBytes is what a message may have besides one full log entry. It is generous, since
-// the sender may have other limits than this node.
-const spareMessageBytes = 32 << 20
+// spareMessageBytes is what a message may have besides one full log entry. A transaction needs
+// 4 MiB, and the sender may have other limits than this node.
+const spareMessageBytes = 16 << 20
 
 // messageLimit bounds the messages of one raft instance. Raft's decoder has no limit: a faulty
 // member could use up all memory with one message. Snapshots are exempt, as they go to the disk.
