@@ -33,6 +33,7 @@ func readOnlyTables() map[string]string {
 		"shardrouter.connectionClose":                 "a header value that many replies share",
 		"shardrouter.errNoTable":                      "a sentinel of another make",
 		"shardrouter.errRevoked":                      "a sentinel of another make",
+		"shardrouter.errUnconfirmed":                  "a sentinel of another make",
 		"replica.errNoTable":                          "a sentinel of another make",
 		"shardrouter.forwardedHeaders":                "a list of header names",
 		"shardrouter.receiptHeaders":                  "a list of header names",
