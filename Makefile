@@ -140,8 +140,8 @@ fuzz: ## each fuzz target for FUZZTIME (10s)
 	done
 
 audit: ## known vulnerabilities of what kvorum is built from, and its licences (needs the network)
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@latest ./...
 	$(GO) run github.com/google/go-licenses/v2@latest report ./cmd/kvorum
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@latest ./...
 
 compose-words: images ## the whole Debian word list through HAProxy into containers while leaders are killed (package wamerican, docker)
 	KVORUM_FULL=1 $(GO) test -tags deploy -count 1 -v -timeout 40m -run "^TestCompose\$$/^(up_from_nothing|through_HAProxy|words|down_and_up)\$$" ./jepsen-lite
