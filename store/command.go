@@ -7,7 +7,7 @@ type CommandKind uint8
 const (
 	CommandInit         CommandKind = 1  // first command of a shard: its identity and slots
 	CommandTermStart    CommandKind = 2  // a leader starts its term; changes nothing but the time
-	CommandTick         CommandKind = 3  // changes nothing but the time: rows are due to expire
+	CommandTick         CommandKind = 3  // changes nothing but the time, by which rows expire
 	CommandPut          CommandKind = 16 // store or replace a row
 	CommandDelete       CommandKind = 17 // remove a row
 	CommandRestore      CommandKind = 18 // store a row of a backup; see restore.go

@@ -173,7 +173,7 @@ func (c *Controller) ChangeMember(ctx context.Context, change MemberChange, id s
 	c.changing.Lock()
 	defer c.changing.Unlock()
 	if change == RemoveMember { // the log may have a split that is not applied yet
-		if err := c.await(r.Barrier(timeout), timeout); err != nil {
+		if err := c.awaitLogApplied(ctx); err != nil {
 			return newError(wire.CodeConflict, fmt.Sprintf("shard %s has not applied its log yet: %v", c.shardText, err))
 		}
 	}
@@ -237,4 +237,12 @@ func (c *Controller) CommittedMembers(ctx context.Context) (store.Configuration,
 		return store.Configuration{}, err
 	}
 	return view.Configuration(), nil
+}
+
+// awaitLogApplied waits until all that is in the leader's log now has been applied. Raft's Barrier
+// must not be used for this: the state machine never gets its entry, so reads would wait for it
+// until the next write.
+func (c *Controller) awaitLogApplied(ctx context.Context) error {
+	_, err := c.Start(store.Command{Kind: store.CommandTick}).Wait(ctx)
+	return err
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -69,5 +70,21 @@ func TestRemovalWaitsForSplitInTheLog(t *testing.T) {
 	}
 	if applied, err := split.Wait(t.Context()); err != nil || applied.Result.Code != store.OK {
 		t.Errorf("split: %+v, %v", applied.Result, err)
+	}
+}
+
+// TestReadsGoOnAfterARefusedRemoval: a removal writes a log entry before it is checked. Reads wait
+// until the state machine has applied that entry, so it must get it.
+func TestReadsGoOnAfterARefusedRemoval(t *testing.T) {
+	s := newTestShard(t, 3, nil)
+	s.mustPut("a", "1")
+	leader := s.nodes[s.leader()]
+	if err := leader.ChangeMember(t.Context(), RemoveMember, leader.ID(), leader.View().Configuration().Index); err == nil {
+		t.Fatal("the leader has removed itself")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if _, _, err := leader.Read(ctx, ReadOptions{Consistency: wire.Linearizable}); err != nil {
+		t.Errorf("committed %d, applied %d: %v", leader.raft().CommitIndex(), leader.View().Index(), err)
 	}
 }
