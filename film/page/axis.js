@@ -1,7 +1,7 @@
 // The time axis with one lane for each node, and the overview of the whole run below it.
 
 const labelWidth = 62;
-const clientRows = 8;
+const clientRows = {applied: [0, 1, 2, 3], 'not-applied': [4, 5], unknown: [6, 7]}; // none hides another
 const mostLines = 1500; // more messages cannot be told apart
 
 // scale converts between times and pixels of a picture.
@@ -85,7 +85,8 @@ function messagePath(axis, m, withHead) {
 }
 
 function operationPath(axis, o) {
-  const x = Math.round(axis.x(o.at)), y = axis.y.clients - 14 + 4 * (o.client % clientRows);
+  const rows = clientRows[o.kind];
+  const x = Math.round(axis.x(o.at)), y = axis.y.clients - 14 + 4 * rows[o.client % rows.length];
   return `M${x} ${y}H${Math.max(x + 3, Math.round(axis.x(o.until)))}`;
 }
 
