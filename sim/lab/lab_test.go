@@ -101,7 +101,7 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &sim.Result{Verdict: sim.Vacuous, Writes: 3, Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []sim.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
+	r := &sim.Result{Film: &film.Run{}, Verdict: sim.Vacuous, Writes: 3, Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []sim.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
 	if err := folder.Finish(&schedule.Schedule{Seed: 4711}, NewRecord(r, nil)); err != nil {
 		t.Fatal(err)
 	}
