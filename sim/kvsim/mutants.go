@@ -25,6 +25,7 @@ type mutantsCmd struct {
 	ASTSeed  uint64 `name:"ast-seed" default:"1" help:"Seed that selects the bugs of --ast (default ${default})."`
 	Seeds    string `default:"1-1000" placeholder:"A-B" help:"Seeds to run for each patch (default ${default})."`
 	Shards   *int   `help:"Number of shards (default: chosen by the seed, mostly 1)."`
+	Faults   string `default:"swarm" help:"Faults, as for run (default ${default})."`
 	Quick    bool   `help:"Compile all patches into one program, and end each run at its first failure. A seed then gives another run than with --patch."`
 	Workers  int    `help:"Number of parallel runs (default: one per core)."`
 	Out      string `placeholder:"DIR" help:"Folder for the schedules that found a bug (default: they are not written). A folder that kvsim wrote before is replaced."`
@@ -35,7 +36,7 @@ type mutantsCmd struct {
 // Run looks for the bug of each patch with the same settings and prints a table of the results.
 func (c *mutantsCmd) Run(p *program) error {
 	flags := defaultFlags()
-	flags.Shards = c.Shards
+	flags.Shards, flags.Faults = c.Shards, c.Faults
 	campaign, err := many{c.Seeds, c.Workers, flags}.campaign()
 	if err != nil {
 		return err
