@@ -95,11 +95,11 @@ func mendFullMemory(b *browsertest.Browser, c *cluster) {
 		c.put(c.t, fmt.Sprint("cache:", i), strings.Repeat("x", 128<<10))
 	}
 	b.WaitText("Memory is almost full on n1")
-	b.ClickText("Open the data")
-	b.WaitTextIn(".keys", "128.0 KiB")
-	find(b, "cache:")
+	b.ClickText("What takes the memory…")
+	b.WaitTextIn("dialog", "Found 2,050 keys")
+	b.Click("dialog .key") // the largest
 	b.ClickText("Delete all found…")
-	confirm(b, "cache:10", "Delete these keys", "The keys are deleted")
+	confirm(b, "This deletes 50 keys with 6.3 MiB", "Delete these keys", "The keys are deleted")
 	b.ClickText("Cluster")
 	b.WaitText(healthy)
 	b.WaitText("2,000 keys")

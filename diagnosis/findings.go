@@ -166,7 +166,7 @@ func ofMemory(nodes []*Node) []Finding {
 		shares = append(shares, fmt.Sprintf("%s (%.0f %%)", n.Name, percent(n.Bytes, n.Quota)))
 	}
 	text := "memory is almost full on " + strings.Join(shares, ", ") + ": puts that do not fit are refused; delete keys, raise --memory-quota, or add a node"
-	return []Finding{{ID: IDMemory(full[0].Name), Severity: Warning, Text: text, Remedies: []Remedy{{"to see the keys", []string{"list", "--keys-only"}}}}}
+	return []Finding{{ID: IDMemory(full[0].Name), Severity: Warning, Text: text, Remedies: []Remedy{{"to delete keys that you do not need", []string{"delete", "--prefix", "PREFIX"}}}}}
 }
 
 // fewKeys are too few to say how keys are spread.

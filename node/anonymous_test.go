@@ -18,8 +18,8 @@ func TestRightsWithoutValidToken(t *testing.T) {
 		has      []string
 		public   []string // paths
 	}{
-		"none":    {Security{}, nil, []string{"/v1/openapi.yaml"}},
-		"metrics": {Security{PublicMetrics: true}, nil, []string{"/v1/openapi.yaml", "/metrics"}},
+		"none":    {Security{}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in"}},
+		"metrics": {Security{PublicMetrics: true}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in", "/metrics"}},
 		"read":    {Security{Anonymous: wire.Rights{Read: []string{""}}}, []string{nothing, someRight, readOwn, readAll}, nil},
 		"write":   {Security{Anonymous: wire.Rights{Write: []string{""}}}, []string{nothing, someRight, readOwn, readAll, writeOwn, writeAll}, nil},
 	} {
@@ -31,7 +31,7 @@ func TestRightsWithoutValidToken(t *testing.T) {
 			for _, call := range rightsTable {
 				status, body := c.call(call.method, call.path, call.body, "")
 				refused := status == http.StatusUnauthorized || strings.Contains(body, `"`+string(wire.CodeUnauthorized)+`"`)
-				if refused == (slices.Contains(test.has, call.needs) || slices.Contains(test.public, call.path)) {
+				if refused == (slices.Contains(test.has, call.needs) || call.needs != someToken && slices.Contains(test.public, call.path)) {
 					t.Errorf("%+v without a token: %d %.300s", call, status, body)
 				}
 				for kind, token := range invalid {

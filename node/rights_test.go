@@ -22,6 +22,7 @@ import (
 // needs are what a call may need, and what the callers of the test have.
 const (
 	nothing     = "nothing"
+	someToken   = "any token"
 	someRight   = "any right"
 	readOwn     = "read app:"
 	writeOwn    = "write app:"
@@ -89,7 +90,9 @@ var rightsTable = []struct{ method, path, body, needs string }{
 	{"HEAD", "/v1/openapi.yaml", "", nothing},
 	{"GET", "/console", "", nothing},
 	{"GET", "/console/api/sign-in", "", nothing},
-	{"POST", "/console/api/sign-in", "", someRight},
+	{"POST", "/console/api/sign-in", "", someToken},
+	{"GET", "/console/api/usage?prefix=app:", "", readOwn},
+	{"GET", "/console/api/usage?prefix=app", "", readAll},
 	{"GET", "/console/api/overview", "", everything},
 	{"GET", "/console/api/split-plan/0", "", everything},
 	{"GET", "/console/api/drain-plan/n1", "", everything},
@@ -102,11 +105,11 @@ func TestRightsOfEachCall(t *testing.T) {
 	c := newSecuredCluster(t, 1, Security{Secrets: []access.Secret{access.NewSecret()}, PublicHealth: true})
 	callers := map[string][]string{ // what the holder of each token has
 		"":     {nothing},
-		"ro":   {nothing, someRight, readOwn},
-		"rw":   {nothing, someRight, readOwn, writeOwn},
-		"roa":  {nothing, someRight, readOwn, readAll},
-		"rwa":  {nothing, someRight, readOwn, writeOwn, readAll, writeAll},
-		"root": {nothing, someRight, readOwn, writeOwn, readAll, writeAll, everything},
+		"ro":   {nothing, someToken, someRight, readOwn},
+		"rw":   {nothing, someToken, someRight, readOwn, writeOwn},
+		"roa":  {nothing, someToken, someRight, readOwn, readAll},
+		"rwa":  {nothing, someToken, someRight, readOwn, writeOwn, readAll, writeAll},
+		"root": {nothing, someToken, someRight, readOwn, writeOwn, readAll, writeAll, everything},
 	}
 	tokens := map[string]string{}
 	for name, rights := range map[string]wire.Rights{

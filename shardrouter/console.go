@@ -19,6 +19,7 @@ const (
 	pathConsoleFile = "/console/{file:[a-z.]*}"
 	pathSignIn      = "/console/api/sign-in"
 	pathOverview    = "/console/api/overview"
+	pathUsage       = "/console/api/usage"
 	pathSplitPlan   = "/console/api/split-plan/{shard}"
 	pathDrainPlan   = "/console/api/drain-plan/{node}"
 )
@@ -28,6 +29,7 @@ func (r *Router) consoleRoutes(m *mux.Router) {
 	m.Path(pathConsole).Handler(files)
 	m.Path(pathConsoleFile).Handler(files)
 	m.Path(pathSignIn).Handler(r.serve("sign-in", "GET, POST, DELETE", r.serveSignIn))
+	m.Path(pathUsage).Handler(r.serve("usage", http.MethodGet, r.serveUsage))
 	m.Path(pathOverview).Handler(r.administer("overview", http.MethodGet, r.serveOverview))
 	m.Path(pathSplitPlan).Handler(r.administer("plan", http.MethodGet, r.serveSplitPlan))
 	m.Path(pathDrainPlan).Handler(r.administer("plan", http.MethodGet, r.serveDrainPlan))

@@ -22,10 +22,6 @@ func (r *Router) serveListing(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	routing := r.routing()
-	if len(routing.table.Slots) == 0 {
-		return errNoTable
-	}
 	held := r.cfg.Budget.Holder()
 	defer held.Close()
 	if err := httpapi.TakeMemory(held, httpapi.StreamBytes); err != nil {
@@ -33,8 +29,21 @@ func (r *Router) serveListing(w http.ResponseWriter, req *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
 	defer cancel()
-	var m *merge
-	var seen httpapi.Session
+	m, seen, err := r.openAllShards(ctx, query)
+	if err != nil {
+		return err
+	}
+	defer m.close()
+	r.setSession(w, query.Session.Merge(seen))
+	m.stream(httpapi.NewStream(w), limit, r.listingOf(query.Prefix))
+	return nil
+}
+
+// openAllShards opens the rows of shards that together have each slot once.
+func (r *Router) openAllShards(ctx context.Context, query replica.RowsQuery) (m *merge, seen httpapi.Session, err error) {
+	if len(r.routing().table.Slots) == 0 {
+		return nil, nil, errNoTable
+	}
 	err = r.whileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
 		m, seen, err = r.openMerge(ctx, shards, query)
 		if err != nil || m.coversAllSlots() {
@@ -43,13 +52,7 @@ func (r *Router) serveListing(w http.ResponseWriter, req *http.Request) error {
 		m.close()
 		return false, nil
 	})
-	if err != nil {
-		return err
-	}
-	defer m.close()
-	r.setSession(w, query.Session.Merge(seen))
-	m.stream(httpapi.NewStream(w), limit, r.listingOf(query.Prefix))
-	return nil
+	return m, seen, err
 }
 
 // parseListing reads the request. The query for the shards has one row more than the client wants,

@@ -107,6 +107,7 @@ export async function write(key, operation) {
   return result.revision
 }
 
+export const usageOf = prefix => call('GET', '/console/api/usage?prefix=' + toURL(prefix))
 export const deletePrefix = prefix => call('DELETE', '/v1/kv?prefix=' + toURL(prefix))
 
 // subscribe passes server-sent events to the handlers of their names, and begins anew after a

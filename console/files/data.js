@@ -1,11 +1,11 @@
 // The view "Data": one page of the keys with a prefix, which a watch keeps up to date.
 
-import { deletePrefix, isFinal, isUpToDate, list, mayRead, mayWrite, readablePrefixes, rowOf, subscribe } from './api.js'
-import { beginning, fromText, printable, toText, toURL } from './bytes.js'
-import { propose } from './dialog.js'
+import { deletePrefix, isFinal, isUpToDate, list, mayRead, mayWrite, readablePrefixes, rowOf, subscribe, usageOf } from './api.js'
+import { beginning, fromJSON, fromText, printable, toText, toURL } from './bytes.js'
+import { closeDialog, propose } from './dialog.js'
 import { h, redraw } from './dom.js'
 import { editorView, noteChange, openKey, openNewKey, timeLeft } from './editor.js'
-import { counted, size } from './format.js'
+import { counted, number, size } from './format.js'
 import { button, errorBox, field, table } from './widgets.js'
 
 const pageSize = 50
@@ -44,8 +44,12 @@ function start() {
     state.live = true
     loadSoon() // for what has changed before the watch began
   }
+  function interrupted() {
+    if (state.live) addChange('The watch was interrupted: some changes may be missing here.', '')
+    state.live = false
+  }
   const handlers = { ready, put: changed, deleted: changed, expired: changed }
-  state.stopWatch = subscribe(`/v1/watch?from=now&prefix=${toURL(state.prefix)}`, handlers, () => { state.live = false })
+  state.stopWatch = subscribe(`/v1/watch?from=now&prefix=${toURL(state.prefix)}`, handlers, interrupted)
 }
 
 // checkNode is needed because a watch is silent both when nothing changes, and when its node hangs
@@ -83,9 +87,13 @@ function summary({ value, ...row }) {
   return { ...row, bytes: value.length, preview: toText(beginning(value, previewLength)) }
 }
 
+function addChange(kind, key) {
+  state.changes = [{ kind, key, at: new Date() }, ...state.changes.slice(0, shownChanges - 1)]
+}
+
 function changed(event, kind) {
   const row = rowOf(event)
-  state.changes = [{ kind, key: row.key, at: new Date() }, ...state.changes.slice(0, shownChanges - 1)]
+  addChange(kind, row.key)
   noteChange(row)
   if (state.loading || !state.rows) return loadSoon()
   const at = state.rows.findIndex(shown => shown.key === row.key)
@@ -102,17 +110,37 @@ function turnTo(pages) {
   return load()
 }
 
+const amount = ({ complete, keys, bytes }) => `${complete ? '' : 'more than '}${counted(keys, 'key')} with ${size(bytes)}`
+
+function largestGroups(usage) {
+  function show(prefix) {
+    closeDialog()
+    find(toText(prefix))
+    location.hash = '#data'
+  }
+  const name = prefix => toText(prefix) === null ? h('code', printable(prefix)) : button(printable(prefix), () => show(prefix), 'key')
+  return table(['The largest begin with', 'Keys', 'Memory', 'Share'], usage.largest.map(group => [
+    name(fromJSON(group, 'prefix')), number(group.keys), size(group.bytes), h('progress', { value: group.bytes / usage.bytes }),
+  ]))
+}
+
+// memoryUse is for the dialog. It changes nothing.
+export const memoryUse = prefix => ({
+  title: 'What takes the memory',
+  async plan() {
+    const usage = await usageOf(prefix)
+    return [h('p', `Found ${amount(usage)}.`), largestGroups(usage)]
+  },
+})
+
 const deleteAll = prefix => ({
   title: `Delete all keys that begin with ${printable(prefix)}`,
   command: toText(prefix) && ['delete', '--prefix=' + toText(prefix)],
   confirm: 'Delete these keys',
   dangerous: true,
   async plan() {
-    const { rows, cursor } = await list(prefix, pageSize)
-    return [
-      h('p', `This deletes ${cursor ? 'at least ' : ''}${counted(rows.length, 'key')}. It cannot be undone.`),
-      h('ul.steps', rows.map(row => h('li', h('code', printable(row.key))))),
-    ]
+    const usage = await usageOf(prefix)
+    return [h('p', `This deletes ${amount(usage)}. It cannot be undone.`), largestGroups(usage)]
   },
   async run() {
     const { deleted, complete, problem } = await deletePrefix(prefix)
@@ -128,6 +156,7 @@ export const dataView = () => [
     field('Keys that begin with', state, 'input', { type: 'search' }),
     h('button.primary', 'Find'),
     readablePrefixes().some(prefix => mayWrite(fromText(prefix))) && button('New key', () => openNewKey(state.input)),
+    state.rows?.length > 0 && button('Memory use…', () => propose(memoryUse(state.prefix))),
     state.prefix !== '' && mayWrite(state.prefix) && state.rows?.length > 0 && button('Delete all found…', () => propose(deleteAll(state.prefix)))),
   !mayRead('') && h('div.row', h('span.muted', 'You may read:'), readablePrefixes().map(prefix => button(prefix, () => find(prefix)))),
   h('div.columns', keysView(), h('div', editorView(load), changesView())),

@@ -1,6 +1,7 @@
 // What is wrong with the cluster, and which jobs are under way.
 
 import { changeOf } from './changes.js'
+import { memoryUse } from './data.js'
 import { propose } from './dialog.js'
 import { h } from './dom.js'
 import { counted, duration, sentence, size } from './format.js'
@@ -17,11 +18,10 @@ export function findingsView() {
 }
 
 function remedyView(remedy) {
-  const change = changeOf(remedy.command)
+  const change = remedy.command[0] === 'delete' ? memoryUse('') : changeOf(remedy.command)
   return h('div.remedy',
     h('span', sentence(remedy.purpose).slice(0, -1) + ':'),
     change && button(change.title + '…', () => propose(change)),
-    remedy.command[0] === 'list' && h('a', { href: '#data' }, 'Open the data'),
     command(remedy.command))
 }
 

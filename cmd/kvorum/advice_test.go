@@ -1,0 +1,26 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/wire"
+)
+
+func TestAdviceNamesTheFlagsForCredentials(t *testing.T) {
+	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		wire.Errorf(wire.CodeUnauthorized, "no token").Problem().Write(w)
+	})
+	for flag, server := range map[string]*httptest.Server{"--token-file": httptest.NewServer(refuse), "--ca-cert": httptest.NewTLSServer(refuse)} {
+		defer server.Close()
+		_, err := testcluster.Connect(t, client.Config{Endpoints: []string{server.URL}, Timeout: 3 * time.Second}).Get(t.Context(), "key")
+		if got := advice(err, commandLine{}); !strings.Contains(got, flag) {
+			t.Errorf("%v: the advice %q does not name %s", err, got, flag)
+		}
+	}
+}

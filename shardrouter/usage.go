@@ -1,0 +1,90 @@
+package shardrouter
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	maxUsageGroups = 10
+	keySeparators  = ":/.-_"
+)
+
+// usage says how much memory the keys with a prefix take.
+type usage struct {
+	keyGroup
+	Complete bool       `json:"complete"` // false: the time was up, and there are more keys
+	Largest  []keyGroup `json:"largest"`  // at most maxUsageGroups, the largest first
+	open     keyGroup   // of the latest key; keys come in order, so those of a group are adjacent
+}
+
+// keyGroup is the keys that are the same up to the next separator, such as "user:".
+type keyGroup struct {
+	Prefix []byte `json:"prefix_base64"`
+	Keys   int64  `json:"keys"`
+	Bytes  int64  `json:"bytes"` // as the memory quota counts them
+}
+
+// serveUsage counts the keys with a prefix, for at most half of a request's time. It costs as much
+// as a listing of them.
+func (r *Router) serveUsage(w http.ResponseWriter, req *http.Request) error {
+	values, err := httpapi.ParseQuery(req.URL.RawQuery, "the usage", "prefix")
+	if err != nil {
+		return err
+	}
+	u := usage{keyGroup: keyGroup{Prefix: []byte(values.Get("prefix"))}, Largest: []keyGroup{}}
+	if err := callerOf(req.Context()).mayRead(u.Prefix); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
+	defer cancel()
+	rows, _, err := r.openAllShards(ctx, replica.RowsQuery{Prefix: u.Prefix, Limit: math.MaxInt, Consistency: wire.Linearizable})
+	if err != nil {
+		return err
+	}
+	defer rows.close()
+	for end := time.Now().Add(r.cfg.RequestTimeout / 2); !u.Complete && ctx.Err() == nil && time.Now().Before(end); {
+		entry, more, err := rows.next()
+		if err != nil {
+			return listingError(err)
+		}
+		if u.Complete = !more; more {
+			u.add(entry)
+		}
+	}
+	u.closeGroup()
+	return httpapi.WriteJSON(w, u)
+}
+
+func (u *usage) add(entry wire.Entry) {
+	group := entry.Key
+	if at := bytes.IndexAny(group[len(u.Prefix):], keySeparators); at >= 0 {
+		group = group[:len(u.Prefix)+at+1]
+	}
+	if !bytes.Equal(group, u.open.Prefix) {
+		u.closeGroup()
+		u.open.Prefix = bytes.Clone(group)
+	}
+	size := int64(len(entry.Key) + len(entry.Value) + store.RowOverhead)
+	u.Keys, u.Bytes = u.Keys+1, u.Bytes+size
+	u.open.Keys, u.open.Bytes = u.open.Keys+1, u.open.Bytes+size
+}
+
+func (u *usage) closeGroup() {
+	if u.open.Keys > 0 {
+		u.Largest = append(u.Largest, u.open)
+		slices.SortStableFunc(u.Largest, func(a, b keyGroup) int { return cmp.Compare(b.Bytes, a.Bytes) })
+		u.Largest = u.Largest[:min(len(u.Largest), maxUsageGroups)]
+	}
+	u.open = keyGroup{}
+}
