@@ -88,6 +88,18 @@ func newCostSide(b *testing.B, secrets []access.Secret) *costSide {
 			side.conns = append(side.conns, conn)
 		}
 	}
+	// Two leaders on one node take turns at its disk: the clusters must not differ in this.
+	c.eventually("leaders on two nodes", func(wire.PlacementPlan) bool {
+		leading := map[string]bool{}
+		for name, n := range c.nodes {
+			for _, r := range n.replicas.All() {
+				if r.Controller().Leading() {
+					leading[name] = true
+				}
+			}
+		}
+		return len(leading) == 2
+	})
 	return side
 }
 
