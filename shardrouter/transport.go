@@ -56,6 +56,7 @@ func (r *Router) identity() peer.Identity {
 
 // newTransport speaks HTTP/1.1 over connections of the peer protocol.
 func newTransport(self func() peer.Identity, security *peer.Security) *http.Transport {
+	var limit handshakes
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, host string) (net.Conn, error) {
 			to, err := decodeHost(host)
@@ -64,6 +65,13 @@ func newTransport(self func() peer.Identity, security *peer.Security) *http.Tran
 			}
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
+			if security != nil { // other connections are cheap
+				end, err := limit.begin(to.address)
+				if err != nil {
+					return nil, err
+				}
+				defer end()
+			}
 			conn, _, err := security.Dial(ctx, self(), peer.API, peer.Target{Address: to.address, Node: to.node})
 			return conn, err
 		},

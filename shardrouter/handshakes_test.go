@@ -1,0 +1,39 @@
+package shardrouter
+
+import (
+	"sync"
+	"testing"
+
+	"github.com/kvorum/kvorum/access"
+	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/peer"
+)
+
+// TestSlowNodeGetsFewHandshakes dials a node that does not answer, for many requests at once.
+func TestSlowNodeGetsFewHandshakes(t *testing.T) {
+	t.Parallel()
+	l, err := network.Listen(t.Context(), "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted := make(chan int)
+	go func() {
+		n := 0
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			defer conn.Close()
+			n++
+		}
+		accepted <- n
+	}()
+	const requests = 100
+	transport := newTransport(func() peer.Identity { return peer.Identity{} }, peer.NewSecurity([]access.Secret{access.NewSecret()}))
+	var dials sync.WaitGroup
+	for range requests {
+		dials.Go(func() { _, _ = transport.DialContext(t.Context(), "tcp", target{address: l.Addr().String()}.host()) })
+	}
+	dials.Wait()
+	l.Close()
+	if n := <-accepted; n > requests/4 {
+		t.Errorf("%d requests have begun %d handshakes", requests, n)
+	}
+}
