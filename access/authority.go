@@ -62,7 +62,7 @@ func (a *Authority) Sign(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if hello.ServerName != "" {
 		template.DNSNames = append(template.DNSNames, hello.ServerName)
 	}
-	if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok {
+	if local, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && len(local.IP) > 0 { // WASI has none
 		template.IPAddresses = append(template.IPAddresses, local.IP)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, a.key.Public(), a.key)

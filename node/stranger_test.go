@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path"
 	"strings"
 	"sync"
 	"testing"
@@ -159,6 +160,8 @@ func onlyPublicCalls(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		next.ServeHTTP(w, req)
 		public := req.Method == http.MethodOptions || req.URL.Path == "/v1/openapi.yaml" || strings.HasPrefix(req.URL.Path, "/v1/health/")
+		// the files of the console, and the call that says that nobody is signed in
+		public = public || req.URL.Path == "/console" || path.Dir(req.URL.Path) == "/console" || req.URL.Path == "/console/api/sign-in" && req.Method != http.MethodPost
 		if !public && w.Header().Get(wire.HeaderOutcome) != string(wire.NotApplied) {
 			log.Error("a call without a token was not refused", "method", req.Method, "path", req.RequestURI)
 		}

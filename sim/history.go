@@ -41,6 +41,9 @@ type client struct {
 func (w *Simulation) startClient(host *vnet.Host, endpoints string, args ...string) *client {
 	c := &client{simulation: w}
 	w.clients = append(w.clients, c)
+	if w.isSecured() {
+		args = append([]string{"-secret", strings.TrimSpace(clusterSecret)}, args...)
+	}
 	number := w.machines
 	c.machine = w.startMachine(machine.Config{
 		Program: w.options.Programs.Client, Args: append([]string{"guest", "-endpoints", endpoints}, args...),

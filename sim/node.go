@@ -84,7 +84,18 @@ func (w *Simulation) shardOf(o *lin.Operation) int {
 	return int(store.LastByte.Slot([]byte(o.Key))) % w.Shards
 }
 
-func (n *Node) endpoint() string { return fmt.Sprintf("http://%s:%d", n.Name, apiPort) }
+func (n *Node) endpoint() string {
+	scheme := "http"
+	if n.simulation.isSecured() {
+		scheme = "https"
+	}
+	return fmt.Sprintf("%s://%s:%d", scheme, n.Name, apiPort)
+}
+
+// isSecured reports whether all connections use TLS, and clients need a token.
+func (w *Simulation) isSecured() bool {
+	return slices.Contains(w.Flags, "--secret-file="+schedule.SecretFile)
+}
 
 func (w *Simulation) endpoints(nodes []*Node) string {
 	var list []string
@@ -99,9 +110,9 @@ func (n *Node) args() []string {
 	args := []string{"kvorum", "serve", "--data=/data", "--name=" + n.Name, "--join=" + w.peerAddresses(), fmt.Sprintf("--shards=%d", w.Shards), "--cluster=sim",
 		fmt.Sprintf("--listen=0.0.0.0:%d", apiPort), fmt.Sprintf("--peer-listen=0.0.0.0:%d", peerPort),
 		fmt.Sprintf("--advertise-api=%s:%d", n.Name, apiPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, peerPort), "--memory-quota=64MiB", "--create-after=50ms", "--log-format=json", "--log-level=debug"}
-	if slices.Contains(w.Flags, "--secret-file="+schedule.SecretFile) {
+	if w.isSecured() {
 		// The keys are for the monitor.
-		args = append(args, "--plain-http", "--anonymous=admin", "--log-peer-keys")
+		args = append(args, "--log-peer-keys")
 	} else {
 		args = append(args, "--insecure")
 	}

@@ -22,6 +22,7 @@ import (
 type Applications struct {
 	Seed      uint64
 	Endpoints []string
+	Credentials
 	// Broken is called when a promise is broken. It is called from several goroutines.
 	Broken func(error)
 	// ClockError is how much faster than real time the clock of a node may be; 0.2 is 20 %.
@@ -89,7 +90,7 @@ func (a Applications) program(ctx context.Context, number int) (*application, er
 	for i := range a.Endpoints {
 		turned = append(turned, a.Endpoints[(i+number)%len(a.Endpoints)])
 	}
-	cl, err := client.New(client.Config{Endpoints: turned, Timeout: 6 * time.Second, AttemptTimeout: 2 * time.Second, AutoIdempotency: number%2 == 0,
+	cl, err := client.New(client.Config{Endpoints: turned, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: 2 * time.Second, AutoIdempotency: number%2 == 0,
 		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}})
 	if err != nil {
 		return nil, fmt.Errorf("workload: %w", err)

@@ -20,6 +20,7 @@ import (
 
 // Config of the clients. Endpoints is needed.
 type Config struct {
+	Credentials
 	Seed    uint64
 	Clients int // concurrent ones, each with one operation at a time; default 8
 	First   int // number of the first client: workloads of one history must not share numbers
@@ -188,7 +189,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 		c.AttemptTimeout = c.ShortAttemptTimeout
 	}
 	cl, err := client.New(client.Config{
-		Endpoints: turned, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: number%4 == 2 && !c.EndpointsOnly, Session: HasSession(number),
+		Endpoints: turned, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: number%4 == 2 && !c.EndpointsOnly, Session: HasSession(number),
 		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	})
 	if err != nil {

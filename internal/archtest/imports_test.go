@@ -60,7 +60,7 @@ func importRules() map[string]importRule {
 		"jepsen-lite/netns":     {[]string{"network"}, []string{"golang.org/x/sys"}},
 		"jepsen-lite/dockernet": {[]string{"jepsen-lite/netns"}, none},
 		"workload":              {[]string{"archive", "client", "client/lock", "linearizability", "linearizability/transactions", "wire"}, none},
-		"sim":                   {[]string{"internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
+		"sim":                   {[]string{"access", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
 		"sim/protocol":          {none, none},
 		"cmd/kvsim":             {[]string{"sim/kvsim"}, none},
 		"cmd/jepsen-lite":       {[]string{"film", "jepsen-lite/cluster", "jepsen-lite/faultfs", "jepsen-lite/growth", "jepsen-lite/nemesis", "jepsen-lite/trial", "internal/cli", "internal/testrun"}, nil},

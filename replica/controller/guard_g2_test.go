@@ -80,6 +80,30 @@ func TestG2NoStaleReadFromLateAcks(t *testing.T) {
 // index of a new leader may be behind what the old one acknowledged. Here the others answer, but
 // can not store that entry.
 func TestG2NoReadBeforeTheTermHasStarted(t *testing.T) {
+	s := electWithOldCommitIndex(t, 5)
+	r := s.nodes[1].raft()
+	for _, i := range []int{0, 2} {
+		// the others agree that n1 leads: only the start of its term is missing
+		eventually(t, "the others to be in the new term", func() bool { return s.nodes[i].raft().CurrentTerm() == r.CurrentTerm() })
+	}
+	if value, err := s.get(1, "x", wire.Linearizable); err == nil {
+		t.Errorf("the new leader read %q before it had committed anything in its term", value)
+	}
+	s.logs[0].release()
+	s.logs[2].release()
+	eventually(t, "the new leader to read", func() bool {
+		value, err := s.get(1, "x", wire.Linearizable)
+		if err == nil && value != "2" {
+			t.Fatalf("the new leader read %q", value)
+		}
+		return err == nil
+	})
+}
+
+// electWithOldCommitIndex returns a shard in which n1 is elected, does not know that x=2 is
+// committed, and can commit nothing. On a busy machine a late message may tell it: then the next
+// attempt follows.
+func electWithOldCommitIndex(t *testing.T, attempts int) *linkedShard {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.DiskStallTimeout = time.Minute
@@ -99,23 +123,13 @@ func TestG2NoReadBeforeTheTermHasStarted(t *testing.T) {
 	r := s.nodes[1].raft()
 	go s.nodes[0].raft().LeadershipTransferToServer("n1", "n1")
 	eventually(t, "n1 to be elected", func() bool { return s.nodes[1].Status().Role == "leader" })
-	if r.CommitIndex() >= s.nodes[0].raft().CommitIndex() {
-		t.Fatal("n1 knows the commit index already: nothing to see")
-	}
-	for _, i := range []int{0, 2} {
-		// the others agree that n1 leads: only the start of its term is missing
-		eventually(t, "the others to be in the new term", func() bool { return s.nodes[i].raft().CurrentTerm() == r.CurrentTerm() })
-	}
-	if value, err := s.get(1, "x", wire.Linearizable); err == nil {
-		t.Errorf("the new leader read %q before it had committed anything in its term", value)
+	if r.CommitIndex() < s.nodes[0].raft().CommitIndex() {
+		return s
 	}
 	s.logs[0].release()
 	s.logs[2].release()
-	eventually(t, "the new leader to read", func() bool {
-		value, err := s.get(1, "x", wire.Linearizable)
-		if err == nil && value != "2" {
-			t.Fatalf("the new leader read %q", value)
-		}
-		return err == nil
-	})
+	if attempts == 1 {
+		t.Fatal("n1 knows the commit index already: nothing to see")
+	}
+	return electWithOldCommitIndex(t, attempts-1)
 }

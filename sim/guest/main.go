@@ -39,6 +39,10 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&life, "for", time.Minute, "duration")
 	flag.StringVar(&action, "action", "", "run one action instead of operations: applications, read-all, write-all, transfer SHARD, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
+		c.Credentials, err = credentialsOf(text)
+		return err
+	})
 	flag.Parse()
 	c.Endpoints, c.Keys = strings.Split(endpoints, ","), workload.DefaultKeys(keys)
 	ctx, cancel := context.WithTimeout(context.Background(), life)
@@ -58,14 +62,14 @@ func run(ctx context.Context, c workload.Config, action string) error {
 		err := workload.Run(ctx, c, r)
 		return errors.Join(err, r.wrong)
 	case "applications":
-		err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Broken: r.recordUnexpected, ClockError: 0.25}.Run(ctx)
+		err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25}.Run(ctx)
 		return errors.Join(err, r.wrong)
 	case "read-all":
 		return workload.ReadAll(ctx, c, r)
 	case "write-all":
 		return workload.WriteAll(ctx, c, r)
 	}
-	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Timeout: 5 * time.Second})
+	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Token: c.Token, TLS: c.TLS, Timeout: 5 * time.Second})
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	return s
 }
 
-// securedIn: in one seed in this many, the nodes use TLS between each other.
+// securedIn: in one seed in this many, all connections use TLS, and clients need a token.
 const securedIn = 4
 
 // SecretFile is on the disk of each node.
