@@ -252,3 +252,19 @@ func TestFlippedBitInIdentityIsRefused(t *testing.T) {
 		t.Errorf("only %d of %d flips were refused", refused, 8*len(whole))
 	}
 }
+
+// TestIdentityIsNeverWrittenInPlace: a crash in the middle would leave neither the old nor the new
+// content. A second name of the file shows whether it was changed.
+func TestIdentityIsNeverWrittenInPlace(t *testing.T) {
+	f := newEmptyFolder(t)
+	folder, err := OpenFolder(f.path, f.identity)
+	must(t, err)
+	old := t.TempDir() + "/old"
+	must(t, os.Link(f.file(IdentityFile), old))
+	before, err := os.ReadFile(old)
+	must(t, err)
+	must(t, folder.SetFormed())
+	if after, err := os.ReadFile(old); err != nil || string(after) != string(before) {
+		t.Errorf("the old file has become %s, %v", after, err)
+	}
+}
