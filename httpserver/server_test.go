@@ -26,12 +26,13 @@ func TestShutdownWaitsForRequestsOnly(t *testing.T) {
 	sending := dial(t, address)
 	sending.send("nonsense\r\n\r\n")
 	sending.reply()
-	under := dial(t, address)
-	under.send(health)
-	<-h.asked
 	dial(t, address) // silent
 	begun := dial(t, address)
 	begun.send("GET / HTTP/1.1\r\n")
+	// This one comes last, so the others have been accepted. The kernel resets those that have not.
+	under := dial(t, address)
+	under.send(health)
+	<-h.asked
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
