@@ -116,7 +116,7 @@ func mutate(t *rapid.T, history []Operation) {
 
 func TestMutatedHistoriesAgreeWithBruteForce(t *testing.T) {
 	seen := map[Verdict]int{}
-	rapid.Check(t, func(t *rapid.T) {
+	checkBothVerdicts(t, seen, func(t *rapid.T) {
 		history := drawHistory(t, 6)
 		for range rapid.IntRange(1, 2).Draw(t, "mutations") {
 			mutate(t, history)
@@ -143,9 +143,6 @@ func TestMutatedHistoriesAgreeWithBruteForce(t *testing.T) {
 			t.Fatalf("the prefix is no violation: %v", prefix)
 		}
 	})
-	if least := leastSeen(); seen[Violation] < least || seen[Linearizable] < least {
-		t.Errorf("the mutations prove little: %v", seen)
-	}
 }
 
 // leastSeen is how often each verdict must have come up for a test with drawn histories to prove
@@ -155,4 +152,17 @@ func leastSeen() int {
 		return 1
 	}
 	return 10
+}
+
+// checkBothVerdicts checks a property that counts its verdicts in seen. By chance one round may
+// have too few of a verdict to prove much: then another round follows.
+func checkBothVerdicts(t *testing.T, seen map[Verdict]int, property func(*rapid.T)) {
+	t.Helper()
+	for range 10 {
+		rapid.Check(t, property)
+		if min(seen[Violation], seen[Linearizable]) >= leastSeen() {
+			return
+		}
+	}
+	t.Errorf("too one-sided to prove much: %v", seen)
 }

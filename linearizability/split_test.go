@@ -147,7 +147,7 @@ func registerEffect(s state, o Operation) (holds bool, next state) {
 // The histories have few different values, so that reads often fit.
 func TestRegisterAgreesWithBruteForce(t *testing.T) {
 	seen := map[Verdict]int{}
-	rapid.Check(t, func(t *rapid.T) {
+	checkBothVerdicts(t, seen, func(t *rapid.T) {
 		value := rapid.SampledFrom([]string{"1", "2", "3"})
 		var history []Operation
 		for i := range rapid.IntRange(1, 7).Draw(t, "n") {
@@ -180,9 +180,6 @@ func TestRegisterAgreesWithBruteForce(t *testing.T) {
 			t.Fatalf("%s, but trying all orders says %v: %v", got, want, history)
 		}
 	})
-	if least := leastSeen(); seen[Violation] < least || seen[Linearizable] < least {
-		t.Errorf("too one-sided to prove much: %v", seen)
-	}
 }
 
 func TestSearchStopsAtMemoryLimit(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/tetratelabs/wazero"
+
+	"github.com/kvorum/kvorum/internal/longtest"
 )
 
 func root(t *testing.T) string {
@@ -24,6 +26,7 @@ func root(t *testing.T) string {
 // TestProgramStartsInAMachine is make wasm, and a first sign of life: the real program runs and
 // says its version.
 func TestProgramStartsInAMachine(t *testing.T) {
+	longtest.Skip(t)
 	c := Config{Root: root(t)}
 	if err := Vet(t.Context(), c, "./cmd/kvorum"); err != nil {
 		t.Error(err)
@@ -43,6 +46,7 @@ func TestProgramStartsInAMachine(t *testing.T) {
 // TestUnpatchedProgramDoesNotBuildForWasip1 keeps the patches honest: when the modules compile as
 // published, the patches can go.
 func TestUnpatchedProgramDoesNotBuildForWasip1(t *testing.T) {
+	longtest.Skip(t)
 	cmd := goCommand(t.Context(), root(t), "build", "-o", filepath.Join(t.TempDir(), "x"), "./cmd/kvorum")
 	cmd.Env = append(cmd.Env, "GOOS=wasip1", "GOARCH=wasm")
 	out, err := cmd.CombinedOutput()
