@@ -73,6 +73,9 @@ func parseBatchLine(line []byte, maxValue int64) BatchItem {
 }
 
 func parseBatchOperation(line []byte, maxValue int64) (Request, error) {
+	if op, ok := wire.ParseUsualOperation(line); ok {
+		return batchRequest(op, maxValue)
+	}
 	// encoding/json would silently turn what is not Unicode into U+FFFD: another key than the
 	// client meant.
 	if !wire.ValidText(line) {
@@ -180,4 +183,19 @@ func (p *Reply) BatchResult(i int, op Operation) wire.BatchResult {
 func FailedResult(i int, err error) wire.BatchResult {
 	problem := wire.AsError(err).Problem()
 	return wire.BatchResult{Index: i, Status: problem.Status, Outcome: problem.Outcome, Problem: problem}
+}
+
+// IsPack reads the query string of a batch: see wire.PackQuery. Errors are *wire.Error.
+func IsPack(rawQuery string) (bool, error) {
+	query, err := ParseQuery(rawQuery, "a batch", "packed")
+	packed := query.Get("packed")
+	if query.Has("packed") && packed != "true" && packed != "false" {
+		err = wire.Invalid("packed is %s: use true or false", Quote(packed))
+	}
+	return packed == "true", err
+}
+
+// SendAlone is the error of an operation that is not carried out as a part of its pack.
+func SendAlone(reason string) error {
+	return wire.Errorf(wire.CodeSendAlone, "%s: send this operation as a request of its own", reason)
 }

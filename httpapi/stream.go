@@ -27,6 +27,7 @@ const StreamBytes = streamBuffer + 32<<10
 type Stream struct {
 	out     *bufio.Writer
 	encoder *json.Encoder
+	results wire.ResultEncoder
 	sink    deadlineWriter
 }
 
@@ -52,12 +53,19 @@ func (s *Stream) Line(body any) (err error) {
 			return err
 		}
 	case wire.BatchResult:
-		if line.HasValue && len(line.Value) >= wire.LargeValue {
-			_, err = line.WriteTo(s.out)
-			return err
-		}
+		return s.Result(&line)
 	}
 	return s.encoder.Encode(body)
+}
+
+// Result is Line for a result of a batch.
+func (s *Stream) Result(result *wire.BatchResult) (err error) {
+	if result.HasValue && len(result.Value) >= wire.LargeValue {
+		_, err = result.WriteTo(s.out)
+	} else {
+		_, err = s.out.Write(s.results.AppendLine(s.out.AvailableBuffer(), result))
+	}
+	return err
 }
 
 // Flush sends everything that was written so far.

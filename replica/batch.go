@@ -31,11 +31,12 @@ func (r *Replica) Batch(ctx context.Context, requests []*httpapi.Request) (*Resu
 	b := &batchRun{
 		replica: r, requests: requests, results: make([]wire.BatchResult, len(requests)), read: map[string]struct{}{}, numbers: map[numbering]uint64{},
 	}
+	b.writes = make([]startedWrite, 0, min(len(requests), batchWindow))
 	for i, req := range requests {
 		b.add(ctx, i, req)
 	}
 	b.endRound(ctx)
-	return r.newResults(b.results, first), b.session, nil
+	return r.newResults(requests, b.results, first), b.session, nil
 }
 
 // termStartWait is how long a new leader may take to apply an entry of its term.
@@ -255,7 +256,13 @@ func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	}
 	ctx, cancel := r.bounded(req)
 	defer cancel()
-	results, seen, err := r.Batch(ctx, requests)
+	var results *Results
+	var seen httpapi.Session
+	if req.URL.RawQuery == wire.PackQuery {
+		results, seen, err = r.Pack(ctx, requests, session, 0)
+	} else {
+		results, seen, err = r.Batch(ctx, requests)
+	}
 	if err != nil {
 		return err
 	}
@@ -271,7 +278,7 @@ func writeResults(w http.ResponseWriter, results *Results) error {
 	stream := httpapi.NewStream(w)
 	count := 0
 	for result, more := results.Next(); more; result, more = results.Next() {
-		if stream.Line(result) != nil {
+		if stream.Result(&result) != nil {
 			return nil // the other node has disconnected
 		}
 		count++

@@ -13,7 +13,8 @@ import (
 type Results struct {
 	incomplete bool // some operations were refused that another replica may accept
 
-	reply *slowReply // nil: there are no values
+	requests []*httpapi.Request
+	reply    *slowReply // nil: there are no values
 
 	mu struct {
 		sync.Mutex
@@ -22,8 +23,8 @@ type Results struct {
 }
 
 // newResults takes over results whose values are from view or newer ones.
-func (r *Replica) newResults(results []wire.BatchResult, view *store.View) *Results {
-	s := &Results{}
+func (r *Replica) newResults(requests []*httpapi.Request, results []wire.BatchResult, view *store.View) *Results {
+	s := &Results{requests: requests}
 	s.mu.left = results
 	for i := range results {
 		s.incomplete = s.incomplete || results[i].IsForAnotherReplica()
@@ -55,12 +56,12 @@ func (s *Results) Next() (wire.BatchResult, bool) {
 }
 
 // drop turns the gets that were not sent yet into failures, when the store needs the memory of
-// their values.
+// their values. An increment has a value, too, but it was applied and must say so.
 func (s *Results) drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.mu.left {
-		if len(s.mu.left[i].Value) > 0 {
+		if len(s.mu.left[i].Value) > 0 && s.requests[s.mu.left[i].Index].Operation.Reads() {
 			s.mu.left[i] = httpapi.FailedResult(s.mu.left[i].Index, errDropped())
 		}
 	}

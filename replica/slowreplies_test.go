@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -93,9 +94,11 @@ func TestSlowBatchLosesUnsentValuesWhenMemoryIsShort(t *testing.T) {
 		m, put := rowsOfMachine(t, 100, 10<<10)
 		r := &Replica{slow: newSlowReplies(budget.New(1<<20), m.View)}
 		row, _ := m.View().Get([]byte("0000"))
-		results := r.newResults([]wire.BatchResult{
+		requests := []*httpapi.Request{{Operation: httpapi.Put}, {Operation: httpapi.Get}, {Operation: httpapi.Get}, {Operation: httpapi.Increment}}
+		results := r.newResults(requests, []wire.BatchResult{
 			{Index: 0, Status: 201, Outcome: wire.Applied}, {Index: 1, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
 			{Index: 2, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
+			{Index: 3, Status: 200, Outcome: wire.Applied, Value: []byte("1"), HasValue: true},
 		}, m.View())
 		defer results.Close()
 		first, _ := results.Next()
@@ -107,6 +110,9 @@ func TestSlowBatchLosesUnsentValuesWhenMemoryIsShort(t *testing.T) {
 		third, more := results.Next()
 		if first.Outcome != wire.Applied || second.Outcome != wire.NotApplied || second.Value != nil || !more || third.Index != 2 || third.Problem == nil {
 			t.Errorf("results: %+v, %+v, %+v", first, second, third)
+		}
+		if increment, _ := results.Next(); increment.Outcome != wire.Applied {
+			t.Errorf("the increment: %+v", increment)
 		}
 		if _, more = results.Next(); more {
 			t.Error("there is a result too many")

@@ -29,7 +29,8 @@ type subBatch struct {
 // at the same time. The results come in the order of the request. Nothing is started before the
 // whole request was read.
 func (r *Router) serveBatch(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a batch"); err != nil {
+	isPack, err := httpapi.IsPack(req.URL.RawQuery)
+	if err != nil {
 		return err
 	}
 	if err := callerOf(req.Context()).mayAnything(); err != nil { // before the body takes memory
@@ -53,12 +54,16 @@ func (r *Router) serveBatch(w http.ResponseWriter, req *http.Request) error {
 			items[i].Err = who.may(&items[i].Request)
 		}
 	}
+	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
+	defer cancel()
+	if isPack {
+		r.answerPack(ctx, w, items, session)
+		return nil
+	}
 	groups, owner, err := r.group(items)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
-	defer cancel()
 	seen := r.runGroups(ctx, groups)
 	defer closeGroups(groups)
 	r.setSession(w, session.Merge(seen))
@@ -138,18 +143,22 @@ func closeGroups(groups map[uint32]*subBatch) {
 // writeBatch writes one line per operation, and the last line.
 func writeBatch(out *httpapi.Stream, items []httpapi.BatchItem, owner []*subBatch) {
 	for i := range items {
-		var result wire.BatchResult
-		if items[i].Err != nil {
-			result = httpapi.FailedResult(i, items[i].Err)
-		} else {
-			result = owner[i].take(items[i].Request.Operation)
-			result.Index = i
-		}
-		if out.Line(result) != nil {
+		result := owner[i].resultOf(i, &items[i])
+		if out.Result(&result) != nil {
 			return // the client has disconnected
 		}
 	}
 	_ = out.End(wire.End{Complete: true, Count: len(items)})
+}
+
+// resultOf returns the result of operation i of the batch. g may be nil if item has an error.
+func (g *subBatch) resultOf(i int, item *httpapi.BatchItem) wire.BatchResult {
+	if item.Err != nil {
+		return httpapi.FailedResult(i, item.Err)
+	}
+	result := g.take(item.Request.Operation)
+	result.Index = i
+	return result
 }
 
 // take reads the group's next result, and returns it as the client gets it.

@@ -36,7 +36,7 @@ func (r *Router) batchAt(ctx context.Context, to target, items []*httpapi.BatchI
 	if to.local != nil {
 		return batchLocally(ctx, to.local, items)
 	}
-	return r.batchRemotely(ctx, to, items)
+	return r.openResults(ctx, to, batchCall(items))
 }
 
 // keep takes in the results of an attempt that did not answer everything.

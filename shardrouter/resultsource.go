@@ -2,7 +2,6 @@ package shardrouter
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -23,12 +22,16 @@ type resultSource interface {
 // localResults are results of this process.
 type localResults struct{ *replica.Results }
 
-func batchLocally(ctx context.Context, local *replica.Replica, items []*httpapi.BatchItem) (resultSource, httpapi.Session, error) {
+func requestsOf(items []*httpapi.BatchItem) []*httpapi.Request {
 	requests := make([]*httpapi.Request, len(items))
 	for i := range items {
 		requests[i] = &items[i].Request
 	}
-	results, seen, err := local.Batch(ctx, requests)
+	return requests
+}
+
+func batchLocally(ctx context.Context, local *replica.Replica, items []*httpapi.BatchItem) (resultSource, httpapi.Session, error) {
+	results, seen, err := local.Batch(ctx, requestsOf(items))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -47,19 +50,26 @@ func (s localResults) drain() {}
 func (s localResults) close() { s.Close() }
 
 // remoteResults are lines that another node sends.
-type remoteResults struct{ *lineStream }
+type remoteResults struct {
+	*lineStream
+	decoder *wire.ResultDecoder
+}
 
-func (r *Router) batchRemotely(ctx context.Context, to target, items []*httpapi.BatchItem) (resultSource, httpapi.Session, error) {
+func batchCall(items []*httpapi.BatchItem) call {
 	lines := make([][]byte, len(items))
 	for i, item := range items {
 		lines[i] = item.Line
 	}
-	stream, seen, err := r.openLines(ctx, to, call{method: http.MethodPost, header: http.Header{"Content-Type": {httpapi.ContentTypeNDJSON}},
-		url: url.URL{Path: replica.PathBatch}, lines: lines})
+	return call{method: http.MethodPost, header: http.Header{"Content-Type": {httpapi.ContentTypeNDJSON}},
+		url: url.URL{Path: replica.PathBatch}, lines: lines}
+}
+
+func (r *Router) openResults(ctx context.Context, to target, c call) (resultSource, httpapi.Session, error) {
+	stream, seen, err := r.openLines(ctx, to, c)
 	if err != nil {
 		return nil, nil, err
 	}
-	return remoteResults{stream}, seen, nil
+	return remoteResults{stream, &wire.ResultDecoder{}}, seen, nil
 }
 
 func (s remoteResults) incomplete() bool { return s.reply.Get(wire.HeaderIncomplete) != "" }
@@ -67,8 +77,7 @@ func (s remoteResults) incomplete() bool { return s.reply.Get(wire.HeaderIncompl
 func (s remoteResults) next() (wire.BatchResult, error) {
 	var result wire.BatchResult
 	line, err := s.line()
-	var refused *wire.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*wire.Error](err); ok {
 		// There is no memory for this line. Only a value can be so long, so it is the result of a
 		// get, which has changed nothing. The next result can be read.
 		return httpapi.FailedResult(0, refused), nil
@@ -76,7 +85,7 @@ func (s remoteResults) next() (wire.BatchResult, error) {
 	if err != nil {
 		return result, err
 	}
-	err = json.Unmarshal(line, &result)
+	result, err = s.decoder.Decode(line)
 	if err == nil && !result.Outcome.Valid() {
 		err = errors.New("a result without outcome")
 	}

@@ -73,6 +73,11 @@ type BatchResult struct {
 	Value    []byte // get, and increment: the sum
 	HasValue bool
 	Problem  *Problem
+
+	// In packs only, see PackQuery.
+	TTL      uint64   // how long the key still lives, in ms; 0: until it is deleted
+	Replayed bool     // an earlier request under the same idempotency key did it
+	Receipt  *Receipt // nil if no replica executed it; shared by results: read only
 }
 
 // IsForAnotherReplica reports whether the operation was refused because its replica does not lead

@@ -187,11 +187,18 @@ type batchResultJSON struct {
 	Value       *string  `json:"value,omitempty"`
 	ValueBase64 string   `json:"value_base64,omitempty"`
 	Problem     *Problem `json:"problem,omitempty"`
+	TTL         uint64   `json:"ttl_ms,omitempty"`
+	Replayed    bool     `json:"replayed,omitempty"`
+	Receipt     *Receipt `json:"receipt,omitempty"`
+}
+
+func (r *BatchResult) withoutValue() batchResultJSON {
+	return batchResultJSON{Index: r.Index, Status: r.Status, Outcome: r.Outcome, Revision: r.Revision, Problem: r.Problem, TTL: r.TTL, Replayed: r.Replayed, Receipt: r.Receipt}
 }
 
 // MarshalJSON writes text where it can, base64 where it must.
 func (r BatchResult) MarshalJSON() ([]byte, error) {
-	j := batchResultJSON{Index: r.Index, Status: r.Status, Outcome: r.Outcome, Revision: r.Revision, Problem: r.Problem}
+	j := r.withoutValue()
 	if r.HasValue {
 		j.Value, j.ValueBase64 = textOrBase64(r.Value)
 	}
@@ -206,6 +213,7 @@ func (r *BatchResult) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	*r = BatchResult{Index: j.Index, Status: j.Status, Outcome: j.Outcome, Revision: j.Revision, Problem: j.Problem, HasValue: j.Value != nil || j.ValueBase64 != ""}
+	r.TTL, r.Replayed, r.Receipt = j.TTL, j.Replayed, j.Receipt
 	r.Value, err = joinBytes("value", j.Value, j.ValueBase64)
 	return err
 }

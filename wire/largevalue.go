@@ -24,7 +24,7 @@ func (e Entry) WriteTo(out io.Writer) (int64, error) {
 
 // WriteTo is Entry.WriteTo for the result of a get.
 func (r BatchResult) WriteTo(out io.Writer) (int64, error) {
-	return writeWithValue(out, batchResultJSON{Index: r.Index, Status: r.Status, Outcome: r.Outcome, Revision: r.Revision, Problem: r.Problem}, r.Value)
+	return writeWithValue(out, r.withoutValue(), r.Value)
 }
 
 // writeWithValue writes a line: the fields of an object that has some, and the value behind them.

@@ -507,6 +507,13 @@ paths:
         nor atomicity among different keys. A bad line fails only itself. The header `Kvorum-Outcome: applied` says that the
         batch was carried out; each operation has its own outcome.
       parameters:
+        - name: packed
+          in: query
+          description: |
+            For client libraries: the operations are calls on one shard that were made at the same time. They have no order and
+            no `idempotency_number`. Each result has all that the reply to a single request has, and text may come as base64.
+            An operation that would delay the others gets `send-alone` and is not applied: send it as a single request.
+          schema: {type: boolean, default: false}
         - $ref: '#/components/parameters/RequestID'
         - $ref: '#/components/parameters/Session'
       requestBody:
@@ -1301,6 +1308,7 @@ components:
             - length-required
             - not-a-number
             - number-out-of-range
+            - send-alone
             - token-needed
             - not-allowed
         outcome: {$ref: '#/components/schemas/Outcome'}
@@ -1431,6 +1439,20 @@ components:
         value: {type: string, description: 'Of a get; of an increment the sum'}
         value_base64: {type: string, format: byte}
         problem: {$ref: '#/components/schemas/Problem'}
+        ttl_ms: {type: integer, minimum: 1, description: 'With packed: how long the key still lives'}
+        replayed: {type: boolean, description: 'With packed: as the header Kvorum-Replayed'}
+        receipt:
+          type: object
+          description: 'With packed: as the headers Kvorum-Node to Kvorum-Consistency'
+          additionalProperties: false
+          required: [node, shard, epoch, term, index, consistency]
+          properties:
+            node: {type: string}
+            shard: {type: integer, minimum: 0}
+            epoch: {type: integer, minimum: 0}
+            term: {type: integer, minimum: 0}
+            index: {type: integer, minimum: 0}
+            consistency: {type: string}
     Operation:
       type: object
       additionalProperties: false

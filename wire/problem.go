@@ -54,6 +54,7 @@ const (
 	CodeNumberRange         Code = "number-out-of-range"
 	CodeUnauthorized        Code = "token-needed"
 	CodeForbidden           Code = "not-allowed"
+	CodeSendAlone           Code = "send-alone"
 )
 
 // CodeRow is what a Code always means. Outcome is definite for NotApplied rows: the server gives
@@ -115,6 +116,8 @@ var Codes = map[Code]CodeRow{
 	CodeMemoryQuota:         {http.StatusInsufficientStorage, NotApplied, "The memory quota is used up", 0},
 	CodeUnauthorized:        {http.StatusUnauthorized, NotApplied, "A valid token is needed", 0},
 	CodeForbidden:           {http.StatusForbidden, NotApplied, "The token does not allow this", 0},
+	// only in the results of a pack
+	CodeSendAlone: {http.StatusConflict, NotApplied, "The operation would delay the others of its pack", 0},
 }
 
 // Problem is the body of every error reply (RFC 9457, application/problem+json). Detail says what

@@ -15,6 +15,7 @@ func readOnlyTables() map[string]string {
 		"network.keepAlive":                           "a struct constant: Go has none",
 		"httpserver.started":                          "a moment that times are counted from, and that never changes",
 		"wire.batchFields":                            "the names of a batch line's fields, looked through for each line",
+		"wire.notPlain":                               "looked up for each byte of a batch",
 		"wire.Codes":                                  "the table of problem codes, shared by server, client and checker",
 		"console.files":                               "embedded files",
 		"wire.openAPI":                                "the embedded OpenAPI file",

@@ -1,0 +1,154 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"math"
+	"time"
+)
+
+// ParseUsualOperation reads a valid get, put or delete in the form that AppendLine writes, without
+// the newline. For any other line ok is false, and UnmarshalJSON decides. Key and Value may be
+// parts of line.
+func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
+	l := usualLine{rest: line}
+	switch {
+	case l.skip(`{"op":"put"`):
+		o.Op = "put"
+	case l.skip(`{"op":"get"`):
+		o.Op = "get"
+	case l.skip(`{"op":"delete"`):
+		o.Op = "delete"
+	default:
+		return o, false
+	}
+	o.Key, _ = l.bytes(`,"key`)
+	o.Value, _ = l.bytes(`,"value`)
+	o.IfAbsent, o.IfPresent = l.skip(`,"if_absent":true`), l.skip(`,"if_present":true`)
+	o.IfRevision = l.positive(`,"if_revision":`, math.MaxUint64)
+	if o.Op == "put" {
+		o.TTL = l.positive(`,"ttl_ms":`, uint64(MaxTTL/time.Millisecond))
+	}
+	if l.skip(`,"idempotency_key":"`) {
+		if o.IdempotencyKey = string(l.text()); o.IdempotencyKey == "" {
+			return o, false
+		}
+		o.IdempotencyNumber = l.positive(`,"idempotency_number":`, MaxIdempotencyNumber)
+	}
+	return o, l.ends() && (o.Value != nil) == (o.Op == "put")
+}
+
+// ResultDecoder reads the results of one batch. The zero value is ready for use.
+type ResultDecoder struct {
+	receipt     *Receipt // the last one: most results of a pack have the same
+	receiptJSON string
+}
+
+// Decode reads a line as json.Unmarshal does. The result shares no memory with line.
+func (d *ResultDecoder) Decode(line []byte) (BatchResult, error) {
+	if usual, ok := d.decodeUsual(bytes.TrimSuffix(line, []byte{'\n'})); ok {
+		return usual, nil
+	}
+	var r BatchResult
+	err := r.UnmarshalJSON(line)
+	return r, err
+}
+
+// decodeUsual reads a success in the form that ResultEncoder writes.
+func (d *ResultDecoder) decodeUsual(line []byte) (r BatchResult, ok bool) {
+	l := usualLine{rest: line}
+	if !l.skip(`{"index":0`) {
+		if r.Index = int(l.positive(`{"index":`, math.MaxInt32)); r.Index == 0 {
+			return r, false
+		}
+	}
+	r.Status = int(l.positive(`,"status":`, math.MaxInt32))
+	if !l.skip(`,"outcome":"applied"`) {
+		return r, false
+	}
+	r.Outcome, r.Revision = Applied, l.positive(`,"revision":`, math.MaxUint64)
+	value, isOfLine := l.bytes(`,"value`)
+	if isOfLine {
+		value = bytes.Clone(value)
+	}
+	r.Value, r.HasValue = value, value != nil
+	r.TTL, r.Replayed = l.positive(`,"ttl_ms":`, math.MaxUint64), l.skip(`,"replayed":true`)
+	if l.skip(`,"receipt":`) {
+		last := max(0, len(l.rest)-1)
+		r.Receipt, l.rest = d.decodeReceipt(l.rest[:last]), l.rest[last:]
+		return r, r.Receipt != nil && l.ends()
+	}
+	return r, l.ends()
+}
+
+// decodeReceipt returns nil if text is no receipt.
+func (d *ResultDecoder) decodeReceipt(text []byte) *Receipt {
+	if string(text) != d.receiptJSON {
+		var receipt *Receipt
+		if json.Unmarshal(text, &receipt) != nil {
+			return nil
+		}
+		d.receipt, d.receiptJSON = receipt, string(text)
+	}
+	return d.receipt
+}
+
+// usualLine reads JSON with fields in a known order, without white space and without escapes. A
+// field that does not come next is absent. Anything unexpected drops the rest, so that ends fails.
+type usualLine struct{ rest []byte }
+
+func (l *usualLine) ends() bool { return string(l.rest) == "}" }
+
+func (l *usualLine) skip(text string) bool {
+	if len(l.rest) < len(text) || string(l.rest[:len(text)]) != text {
+		return false
+	}
+	l.rest = l.rest[len(text):]
+	return true
+}
+
+// positive reads a field with a number from 1 to limit; 0 if it is absent.
+func (l *usualLine) positive(field string, limit uint64) (n uint64) {
+	const maxDigits = 19 // more could overflow
+	if !l.skip(field) {
+		return 0
+	}
+	i := 0
+	for ; i < min(len(l.rest), maxDigits) && '0' <= l.rest[i] && l.rest[i] <= '9'; i++ {
+		n = n*10 + uint64(l.rest[i]-'0')
+	}
+	if i == 0 || l.rest[0] == '0' || n > limit {
+		i = len(l.rest)
+	}
+	l.rest = l.rest[i:]
+	return n
+}
+
+// text reads a string whose opening quote was skipped.
+func (l *usualLine) text() []byte {
+	end := bytes.IndexByte(l.rest, '"')
+	if end < 0 || !isPlain(l.rest[:end]) {
+		l.rest = nil
+		return nil
+	}
+	text := l.rest[:end:end]
+	l.rest = l.rest[end+1:]
+	return text
+}
+
+// bytes reads what appendBytes writes; nil if it is absent.
+func (l *usualLine) bytes(field string) (b []byte, isOfLine bool) {
+	switch {
+	case !l.skip(field):
+		return nil, false
+	case l.skip(`":"`):
+		return l.text(), true
+	case l.skip(`_base64":"`):
+		if b, err := base64.StdEncoding.AppendDecode(nil, l.text()); err == nil && len(b) > 0 {
+			return b, false
+		}
+	}
+	l.rest = nil
+	return nil, false
+}
