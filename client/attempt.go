@@ -11,6 +11,7 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/watchdog"
 	"github.com/kvorum/kvorum/wire"
@@ -33,14 +34,22 @@ type request struct {
 	consume func(*http.Response, *watchdog.Watchdog) error
 	// nil, or called after each attempt that may have taken effect
 	unknown func()
+	// nil, or called when there is a connection, before the body is read
+	connected func()
+	// the same operation as a line of a pack; without Op it must go alone
+	packed wire.BatchOperation
 }
 
 type reply struct {
 	status  int
-	header  http.Header
 	body    []byte
 	receipt Receipt
 	cut     error // of a write that is done: why its body did not arrive
+
+	// of operations on a key
+	revision  uint64
+	expiresIn time.Duration
+	replayed  bool
 }
 
 const (
@@ -57,6 +66,10 @@ func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	silence := watchdog.New(c.config.AttemptTimeout, cancel)
 	silence.Start()
 	defer silence.Stop()
+
+	if r.connected != nil {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { r.connected() }})
+	}
 
 	connected := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = true }})
@@ -75,7 +88,7 @@ func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 		return nil, failure
 	}
 	silence.Start()
-	result := &reply{status: response.StatusCode, header: response.Header, receipt: parseReceipt(response.Header)}
+	result := newReply(response)
 	if r.consume != nil {
 		err = r.consume(response, silence)
 	} else {
@@ -105,6 +118,10 @@ func (c *Client) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 		// request for replayable and may send it twice by itself, so that an attempt of unknown
 		// outcome would be hidden behind the second's reply.
 		h[strings.ToLower(wire.HeaderIdempotencyKey)] = []string{wire.FormatIdempotencyKey(r.idempotencyKey)}
+	}
+	if r.query == wire.PackQuery && !r.write {
+		// Not sent. It lets http.Transport replace a kept connection that has died, as for a GET.
+		h[wire.HeaderIdempotencyKey] = nil
 	}
 	if c.config.Session {
 		if token := c.session.header(); token != "" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 
 	"github.com/kvorum/kvorum/internal/watchdog"
@@ -35,12 +36,39 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation) ([
 	for i := range b.results {
 		b.results[i] = wire.BatchResult{Index: i, Outcome: wire.NotApplied}
 	}
-	r := &request{operation: name, method: http.MethodPost, path: "/v1/batch", header: [][2]string{{"Content-Type", "application/x-ndjson"}},
-		body: body, write: writes(operations), repeatable: repeatableBatch(operations), consume: b.consume, unknown: b.missing}
+	r := batchRequest(body, writes(operations))
+	r.repeatable, r.consume, r.unknown = repeatableBatch(operations), b.consume, b.missing
 	if _, failure := c.do(ctx, r); failure != nil {
 		return b.results, failure
 	}
 	return b.results, nil
+}
+
+func batchRequest(body []byte, write bool) *request {
+	return &request{operation: "batch", method: http.MethodPost, path: "/v1/batch", header: [][2]string{{"Content-Type", "application/x-ndjson"}}, body: body, write: write}
+}
+
+// eachResult reads the reply to a batch of count operations.
+func eachResult(body io.Reader, silence *watchdog.Watchdog, count int, take func(wire.BatchResult)) error {
+	var decoder wire.ResultDecoder
+	err := eachLine(body, silence, func(line []byte) (bool, error) {
+		result, err := decoder.Decode(line)
+		if err != nil {
+			return false, fmt.Errorf("line of a batch's results: %w", err)
+		}
+		if result.Index >= 0 && result.Index < count && result.Outcome.Valid() {
+			take(result)
+			return false, nil
+		}
+		if _, isEnd, err := parseEnd(line); isEnd {
+			return true, err
+		}
+		return false, fmt.Errorf("result %d of a batch of %d, outcome %q", result.Index, count, result.Outcome)
+	})
+	if err == nil { // a connection is used again only if the end of its body was read
+		_, _ = body.Read(make([]byte, 1))
+	}
+	return err
 }
 
 type batch struct {
@@ -53,20 +81,7 @@ type batch struct {
 func (b *batch) consume(response *http.Response, silence *watchdog.Watchdog) error {
 	b.fresh = make([]bool, len(b.operations))
 	b.forgetReads()
-	err := eachLine(response.Body, silence, func(line []byte) (bool, error) {
-		if _, isEnd, err := parseEnd(line); isEnd || err != nil {
-			return true, err
-		}
-		var result wire.BatchResult
-		if err := json.Unmarshal(line, &result); err != nil {
-			return false, fmt.Errorf("line of a batch's results: %w", err)
-		}
-		if result.Index < 0 || result.Index >= len(b.results) || !result.Outcome.Valid() {
-			return false, fmt.Errorf("result %d of a batch of %d, outcome %q", result.Index, len(b.results), result.Outcome)
-		}
-		b.take(result)
-		return false, nil
-	})
+	err := eachResult(response.Body, silence, len(b.results), b.take)
 	for i, answered := range b.fresh {
 		if err == nil && !answered {
 			err = fmt.Errorf("operation %d of the batch got no result", i)
@@ -116,6 +131,23 @@ func (b *batch) missing() {
 }
 
 func encodeBatch(operations []wire.BatchOperation) ([]byte, error) {
+	const usualOverhead = 64 // bytes of a line
+	size := 0
+	for i := range operations {
+		size += (len(operations[i].Key)+len(operations[i].Value))*4/3 + len(operations[i].IdempotencyKey) + usualOverhead
+	}
+	if size > wire.MaxBatchBytes/2 {
+		return encodeLargeBatch(operations)
+	}
+	body := make([]byte, 0, size)
+	for i := range operations {
+		body = operations[i].AppendLine(body)
+	}
+	return body, nil
+}
+
+// encodeLargeBatch is slower, but keeps all text as text: with base64 the batch might not fit.
+func encodeLargeBatch(operations []wire.BatchOperation) ([]byte, error) {
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false)
@@ -154,7 +186,7 @@ func writes(operations []wire.BatchOperation) bool {
 // repeatableBatch reports whether the batch may be sent again after an unknown outcome. If a key
 // occurs twice, a repeat could run the first operation after the second.
 func repeatableBatch(operations []wire.BatchOperation) bool {
-	seen := make(map[string]bool, len(operations))
+	seen := map[string]bool{}
 	for _, operation := range operations {
 		if operation.Op != "get" && operation.IdempotencyKey == "" || seen[string(operation.Key)] {
 			return false

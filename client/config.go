@@ -52,6 +52,12 @@ type Config struct {
 	AutoIdempotency bool
 	// Session makes this client read its own writes also with bounded and stale reads, at any node.
 	Session bool
+	// DisablePacking gives each call a request of its own. By default, calls on keys of one shard
+	// that are made at the same time share requests, with the same results. A call waits for that
+	// only while two such requests are under way, and for at most 10 ms. Values above 16 KiB,
+	// SetExpiry, and reads that are conditional, bounded or stale always go alone. A shared request
+	// does not carry the values of its callers' contexts, such as an httptrace.ClientTrace.
+	DisablePacking bool
 	// Dial opens connections; nil is network.Dial.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// MaxIdleConnections kept per endpoint. Default 64.
@@ -71,8 +77,8 @@ type RetryPolicy struct {
 	UnreachableTimeout time.Duration
 }
 
-// Client is safe for concurrent use. It starts no goroutines of its own. Close it to let go of idle
-// connections.
+// Client is safe for concurrent use. Share one: see Config.DisablePacking. Its goroutines end by
+// themselves, seconds after the last call at the latest. Close it to let go of idle connections.
 type Client struct {
 	config    Config
 	endpoints []*url.URL
@@ -80,6 +86,7 @@ type Client struct {
 	preferred atomic.Uint32 // endpoint that answered last
 	routes    routes
 	session   session
+	packer    packer
 }
 
 // New checks config and makes a Client. It does not connect.
@@ -91,7 +98,7 @@ func New(config Config) (*Client, error) {
 	if err := checkConsistency(config.Consistency, config.MaxStale); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	c := &Client{config: config}
+	c := &Client{config: config, packer: packer{maxWait: maxPackWait, queues: map[queueKey]*queue{}}}
 	for _, text := range config.Endpoints {
 		u, err := parseEndpoint(text)
 		if err != nil {

@@ -20,7 +20,7 @@ import (
 // Options: TTL, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
 func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Option) (sum int64, written Written, err error) {
 	const operation = "increment"
-	w := keyWrite{operation: operation, method: http.MethodPost, key: key, action: "/increment", query: url.Values{"by": {strconv.FormatInt(by, 10)}}, needsBody: true}
+	w := keyWrite{operation: operation, method: http.MethodPost, key: key, action: "/increment", query: url.Values{"by": {strconv.FormatInt(by, 10)}}, by: by, needsBody: true}
 	reply, written, failure := c.writeKey(ctx, w, c.optionsOf(list))
 	if failure != nil {
 		return 0, Written{}, failure

@@ -48,12 +48,14 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, err.Error())
 	}
 	r := &request{operation: operation, key: key, method: http.MethodGet, path: keyPath + EscapeKey(key), query: query.Encode(), header: o.conditionHeader(), receipted: true}
+	if r.query == "" && o.condition == always {
+		r.packed = wire.BatchOperation{Op: "get", Key: []byte(key)}
+	}
 	reply, failure := c.do(ctx, r)
 	if failure != nil {
 		return Item{}, failure
 	}
-	revision, _ := parseETag(reply.header.Get("ETag"))
-	return Item{Key: key, Value: reply.body, Revision: revision, ExpiresIn: parseExpiresIn(reply.header), Receipt: reply.receipt}, nil
+	return Item{Key: key, Value: reply.body, Revision: reply.revision, ExpiresIn: reply.expiresIn, Receipt: reply.receipt}, nil
 }
 
 // Put stores a value, whether or not the key is there. Without TTL the key does not expire, also if
@@ -98,7 +100,8 @@ type keyWrite struct {
 	action    string // of a POST: what stands behind the key in the path, such as "/increment"
 	query     url.Values
 	value     []byte
-	needsBody bool // see request
+	by        int64 // of an increment
+	needsBody bool  // see request
 }
 
 func (c *Client) write(ctx context.Context, operation, method, key string, value []byte, list []Option) (Written, error) {
@@ -124,14 +127,33 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 	}
 	r := &request{operation: w.operation, key: w.key, method: w.method, path: keyPath + EscapeKey(w.key) + w.action, query: w.query.Encode(), body: w.value,
 		write: true, receipted: true, needsBody: w.needsBody, header: o.conditionHeader(), idempotencyKey: o.idempotencyKey, repeatable: o.idempotencyKey != ""}
+	r.packed = w.packed(o)
 	reply, failure := c.do(ctx, r)
 	if failure != nil {
 		failure.IdempotencyKey = o.idempotencyKey
 		return nil, Written{}, failure
 	}
-	revision, _ := parseETag(reply.header.Get("ETag"))
-	return reply, Written{Revision: revision, Created: reply.status == http.StatusCreated, ExpiresIn: parseExpiresIn(reply.header),
-		Replayed: reply.header.Get(wire.HeaderReplayed) == "true", Receipt: reply.receipt}, nil
+	return reply, Written{Revision: reply.revision, Created: reply.status == http.StatusCreated, ExpiresIn: reply.expiresIn,
+		Replayed: reply.replayed, Receipt: reply.receipt}, nil
+}
+
+// packed returns the write as a line of a pack; one without Op if it must go alone.
+func (w keyWrite) packed(o options) wire.BatchOperation {
+	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, TTL: uint64(o.ttl.Milliseconds()),
+		IfAbsent: o.condition == ifAbsent, IfPresent: o.condition == ifPresent, IdempotencyKey: o.idempotencyKey}
+	if o.condition == ifRevision {
+		line.IfRevision = o.revision
+	}
+	switch {
+	case len(w.value) > wire.MaxPackedValueBytes, o.ttl%time.Millisecond != 0:
+	case w.method == http.MethodPut:
+		line.Op = "put"
+	case w.method == http.MethodDelete:
+		line.Op = "delete"
+	case w.action == "/increment":
+		line.Op = "increment"
+	}
+	return line
 }
 
 // check refuses a write that no server would accept, or that would not do what its options say.

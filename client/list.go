@@ -148,7 +148,7 @@ func (l *lister) consume(response *http.Response, silence *watchdog.Watchdog) er
 // eachLine calls f for each line until it says done. A stream that ends before is an error.
 func eachLine(body io.Reader, silence *watchdog.Watchdog, f func(line []byte) (done bool, err error)) error {
 	scanner := bufio.NewScanner(body)
-	scanner.Buffer(make([]byte, 64<<10), maxLine)
+	scanner.Buffer(make([]byte, 32<<10), maxLine)
 	for scanner.Scan() {
 		silence.Start()
 		done, err := f(scanner.Bytes())

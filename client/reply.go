@@ -16,6 +16,13 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
+// newReply reads the headers of a reply 2xx.
+func newReply(response *http.Response) *reply {
+	h := response.Header
+	revision, _ := parseETag(h.Get("ETag"))
+	return &reply{status: response.StatusCode, receipt: parseReceipt(h), revision: revision, expiresIn: parseExpiresIn(h), replayed: h.Get(wire.HeaderReplayed) == "true"}
+}
+
 // problem reads an error reply. A write counts as not applied only if the server says so, or for
 // statuses that servers and proxies send before they pass a request on.
 func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {

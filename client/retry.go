@@ -37,7 +37,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 		}
 		endpoint, next := endpoints[n%len(endpoints)], endpoints[(n+1)%len(endpoints)]
 		begun := time.Now()
-		result, failure := c.attempt(ctx, r, endpoint)
+		result, failure := c.attemptShared(ctx, r, endpoint)
 		if failure == nil {
 			c.answered(r, endpoint, result.receipt)
 			return result, nil

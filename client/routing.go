@@ -17,8 +17,11 @@ import (
 // refreshPause is the least time between two fetches of the slot table.
 const refreshPause = time.Second
 
-// routes is what direct routing knows: the slot table, and the last known leaders. It may be out of
-// date: then the nodes forward requests.
+// tableTimeout bounds one fetch of the slot table.
+const tableTimeout = 2 * time.Second
+
+// routes is what direct routing and packing know: the slot table, and the last known leaders. It
+// may be out of date: then the nodes forward requests.
 type routes struct {
 	table   atomic.Pointer[wire.Table]
 	stale   atomic.Bool // something did not go by the table: fetch it again
@@ -107,7 +110,7 @@ func (c *Client) freshTable(ctx context.Context) *wire.Table {
 }
 
 func (c *Client) fetchTable(ctx context.Context) (*wire.Table, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, tableTimeout)
 	defer cancel()
 	reply, failure := c.doUnbounded(ctx, &request{operation: "fetch the slot table", method: http.MethodGet, path: "/v1/cluster/table"})
 	if failure != nil {
@@ -125,11 +128,13 @@ func (c *Client) answered(r *request, endpoint *url.URL, receipt Receipt) {
 			c.preferred.Store(uint32(i))
 		}
 	}
-	if !c.config.DirectRouting || receipt.Node == "" {
+	if receipt.Node == "" {
 		return
 	}
-	if r.write || strings.HasSuffix(receipt.Consistency, "; leader") {
-		c.routes.leaders.Store(receipt.Shard, receipt.Node)
+	if c.config.DirectRouting && (r.write || strings.HasSuffix(receipt.Consistency, "; leader")) {
+		if known, _ := c.routes.leaders.Load(receipt.Shard); known != receipt.Node {
+			c.routes.leaders.Store(receipt.Shard, receipt.Node)
+		}
 	}
 	if table := c.routes.table.Load(); table != nil && receipt.Epoch > table.Epoch {
 		c.routes.stale.Store(true)

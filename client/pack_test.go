@@ -1,0 +1,184 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// servePacks is serve with a known slot table. Keys that end in z have a shard of their own.
+func servePacks(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Client, *script) {
+	c, s := serve(t, change, steps...)
+	table := &wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256)}
+	table.Slots['z'] = 1
+	c.routes.table.Store(table)
+	c.packer.maxWait, c.config.Timeout, c.config.AttemptTimeout = time.Hour, time.Hour, time.Hour
+	return c, s
+}
+
+func waitUntil(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for ctx := testContext(t); !holds(); <-time.After(time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatal("waited in vain for", what)
+		}
+	}
+}
+
+func (s *script) waitFor(t *testing.T, requests int) {
+	t.Helper()
+	waitUntil(t, fmt.Sprint(requests, " requests"), func() bool { return len(s.requests()) == requests })
+}
+
+func (c *Client) queuedCalls() (n int) {
+	c.packer.mu.Lock()
+	defer c.packer.mu.Unlock()
+	for _, q := range c.packer.queues {
+		if q.open != nil {
+			n += len(q.open.calls)
+		}
+	}
+	return n
+}
+
+// queuePut begins a put and returns when it waits in a pack.
+func queuePut(ctx context.Context, t *testing.T, c *Client, key string, list ...Option) <-chan error {
+	t.Helper()
+	before, ended := c.queuedCalls(), make(chan error, 1)
+	go func() { _, err := c.Put(ctx, key, nil, list...); ended <- err }()
+	waitUntil(t, "a queued put", func() bool { return c.queuedCalls() > before })
+	return ended
+}
+
+func wantEnd(t *testing.T, ended <-chan error, want error) {
+	t.Helper()
+	if err := <-ended; !errors.Is(err, want) {
+		t.Errorf("got %v, want %v", err, want)
+	}
+}
+
+// packReply answers a pack with these codes, "" for success, and without the last line.
+func packReply(codes ...wire.Code) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		for i, code := range codes {
+			result := wire.BatchResult{Index: i, Status: http.StatusOK, Outcome: wire.Applied}
+			if p := wire.NewProblem(code, ""); code != "" {
+				result.Status, result.Outcome, result.Problem = p.Status, p.Outcome, &p
+			}
+			_, _ = w.Write(new(wire.ResultEncoder).AppendLine(nil, &result))
+		}
+	}
+}
+
+func heldUntil(release <-chan struct{}, step http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-release:
+			step(w, r)
+		case <-r.Context().Done():
+		}
+	}
+}
+
+func TestCallsWaitOnlyForTheirOwnQueue(t *testing.T) {
+	release, ctx := make(chan struct{}), testContext(t)
+	c, s := servePacks(t, nil, heldUntil(release, done(200)), heldUntil(nil, nil), done(200), value("v"), packReply("", ""))
+	for range queueDepth {
+		go c.Put(ctx, "slow", nil)
+	}
+	s.waitFor(t, queueDepth)
+	a, b := queuePut(ctx, t, c, "a"), queuePut(ctx, t, c, "b")
+	_, otherShard := c.Put(ctx, "z", nil)
+	_, read := c.Get(ctx, "a")
+	close(release)
+	if err := errors.Join(otherShard, read, <-a, <-b); err != nil || len(s.requests()) != 5 {
+		t.Fatal(err, s.requests())
+	}
+}
+
+func TestRequestsThatHangHoldNobodyUp(t *testing.T) {
+	for _, disabled := range []bool{false, true} {
+		c, s := servePacks(t, func(c *Config) { c.DisablePacking = disabled }, heldUntil(nil, nil))
+		if !disabled {
+			c.packer.maxWait = maxPackWait
+		}
+		for i := range 3 * queueDepth { // nor does a get share a request that was sent before it began
+			go c.Get(t.Context(), "a")
+			s.waitFor(t, i+1)
+		}
+	}
+}
+
+func TestCancelledCallsOfAPack(t *testing.T) {
+	connect, answer := make(chan struct{}), make(chan struct{})
+	c, s := servePacks(t, func(c *Config) {
+		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			<-connect
+			return network.Dial(ctx, address)
+		}
+	}, heldUntil(answer, packReply(wire.CodeForbidden, "")))
+	c.QueueAlways()
+	begin := func(key string) func(want error) {
+		ctx, cancel := context.WithCancel(testContext(t))
+		ended := queuePut(ctx, t, c, key)
+		return func(want error) { cancel(); wantEnd(t, ended, want) }
+	}
+	cancelQueued, cancelDialing, cancelSent := begin("withdrawn1"), begin("withdrawn2"), begin("sent")
+	patient := queuePut(testContext(t), t, c, "patient")
+	cancelQueued(ErrNotApplied)
+	c.SendQueued()
+	cancelDialing(ErrNotApplied)
+	close(connect)
+	s.waitFor(t, 1)
+	cancelSent(ErrUnknownOutcome)
+	close(answer)
+	wantEnd(t, patient, nil)
+	if body := s.requests()[0].body; strings.Contains(body, "withdrawn") {
+		t.Errorf("a call that was not applied was sent: %s", body)
+	}
+}
+
+func TestEachCallOfAPackHasItsOwnOutcome(t *testing.T) {
+	for name, test := range map[string]struct {
+		reply    http.HandlerFunc
+		want     [2]error
+		requests int
+	}{
+		"one is forbidden":   {packReply(wire.CodeForbidden, ""), [2]error{ErrNotAllowed, nil}, 1},
+		"one must go alone":  {packReply(wire.CodeSendAlone, wire.CodeUnknownOutcome), [2]error{nil, ErrUnknownOutcome}, 2},
+		"the reply is cut":   {packReply(""), [2]error{nil, ErrUnknownOutcome}, 1},
+		"the reply is lost":  {hangUp, [2]error{ErrUnknownOutcome, ErrUnknownOutcome}, 1},
+		"a proxy refuses it": {bare(http.StatusRequestEntityTooLarge), [2]error{}, 3},
+		"a proxy gives up":   {bare(http.StatusRequestTimeout), [2]error{ErrUnknownOutcome, ErrUnknownOutcome}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, s := servePacks(t, nil, test.reply, done(200))
+			c.QueueAlways()
+			a, b := queuePut(testContext(t), t, c, "a"), queuePut(testContext(t), t, c, "b")
+			c.SendQueued()
+			wantEnd(t, a, test.want[0])
+			wantEnd(t, b, test.want[1])
+			s.waitFor(t, test.requests)
+		})
+	}
+}
+
+func TestLostPackIsRepeatedOnlyUnderIdempotencyKeys(t *testing.T) {
+	c, s := servePacks(t, nil, hangUp, packReply(""))
+	c.QueueAlways()
+	without, with := queuePut(testContext(t), t, c, "a"), queuePut(testContext(t), t, c, "b", IdempotencyKey("once"))
+	waitUntil(t, "the repeat", func() bool { c.SendQueued(); return len(s.requests()) == 2 })
+	wantEnd(t, without, ErrUnknownOutcome)
+	wantEnd(t, with, nil)
+	if body := s.requests()[1].body; body != `{"op":"put","key":"b","value":"","idempotency_key":"once"}`+"\n" {
+		t.Errorf("repeated: %s", body)
+	}
+}

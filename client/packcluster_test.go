@@ -1,0 +1,72 @@
+package client_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// describeCalls makes calls of all kinds on an unused slot, and returns what they tell.
+func describeCalls(t *testing.T, c *client.Client, key string) (told []string) {
+	ctx := t.Context()
+	note := func(result any, ttl time.Duration, r client.Receipt, err error) {
+		if e, ok := errors.AsType[*client.Error](err); ok && e.Problem != nil {
+			result, r = fmt.Sprint(e.Operation, e.Key == key, e.Outcome, e.Code, e.Status, e.Detail, e.Problem.Revision, e.Problem.Request != ""), e.Receipt
+		} else if err != nil {
+			t.Error(err)
+		}
+		told = append(told, fmt.Sprintln(result, ttl.Round(time.Hour), r.Node, r.Shard, r.Epoch, r.Term > 0, r.Index > 0, r.Consistency))
+	}
+	write := func(w client.Written, err error) {
+		note(fmt.Sprint(w.Revision, w.Created, w.Replayed), w.ExpiresIn, w.Receipt, err)
+		item, err := c.Get(ctx, key)
+		note(fmt.Sprintf("%.20q %d %t %d", item.Value, len(item.Value), item.Value == nil, item.Revision), item.ExpiresIn, item.Receipt, err)
+	}
+	increment := func(by int64) {
+		sum, w, err := c.Increment(ctx, key, by)
+		told = append(told, fmt.Sprint(sum))
+		write(w, err)
+	}
+	write(c.Delete(ctx, key))
+	write(c.Delete(ctx, key, client.IfPresent()))
+	write(c.Update(ctx, key, nil))
+	write(c.Create(ctx, key, nil, client.TTL(time.Hour)))
+	write(c.Create(ctx, key, nil))
+	write(c.CompareAndSet(ctx, key, []byte("\xff"), 1))
+	write(c.CompareAndSet(ctx, key, nil, 1))
+	for _, value := range []string{`"é"`, `"é"`, "other"} {
+		write(c.Put(ctx, key, []byte(value), client.IdempotencyKey(`k<`)))
+	}
+	increment(1)
+	write(c.Put(ctx, key, make([]byte, wire.MaxPackedValueBytes+1)))
+	write(c.Delete(ctx, key, client.IfRevision(1)))
+	write(c.Delete(ctx, key))
+	increment(-5)
+	increment(0)
+	return told
+}
+
+func TestPackedCallsTellWhatSingleOnesDo(t *testing.T) {
+	config := client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true}
+	alone, packing := testcluster.Connect(t, config), testcluster.Connect(t, config)
+	packing.QueueAlways()
+	want, told := describeCalls(t, alone, "\xfea"), make(chan []string, 1)
+	go func() { told <- describeCalls(t, packing, "\xfec") }()
+	packs := 0
+	for ; len(told) == 0; <-time.After(time.Millisecond) {
+		packs += packing.SendQueued()
+	}
+	for i, got := range <-told {
+		if got != want[i] {
+			t.Errorf("call %d:\npacked %salone  %s", i, got, want[i])
+		}
+	}
+	if w, err := alone.Put(t.Context(), "\xfec", []byte(`"é"`), client.IdempotencyKey(`k<`)); !w.Replayed || packs == 0 {
+		t.Errorf("after %d packs, a packed write that is repeated alone gives %+v, %v", packs, w, err)
+	}
+}
