@@ -12,6 +12,7 @@ import (
 
 // AvailabilityProbe writes at a fixed interval, to measure when a shard executes writes.
 type AvailabilityProbe struct {
+	Credentials
 	First int // number of the first client; there are as many as keys
 	// Endpoints are base URLs. Each client uses only one, so that a node that hangs does not delay
 	// the puts to others.
@@ -30,7 +31,7 @@ func (b AvailabilityProbe) Run(ctx context.Context, r Recorder) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	for i, key := range b.Keys {
-		cl, err := client.New(client.Config{Endpoints: []string{b.Endpoints[i%len(b.Endpoints)]}, Timeout: b.Limit, AttemptTimeout: b.Limit})
+		cl, err := client.New(client.Config{Endpoints: []string{b.Endpoints[i%len(b.Endpoints)]}, Token: b.Token, TLS: b.TLS, Timeout: b.Limit, AttemptTimeout: b.Limit})
 		if err != nil {
 			return fmt.Errorf("workload: %w", err)
 		}

@@ -4,6 +4,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,6 +67,8 @@ type Config struct {
 	// Patient gives every operation the full OperationTimeout, and reads no conditions. Then an
 	// operation without a result is a failure of the cluster, and reported as unexpected, too.
 	Patient bool
+	// Shared makes all clients that are not bound use one client.Client, which packs their calls.
+	Shared bool
 	// PutsOnly makes all clients only put.
 	PutsOnly bool
 	// Operations limits the operations of all clients together. A batch or an append counts as one.
@@ -139,10 +142,15 @@ func Run(ctx context.Context, c Config, r Recorder) error {
 	if err != nil {
 		return err
 	}
+	var shared *client.Client
 	for i := range c.Clients + c.Bound {
 		w, err := newWorker(c, c.First+i, i >= c.Clients, r)
 		if err != nil {
 			return err
+		}
+		if c.Shared && !w.isBound {
+			shared = cmp.Or(shared, w.client)
+			w.client = shared
 		}
 		w.backups = newBackupTurns(c, w.number, restored)
 		w.budget, w.pace = budget, pace
@@ -189,7 +197,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 		c.AttemptTimeout = c.ShortAttemptTimeout
 	}
 	cl, err := client.New(client.Config{
-		Endpoints: turned, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: number%4 == 2 && !c.EndpointsOnly, Session: HasSession(number),
+		Endpoints: turned, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: number%4 == 2 && !c.EndpointsOnly, Session: HasSession(number) || c.Shared,
 		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	})
 	if err != nil {

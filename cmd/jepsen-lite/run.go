@@ -31,6 +31,7 @@ type runCmd struct {
 	Clients    int           `default:"24" help:"Concurrent clients, the same number for each shard: what is left over of a multiple of 3 is not started (default ${default})."`
 	Seed       uint64        `default:"1" help:"Of the schedule and of what the clients do (default ${default})."`
 	Through    string        `enum:",haproxy,nodes" default:"" placeholder:"haproxy|nodes" help:"Where clients go. Default: haproxy where it is installed (or where the environment variable HAPROXY says), else nodes."`
+	TLS        bool          `name:"tls" help:"All clients use TLS and a token, and nodes refuse others. Only of processes."`
 	Kvorum     string        `placeholder:"PATH" help:"The program to break. Default: built from this checkout."`
 	HAProxy    string        `name:"haproxy" placeholder:"DIR" help:"Folder of another configuration of HAProxy, as haproxy/ is. Default: haproxy/ of this checkout."`
 	Out        string        `placeholder:"DIR" help:"Folder for schedule, history, logs and report (default jepsen-lite-SEED). One of an earlier run is replaced, whatever its verdict."`
@@ -102,7 +103,7 @@ func (c *runCmd) checkFlags() error {
 		return fmt.Errorf("--nodes %d: give 3 to 7", c.Nodes)
 	case c.Nodes != nodes && c.Target == trial.Compose:
 		return fmt.Errorf("--nodes %d needs --target processes: docker-compose.yml has 3", c.Nodes)
-	case c.Target == trial.Compose && (c.Through == trial.ThroughNodes || c.Kvorum != "" || c.HAProxy != "" || len(c.ServeFlags) > 0):
+	case c.Target == trial.Compose && (c.Through == trial.ThroughNodes || c.TLS || c.Kvorum != "" || c.HAProxy != "" || len(c.ServeFlags) > 0):
 		return errors.New("--target compose is docker-compose.yml as it is: through HAProxy, its own image, its own flags")
 	}
 	return nil
@@ -134,7 +135,7 @@ func (c *runCmd) plan(p *program) (config trial.Config, err error) {
 		return config, errors.New("--haproxy needs --through haproxy: with --through nodes nothing stands in front")
 	}
 	config = trial.Config{
-		Target: c.Target, Seed: c.Seed, Time: c.Time, Rate: c.Rate, Clients: c.Clients, Through: c.Through, Program: c.Kvorum, Flags: c.ServeFlags, Out: c.Out, Shards: shards, Nodes: c.Nodes,
+		Target: c.Target, Seed: c.Seed, Time: c.Time, Rate: c.Rate, Clients: c.Clients, Through: c.Through, TLS: c.TLS, Program: c.Kvorum, Flags: c.ServeFlags, Out: c.Out, Shards: shards, Nodes: c.Nodes,
 	}
 	if err := c.findFiles(&config); err != nil {
 		return config, err

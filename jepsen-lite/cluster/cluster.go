@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -23,6 +24,8 @@ type Options struct {
 	Shards int    // default 3
 	Nodes  int    // default 3; each of up to three nodes has a replica of every shard
 	Flags  []string
+	// TLS makes nodes, router and HAProxy accept only clients with TLS and a token.
+	TLS bool
 	// Place returns where a node runs. nil: on loopback, with separate ports.
 	Place func(name string) Place
 }
@@ -54,6 +57,7 @@ type Cluster struct {
 	ports  portBlock
 	secret string // the file of --secret-file
 	token  string // for administration
+	tls    *tls.Config
 }
 
 // New chooses ports and folders. It starts no node.
@@ -75,6 +79,11 @@ func New(opt Options) (*Cluster, error) {
 	c := &Cluster{opt: opt, secret: filepath.Join(opt.Dir, "secret")}
 	if c.token, err = makeSecret(c.secret); err != nil {
 		return nil, err
+	}
+	if opt.TLS {
+		if err := c.makeCertificates(); err != nil {
+			return nil, err
+		}
 	}
 	for range opt.Nodes {
 		if err := c.addNode(); err != nil {
@@ -106,10 +115,10 @@ func makeSecret(file string) (token string, err error) {
 // addNode adds the next node, still without flags.
 func (c *Cluster) addNode() error {
 	name := "n" + strconv.Itoa(len(c.Nodes)+1)
-	n := &Node{
+	n := c.withAccess(&Node{
 		Name: name, Data: filepath.Join(c.opt.Dir, name), LogFile: filepath.Join(c.opt.Dir, name+".log"),
-		binary: c.opt.Binary, http: newHTTPClient(), token: c.token,
-	}
+		binary: c.opt.Binary,
+	})
 	if c.opt.Place == nil {
 		ports, err := c.ports.take(2)
 		if err != nil {
@@ -138,12 +147,15 @@ func (c *Cluster) flags(n *Node) []string {
 		"--cluster=" + c.opt.Name, "--name=" + n.Name, "--join=" + c.Peers(), "--shards=" + strconv.Itoa(c.opt.Shards),
 		"--listen=" + n.API, "--peer-listen=" + n.Peer, "--data=" + n.Data, "--create-after=1ms",
 	}
-	return append(append(flags, c.securityFlags()...), c.opt.Flags...)
+	return append(append(flags, c.securityFlags(n)...), c.opt.Flags...)
 }
 
-// securityFlags make nodes connect to each other by TLS. Clients on loopback need a token for
-// administration. Those elsewhere need none, since they would not send it without TLS.
-func (c *Cluster) securityFlags() []string {
+// securityFlags make nodes connect to each other by TLS. Without Options.TLS, clients on loopback
+// need a token for administration. Those elsewhere need none, since they would not send it.
+func (c *Cluster) securityFlags(n *Node) []string {
+	if c.opt.TLS {
+		return c.tlsFlags(n)
+	}
 	anonymous := "--anonymous=write"
 	if c.opt.Place != nil {
 		anonymous = "--anonymous=admin"

@@ -75,11 +75,14 @@ func (c *Cluster) NewHAProxy(folder string) (*HAProxy, error) {
 		return nil, err
 	}
 	h := &HAProxy{
-		Front: &Node{Name: "haproxy", API: loopback(ports[0]), http: newHTTPClient(), token: c.token},
+		Front: c.withAccess(&Node{Name: "haproxy", API: loopback(ports[0])}),
 		Ops:   loopback(ports[1]), Socket: filepath.Join(dir, "admin.sock"), Folder: dir, nodes: c.Nodes,
 	}
 	h.FrontProcess = FrontProcess{Name: "haproxy", LogFile: filepath.Join(c.opt.Dir, "haproxy.log"), program: program, arguments: []string{"-W", "-db", "-f", h.ConfigFile()}}
 	h.env = []string{"KVORUM_LB_API=" + h.Front.API, "KVORUM_LB_OPS=" + h.Ops, "KVORUM_LB_SOCKET=" + h.Socket, "KVORUM_LB_NODE=" + c.Nodes[0].API}
+	if c.opt.TLS {
+		return h, h.useTLS(c)
+	}
 	return h, nil
 }
 
@@ -319,9 +322,9 @@ func (c *Cluster) NewRouter(h *HAProxy) (*Router, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{Front: &Node{Name: "router", API: loopback(ports[0]), http: newHTTPClient(), token: c.token}}
+	r := &Router{Front: c.withAccess(&Node{Name: "router", API: loopback(ports[0])})}
 	arguments := []string{"router", "--cluster=" + c.opt.Name, "--seeds=" + c.Peers(), "--listen=" + r.Front.API}
-	arguments = append(arguments, c.securityFlags()...)
+	arguments = append(arguments, c.securityFlags(r.Front)...)
 	if h != nil {
 		arguments = append(arguments, "--haproxy-socket="+h.Socket)
 	}

@@ -68,7 +68,7 @@ func (r *Reply) String() string {
 
 // Do sends one request to the node without retries. header contains names and values in turn.
 func (n *Node) Do(ctx context.Context, method, path string, body []byte, header ...string) (*Reply, error) {
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+n.API+path, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, n.scheme()+n.API+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -92,11 +92,20 @@ func (n *Node) Do(ctx context.Context, method, path string, body []byte, header 
 
 // URL returns the base URL of the node, with its token if a client would send it there.
 func (n *Node) URL() string {
-	if n.token != "" && strings.HasPrefix(n.API, "127.") {
-		return "http://:" + n.token + "@" + n.API
+	if n.token != "" && (n.usesTLS || n.isOnLoopback()) {
+		return n.scheme() + ":" + n.token + "@" + n.API
 	}
-	return "http://" + n.API
+	return n.scheme() + n.API
 }
+
+func (n *Node) scheme() string {
+	if n.usesTLS {
+		return "https://"
+	}
+	return "http://"
+}
+
+func (n *Node) isOnLoopback() bool { return strings.HasPrefix(n.API, "127.") }
 
 // KeyPath returns the URL path of a key.
 func KeyPath(key string) string { return "/v1/kv/" + url.PathEscape(key) }

@@ -27,6 +27,7 @@ type Node struct {
 	flags         []string
 	http          *http.Client
 	token         string // for administration; "": none is needed
+	usesTLS       bool
 
 	mu         sync.Mutex
 	running    *process // nil: not started, or ended by a method of Node

@@ -19,16 +19,19 @@ const (
 	leastLists  = 2
 	mostLists   = 8
 	prefixBytes = 5 // of a key: a letter and the episode
+
+	packingClients = 16 // of each shard
 )
 
 // clients are all clients of a trial.
 type clients struct {
-	config    Config
-	endpoints []string
-	only      bool // the clients do not look up the addresses of the nodes
-	ways      func() map[string][]string
-	rec       *Recorder
-	written   atomic.Int64 // acknowledged writes, not counting those of the probes
+	config      Config
+	credentials workload.Credentials
+	endpoints   []string
+	only        bool // the clients do not look up the addresses of the nodes
+	ways        func() map[string][]string
+	rec         *Recorder
+	written     atomic.Int64 // acknowledged writes, not counting those of the probes
 
 	registers []string
 	lists     []string
@@ -59,7 +62,11 @@ func (c *clients) unexpectedReplies() []string { return c.unexpected.told }
 
 func newClients(c Config, p system, rec *Recorder) *clients {
 	urls, only := p.endpoints()
-	return &clients{config: c, endpoints: urls, only: only, ways: p.ways, rec: rec, probes: map[int]string{}}
+	all := &clients{config: c, endpoints: urls, only: only, ways: p.ways, rec: rec, probes: map[int]string{}}
+	if local, ok := p.(*processes); ok {
+		all.credentials = local.credentials()
+	}
+	return all
 }
 
 // keys returns all keys that clients have used, except those of the probes.
@@ -71,7 +78,7 @@ func (c *clients) run(ctx context.Context) {
 	var finishing sync.WaitGroup
 	finishing.Go(func() {
 		broken := func(err error) { c.unexpectedReply(fmt.Errorf("applications: %w", err)) }
-		applications := workload.Applications{Seed: c.config.Seed, Endpoints: c.endpoints, Broken: broken, ClockError: 0.05}
+		applications := workload.Applications{Credentials: c.credentials, Seed: c.config.Seed, Endpoints: c.endpoints, Broken: broken, ClockError: 0.05}
 		if err := applications.Run(ctx); err != nil {
 			panic(err) // invalid endpoints are a bug in this package
 		}
@@ -111,15 +118,27 @@ func (c *clients) episode(number int) (each []workload.Config) {
 	for shard := range shards {
 		config := workload.Config{
 			Seed: c.config.Seed, Clients: clients, First: c.next, Endpoints: c.endpoints, EndpointsOnly: c.only, PrefixBytes: prefixBytes, Backups: true, Unexpected: c.unexpectedReply,
-			Pause: time.Duration(float64(time.Second) * float64(clients*shards) / float64(c.config.Rate)),
+			Credentials: c.credentials, Pause: time.Duration(float64(time.Second) * float64(clients*shards) / float64(c.config.Rate)),
 		}
 		c.next += clients
 		config.Keys = c.draw("abc", number, shard, keysOfShard, 4)
 		config.Lists = c.draw("l", number, shard, min(mostLists, max(leastLists, c.config.Rate/40)), 26/shards)
 		c.registers, c.lists = append(c.registers, config.Keys...), append(c.lists, config.Lists...)
-		each = append(each, config)
+		each = append(each, config, c.packing(config, number, shard))
 	}
 	return each
+}
+
+// packing returns further clients of a shard. They share one Go client and begin their operations
+// at the same time, so that it packs them. They add a quarter to the rate. Their keys are separate,
+// because one lost pack leaves many outcomes unknown, which makes the search long.
+func (c *clients) packing(config workload.Config, episode, shard int) workload.Config {
+	config.Shared, config.Clients, config.First = true, packingClients, c.next
+	c.next += packingClients
+	config.Pause, config.Tick = time.Millisecond, time.Duration(4*packingClients*c.config.Shards)*time.Second/time.Duration(c.config.Rate)
+	config.Keys, config.Lists, config.Backups = c.draw("s", episode, shard, keysOfShard, 4), nil, false
+	c.registers = append(c.registers, config.Keys...)
+	return config
 }
 
 // draw returns n keys of one shard. Their last bytes are limited to the given number of

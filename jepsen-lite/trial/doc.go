@@ -17,6 +17,7 @@ type Config struct {
 	Rate     int // operations a second that the clients together aim at
 	Clients  int
 	Through  string   // ThroughHAProxy or ThroughNodes
+	TLS      bool     // all clients use TLS and a token; of Processes only
 	Program  string   // kvorum
 	Flags    []string // of kvorum serve, beyond those that every node needs
 	Out      string   // folder, there already

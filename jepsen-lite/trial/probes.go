@@ -27,7 +27,7 @@ func (c *clients) newProbes(number int) (all []workload.AvailabilityProbe) {
 	for shard := range c.config.Shards {
 		for _, way := range slices.Sorted(maps.Keys(ways)) {
 			probe := workload.AvailabilityProbe{
-				First: c.next, Endpoints: ways[way], Every: probeEvery, Limit: probeLimit,
+				Credentials: c.credentials, First: c.next, Endpoints: ways[way], Every: probeEvery, Limit: probeLimit,
 				Keys: c.draw(map[string]string{ThroughNodes: "n", ThroughHAProxy: "h"}[way], number, shard, probeClients, 26/c.config.Shards),
 			}
 			for range probeClients {

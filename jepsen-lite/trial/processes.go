@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/faultfs"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	"github.com/kvorum/kvorum/jepsen-lite/netns"
+	"github.com/kvorum/kvorum/workload"
 )
 
 // processes is a cluster of real processes on this machine.
@@ -52,7 +53,7 @@ func newProcesses(ctx context.Context, c Config) (p *processes, err error) {
 			err = errors.Join(err, p.close())
 		}
 	}()
-	options := cluster.Options{Binary: c.Program, Dir: data, Name: "jepsen-lite", Shards: c.Shards, Nodes: c.Nodes, Flags: append(wholeLog(), c.Flags...)}
+	options := cluster.Options{Binary: c.Program, Dir: data, Name: "jepsen-lite", Shards: c.Shards, Nodes: c.Nodes, TLS: c.TLS, Flags: append(wholeLog(), c.Flags...)}
 	if p.network, options.Place, err = newNetwork(ctx, c); err != nil {
 		return p, err
 	}
@@ -132,6 +133,9 @@ func (p *processes) endpoints() (urls []string, only bool) {
 	}
 	return p.Endpoints(), false
 }
+
+// credentials need no token: it is in the endpoints.
+func (p *processes) credentials() workload.Credentials { return workload.Credentials{TLS: p.TLS()} }
 
 func (p *processes) ways() map[string][]string {
 	all := map[string][]string{ThroughNodes: p.Endpoints()}

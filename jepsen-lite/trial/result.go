@@ -40,6 +40,7 @@ type Result struct {
 	Seed      uint64   `json:"seed"`
 	Target    string   `json:"target"`
 	Through   string   `json:"through"`
+	TLS       bool     `json:"tls,omitempty"` // of the clients
 	Verdict   Verdict  `json:"verdict"`
 	Caught    *Caught  `json:"caught,omitempty"` // of a violation: when it showed first
 	DecidedBy []string `json:"decided_by"`       // methods that judged the history
@@ -83,7 +84,7 @@ type Result struct {
 }
 
 func newResult(c Config) *Result {
-	return &Result{Seed: c.Seed, Target: c.Target, Through: c.Through, DecidedBy: []string{"search"}, Nemeses: map[string]Fired{}, BeyondRaft: map[string]string{}, LeftOut: c.LeftOut, NoRoom: c.NoRoom, Folder: c.Out}
+	return &Result{Seed: c.Seed, Target: c.Target, Through: c.Through, TLS: c.TLS, DecidedBy: []string{"search"}, Nemeses: map[string]Fired{}, BeyondRaft: map[string]string{}, LeftOut: c.LeftOut, NoRoom: c.NoRoom, Folder: c.Out}
 }
 
 // leastWrites is the minimum average number of acknowledged writes per second in a trial. Each

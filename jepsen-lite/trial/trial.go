@@ -148,10 +148,10 @@ func recoverAll(ctx context.Context, c Config, p system, clients *clients, rec *
 	limited, cancel = context.WithTimeout(ctx, c.RecoveryTimeout+time.Duration(len(clients.keys())+len(clients.probeKeys))*time.Second)
 	defer cancel()
 	everywhere := p.everyEndpoint()
-	err := workload.ReadAll(limited, workload.Config{Seed: c.Seed, First: clients.next, Endpoints: everywhere, Keys: clients.keys()}, rec)
+	err := workload.ReadAll(limited, workload.Config{Credentials: clients.credentials, Seed: c.Seed, First: clients.next, Endpoints: everywhere, Keys: clients.keys()}, rec)
 	// Each key of the probes is read only once, because there are many. The states of all replicas
 	// are compared anyway.
-	once := workload.Config{Seed: c.Seed, First: clients.next + len(everywhere), Endpoints: everywhere[:1], Keys: clients.probeKeys}
+	once := workload.Config{Credentials: clients.credentials, Seed: c.Seed, First: clients.next + len(everywhere), Endpoints: everywhere[:1], Keys: clients.probeKeys}
 	return errors.Join(err, workload.ReadAll(limited, once, rec))
 }
 
