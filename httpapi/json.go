@@ -22,15 +22,15 @@ func WriteJSON(w http.ResponseWriter, body any) error {
 	return nil
 }
 
-// maxJSONBytes is the largest JSON body of a management request, in bytes.
-const maxJSONBytes = 64 << 10
+// MaxJSONBytes is the largest JSON body of a management request, in bytes.
+const MaxJSONBytes = 64 << 10
 
 // ReadJSON decodes a JSON body of at most 64 KiB. Unknown fields are errors. An empty body leaves
 // into as it is.
 func ReadJSON(w http.ResponseWriter, req *http.Request, b *budget.Budget, into any) error {
 	held := b.Holder()
 	defer held.Close()
-	body, err := ReadValue(w, req, maxJSONBytes, held)
+	body, err := ReadValue(w, req, MaxJSONBytes, held)
 	if err != nil || len(body) == 0 {
 		return err
 	}

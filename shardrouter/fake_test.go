@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/kvorum/kvorum/network"
 	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -107,9 +109,37 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 		key(w, r)
 	case other != nil:
 		other(w, r)
+	case r.URL.Path == replica.PathWrites:
+		n.handleWrites(w, r)
 	default:
 		refuse(wire.CodeNotReady, "")(w, r)
 	}
+}
+
+// handleWrites answers each write of a group as the node would answer it alone.
+func (n *fakeNode) handleWrites(w http.ResponseWriter, r *http.Request) {
+	var writes []replica.ForwardedWrite
+	_ = json.NewDecoder(r.Body).Decode(&writes)
+	results := make([]replica.ForwardedResult, len(writes))
+	for i, write := range writes {
+		method, code := "PUT", store.Replaced
+		if write.Delete {
+			method, code = "DELETE", store.Deleted
+		}
+		alone := httptest.NewRequestWithContext(r.Context(), method, keyPath(string(write.Key)), bytes.NewReader(write.Value))
+		alone.Header = r.Header
+		answer := httptest.NewRecorder()
+		n.handle(answer, alone)
+		h := answer.Header()
+		w.Header()["Connection"] = h["Connection"]
+		epoch, _ := strconv.Atoi(h.Get(wire.HeaderEpoch))
+		results[i] = replica.ForwardedResult{Code: code, Revision: 3, Epoch: store.Epoch(epoch), Term: 1, Index: 7}
+		if p := (wire.Problem{}); json.Unmarshal(answer.Body.Bytes(), &p) == nil {
+			movedTo, _ := strconv.Atoi(h.Get(wire.HeaderMovedTo))
+			results[i].Err = &wire.Error{Code: p.Code, Detail: p.Detail, Leader: h.Get(wire.HeaderLeader), MovedTo: uint32(movedTo)}
+		}
+	}
+	_ = json.NewEncoder(w).Encode(results)
 }
 
 // ownedSlots are the slots of a shard; without a table there is one shard.

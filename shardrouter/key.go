@@ -94,6 +94,9 @@ func (k *keyRequest) attempt(ctx context.Context, to target) error {
 	if to.local != nil {
 		return k.answerLocally(ctx, to.local)
 	}
+	if write, ok := replica.ForwardedWriteOf(k.req); ok && write.EncodedBytes() <= largestGroupedWrite {
+		return k.forwardInGroup(ctx, to, write)
+	}
 	return k.forward(ctx, to)
 }
 
@@ -104,10 +107,14 @@ func (k *keyRequest) answerLocally(ctx context.Context, local *replica.Replica) 
 	if err != nil {
 		return err
 	}
+	k.answer(&reply)
+	return nil
+}
+
+func (k *keyRequest) answer(reply *httpapi.Reply) {
 	k.router.metrics.countKey(k.req.Operation, reply.Outcome, reply.Code, k.start)
 	reply.Receipt.Fingerprint = k.router.routing().fingerprint
 	reply.Write(k.w, k.req)
-	return nil
 }
 
 // forward sends the request to another node, and its reply to the client unless it is a refusal.
@@ -119,20 +126,16 @@ func (k *keyRequest) forward(ctx context.Context, to target) error {
 		c.headerTimeout = r.cfg.ReadAttempt
 	}
 	response, err := r.send(ctx, to, c)
-	if err != nil {
-		if err.(*transportError).sent {
-			r.metrics.forwarded.WithLabelValues("lost").Inc()
-		} else {
-			r.metrics.forwarded.WithLabelValues("unsent").Inc()
+	if err == nil {
+		defer response.Body.Close()
+		if isRefusal(response.StatusCode) {
+			err = refusalOf(response)
 		}
+	}
+	r.metrics.countForward(err)
+	if err != nil {
 		return err
 	}
-	defer response.Body.Close()
-	if isRefusal(response.StatusCode) {
-		r.metrics.forwarded.WithLabelValues("refused").Inc()
-		return refusalOf(response)
-	}
-	r.metrics.forwarded.WithLabelValues("answered").Inc()
 	k.relay(response)
 	return nil
 }

@@ -75,3 +75,20 @@ func (m *metrics) countOther(operation string, err error, start time.Time) {
 	m.operations.WithLabelValues(operation, string(outcome), httpapi.CodeLabel(code)).Inc()
 	m.seconds.WithLabelValues(operation).Observe(time.Since(start).Seconds())
 }
+
+// countForward counts an attempt at another node that ended with err.
+func (m *metrics) countForward(err error) {
+	result := "answered"
+	switch failed := err.(type) {
+	case *transportError:
+		result = "unsent"
+		if failed.sent {
+			result = "lost"
+		}
+	case *wire.Error:
+		if failed.Outcome() == wire.NotApplied {
+			result = "refused"
+		}
+	}
+	m.forwarded.WithLabelValues(result).Inc()
+}

@@ -117,7 +117,7 @@ func setDefault[T int64 | time.Duration](field *T, value T) {
 }
 
 // Router is the public API of a node, or of a standalone router. Its handlers join all goroutines
-// that they start. What goes on between requests runs in Run.
+// that they start, except those of forwardGroups. What goes on between requests runs in Run.
 type Router struct {
 	cfg       Config
 	log       *slog.Logger
@@ -125,6 +125,7 @@ type Router struct {
 	ids       *httpapi.RequestIDs
 	metrics   *metrics
 	transport *http.Transport
+	groups    forwardGroups
 	directory
 	auth         authentication
 	clusterID    atomic.Pointer[string] // see SetCluster
@@ -162,6 +163,7 @@ func New(cfg Config) *Router {
 	r.leaders.init()
 	r.unresponsive.init()
 	r.transport = newTransport(r.identity, cfg.Security)
+	r.groups.send, r.groups.queues = r.sendWrites, map[target]*forwardQueue{}
 	r.metrics = newMetrics(cfg.Registerer, r)
 	r.hosts = newHostRule(cfg.AllowedHosts, cfg.OwnHosts)
 	r.hosts.everywhere = r.hosts.everywhere || cfg.HostsEverywhere
