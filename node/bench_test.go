@@ -64,7 +64,7 @@ func collectAsServe(b *testing.B) {
 		debug.SetGCPercent(percent)
 		debug.SetMemoryLimit(limit)
 	})
-	TuneCollector()
+	TuneCollector(b.Context())
 }
 
 func getFromBareMux(b *testing.B) {

@@ -88,19 +88,3 @@ func newBudget(bytes int64) *budget.Budget {
 	}
 	return budget.New(bytes)
 }
-
-// gcPercent makes the garbage collector run when the heap has grown to four times its live part.
-// Live memory is small compared to what requests allocate.
-const gcPercent = 300
-
-// TuneCollector sets the garbage collector for a server process. It runs seldom while there is
-// memory, and as often as necessary above the plan's Heap. GOGC and GOMEMLIMIT in the environment
-// have priority. The setting belongs to the process, so only main functions and benchmarks call it.
-func TuneCollector() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
-	}
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(int64(min(PlanMemory(AvailableMemory()).Heap, math.MaxInt64)))
-	}
-}

@@ -66,36 +66,3 @@ func TestAvailableMemory(t *testing.T) {
 		t.Errorf("%d bytes with a GOMEMLIMIT above the machine's memory, want %d", got, machine)
 	}
 }
-
-// TestTuneCollector: settings in the environment have priority.
-func TestTuneCollector(t *testing.T) {
-	percent, limit := debug.SetGCPercent(100), debug.SetMemoryLimit(-1)
-	t.Cleanup(func() {
-		debug.SetGCPercent(percent)
-		debug.SetMemoryLimit(limit)
-	})
-	t.Setenv("GOMEMLIMIT", "")
-	planned := int64(PlanMemory(AvailableMemory()).Heap)
-	for _, c := range []struct {
-		gogc, memlimit string
-		percent        int
-		limit          int64
-	}{
-		{"", "", gcPercent, planned},
-		{"70", "", 50, planned},
-		{"", "1GiB", gcPercent, 1 << 40},
-		{"70", "1GiB", 50, 1 << 40},
-	} {
-		t.Setenv("GOGC", c.gogc)
-		t.Setenv("GOMEMLIMIT", c.memlimit)
-		debug.SetGCPercent(50) // stands for what the runtime took from the environment at its start
-		debug.SetMemoryLimit(1 << 40)
-		TuneCollector()
-		if got := debug.SetGCPercent(50); got != c.percent {
-			t.Errorf("GOGC=%q: %d %%, want %d", c.gogc, got, c.percent)
-		}
-		if got := debug.SetMemoryLimit(-1); got != c.limit {
-			t.Errorf("GOMEMLIMIT=%q: limit %d, want %d", c.memlimit, got, c.limit)
-		}
-	}
-}

@@ -55,7 +55,7 @@ func (c *devCmd) Run(p *program) error {
 		return err
 	}
 	fmt.Fprintf(p.stdout, "Starting %s with %s ...\n", counted(c.Nodes, "node"), counted(uint64(c.Shards), "shard"))
-	node.TuneCollector()
+	node.TuneCollector(p.ctx)
 	dev, err := node.OpenDev(p.ctx, node.DevConfig{
 		Listen: c.Listen, DataDir: folder, Shards: int(c.Shards), Nodes: c.Nodes, SlotFunction: slotFunction,
 		Tuning: c.Tuning, Limits: limits, Logger: p.server.logger(), Version: version(),

@@ -46,7 +46,7 @@ func (c *routerCmd) Run(p *program) error {
 		return err
 	}
 	logger := p.server.logger()
-	node.TuneCollector()
+	node.TuneCollector(p.ctx)
 	opened, err := node.OpenRouter(p.ctx, node.RouterConfig{
 		Cluster: c.Cluster, Name: c.Name, Seeds: c.Seeds, Listen: c.Listen, AllowedHosts: c.AllowedHosts,
 		HAProxySocket: c.HAProxySocket,
