@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -29,6 +30,7 @@ const staggerDivisor = 4
 // superviseLeaderTimeout triggers an election soon after the leader has stopped sending. It runs
 // until the controller closes.
 func (c *Controller) superviseLeaderTimeout() {
+	c.lookForLeaderAfterRestart()
 	timeout := c.cfg.Tuning.HeartbeatTimeout
 	for {
 		// without a leader, or as the leader, it takes at least this long until one can be missed
@@ -43,6 +45,33 @@ func (c *Controller) superviseLeaderTimeout() {
 		select {
 		case <-time.After(again):
 		case <-c.closed:
+			return
+		}
+	}
+}
+
+// lookForLeaderAfterRestart shortens the wait for an election after all replicas were down. Raft
+// alone waits for one to two heartbeat timeouts. If the others have a leader, they refuse the
+// pre-vote. It returns after leaderTimeout at the latest.
+func (c *Controller) lookForLeaderAfterRestart() {
+	r := c.raft()
+	if r == nil || r.CurrentTerm() <= 1 { // a new shard: see LeadFirst
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, c.leaderTimeout())
+	defer cancel()
+	wait := c.leaderTimeout() - c.cfg.Tuning.HeartbeatTimeout
+	for ; ; wait = c.tick() / 4 {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return
+		}
+		if !r.LastContact().IsZero() || r.State() != raft.Follower {
+			return
+		}
+		if c.majorityIsUp(ctx) {
+			c.checkLeaderTimeout(r)
 			return
 		}
 	}

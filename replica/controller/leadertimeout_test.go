@@ -32,3 +32,18 @@ func TestSilentLeaderIsReplacedInTime(t *testing.T) {
 		t.Errorf("%d of 4 elections took longer than %v", late, timeout*7/4)
 	}
 }
+
+func TestShardElectsSoonAfterAllReplicasWereDown(t *testing.T) {
+	s := newTestShard(t, 3, func(_ int, cfg *Config) {
+		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
+	})
+	s.electFirst(0)
+	s.mustPut("k", "v")
+	s.stop(2)
+	s.stop(1)
+	s.stop(0)
+	for i := range s.nodes {
+		s.start(i)
+	}
+	s.allSee("k", "v")
+}
