@@ -1,0 +1,70 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/gorilla/mux"
+)
+
+// mapServer answers like kvorum, from a map: without a disk, replicas or limits.
+type mapServer struct {
+	mu     sync.RWMutex
+	values map[string][]byte
+}
+
+func serveMap(address string) error {
+	s := &mapServer{values: map[string][]byte{}}
+	router := mux.NewRouter()
+	router.HandleFunc("/v1/kv/{key}", s.get).Methods(http.MethodGet)
+	router.HandleFunc("/v1/kv/{key}", s.put).Methods(http.MethodPut)
+	router.HandleFunc("/v1/batch", s.fill).Methods(http.MethodPost)
+	return http.ListenAndServe(address, router)
+}
+
+func (s *mapServer) get(w http.ResponseWriter, r *http.Request) {
+	s.mu.RLock()
+	value, found := s.values[mux.Vars(r)["key"]]
+	s.mu.RUnlock()
+	if !found {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Kvorum-Outcome", "applied")
+	w.Header().Set("Content-Type", "application/octet-stream") // or net/http would guess it
+	_, _ = w.Write(value)
+}
+
+func (s *mapServer) put(w http.ResponseWriter, r *http.Request) {
+	value := make([]byte, max(0, r.ContentLength))
+	if _, err := io.ReadFull(r.Body, value); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	s.store(mux.Vars(r)["key"], value)
+	w.Header().Set("Kvorum-Outcome", "applied")
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// fill loads the keys before a scenario. It is not measured.
+func (s *mapServer) fill(w http.ResponseWriter, r *http.Request) {
+	count := 0
+	for lines := json.NewDecoder(r.Body); lines.More(); count++ {
+		var put struct{ Key, Value string }
+		if err := lines.Decode(&put); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		s.store(put.Key, []byte(put.Value))
+	}
+	_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", count))
+}
+
+func (s *mapServer) store(key string, value []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.values[key] = value
+}

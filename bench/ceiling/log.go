@@ -1,0 +1,153 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	bolt "go.etcd.io/bbolt"
+)
+
+const (
+	entryBytes      = 256 << 10 // an entry of this size takes no more records
+	entriesInFlight = 2
+)
+
+// serveLogs runs this node's member of each Raft group. Node n leads group n.
+func serveLogs(folder string, node int, groups []string) error {
+	failed := make(chan error)
+	for group, list := range groups {
+		addresses := strings.Split(list, ",")
+		member, err := startMember(filepath.Join(folder, fmt.Sprint(group, ".db")), addresses[1:], node, group == node)
+		if err != nil {
+			return err
+		}
+		if group == node {
+			go func() { failed <- lead(member, addresses[0]) }()
+		}
+	}
+	return <-failed
+}
+
+func startMember(file string, peers []string, node int, leads bool) (*raft.Raft, error) {
+	config := raft.DefaultConfig()
+	config.LocalID, config.LogLevel = raft.ServerID(peers[node]), "warn"
+	config.BatchApplyCh, config.CommitTimeout, config.LeaderLeaseTimeout = true, 100*time.Millisecond, time.Second
+	// The log is cut often, since a file that grows is slower to write than one whose pages are reused.
+	config.SnapshotInterval, config.SnapshotThreshold, config.TrailingLogs = time.Second, 256, 256
+	if !leads {
+		config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
+	}
+	transport, err := raft.NewTCPTransport(peers[node], nil, 3, 5*time.Second, os.Stderr)
+	if err != nil {
+		return nil, err
+	}
+	store, err := raftboltdb.New(raftboltdb.Options{Path: file, BoltOptions: &bolt.Options{NoFreelistSync: true, FreelistType: bolt.FreelistMapType}})
+	if err != nil {
+		return nil, err
+	}
+	cache, err := raft.NewLogCache(256, store)
+	if err != nil {
+		return nil, err
+	}
+	var members raft.Configuration
+	for _, peer := range peers {
+		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(peer), Address: raft.ServerAddress(peer)})
+	}
+	snapshots := raft.NewInmemSnapshotStore()
+	if err := raft.BootstrapCluster(config, cache, store, snapshots, transport, members); err != nil {
+		return nil, err
+	}
+	return raft.NewRaft(config, emptyState{}, cache, store, snapshots, transport)
+}
+
+// record is one request of a client.
+type record struct {
+	content   []byte
+	committed chan error
+}
+
+// lead listens only once the member is elected: that tells bench that the group is ready.
+func lead(member *raft.Raft, address string) error {
+	for !<-member.LeaderCh() {
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	waiting := make(chan *record, 1<<14)
+	go commitInGroups(member, waiting)
+	for {
+		c, err := listener.Accept()
+		if err != nil {
+			return err
+		}
+		go serveRecords(c, waiting)
+	}
+}
+
+// commitInGroups packs the records that wait into one entry whenever another may be proposed.
+func commitInGroups(member *raft.Raft, waiting chan *record) {
+	inFlight := make(chan struct{}, entriesInFlight)
+	for {
+		inFlight <- struct{}{}
+		var records []*record
+		var contents [][]byte
+		for size := 0; len(records) == 0 || (len(waiting) > 0 && size < entryBytes); {
+			r := <-waiting
+			records, contents, size = append(records, r), append(contents, r.content), size+len(r.content)
+		}
+		future := member.Apply(bytes.Join(contents, nil), 0)
+		go func() {
+			err := future.Error()
+			<-inFlight
+			for _, r := range records {
+				r.committed <- err
+			}
+		}()
+	}
+}
+
+// serveRecords reads a length of 4 bytes and a record, and answers +OK when that is committed.
+func serveRecords(c net.Conn, waiting chan<- *record) {
+	defer c.Close()
+	reader, r := bufio.NewReader(c), &record{committed: make(chan error, 1)}
+	header, ok := make([]byte, 4), []byte("+OK\r\n")
+	for {
+		if _, err := io.ReadFull(reader, header); err != nil {
+			return
+		}
+		length := int(binary.BigEndian.Uint32(header))
+		r.content = slices.Grow(r.content[:0], length)[:length]
+		if _, err := io.ReadFull(reader, r.content); err != nil {
+			return
+		}
+		waiting <- r
+		if err := <-r.committed; err != nil {
+			fmt.Fprintf(c, "-%v\r\n", err)
+			return
+		}
+		if _, err := c.Write(ok); err != nil {
+			return
+		}
+	}
+}
+
+// emptyState is a state machine without state, and its snapshot.
+type emptyState struct{}
+
+func (emptyState) Apply(*raft.Log) any                   { return nil }
+func (s emptyState) Snapshot() (raft.FSMSnapshot, error) { return s, nil }
+func (emptyState) Restore(from io.ReadCloser) error      { return from.Close() }
+func (emptyState) Persist(to raft.SnapshotSink) error    { return to.Close() }
+func (emptyState) Release()                              {}

@@ -1,0 +1,32 @@
+// Command ceiling runs servers that do only a part of kvorum's work, with the same libraries. They
+// show what that part costs. bench starts and kills them.
+//
+//	ceiling http ADDRESS
+//	ceiling log FOLDER NODE GROUP...
+//
+// NODE is 0, 1 or 2. A GROUP is four addresses with commas between: one for clients, then those of
+// the three nodes.
+package main
+
+import (
+	"errors"
+	"log"
+	"os"
+	"strconv"
+)
+
+func main() { log.Fatal(run(os.Args[1:])) }
+
+func run(args []string) error {
+	switch {
+	case len(args) == 2 && args[0] == "http":
+		return serveMap(args[1])
+	case len(args) >= 4 && args[0] == "log":
+		node, err := strconv.Atoi(args[2])
+		if err != nil {
+			return err
+		}
+		return serveLogs(args[1], node, args[3:])
+	}
+	return errors.New("usage: ceiling http ADDRESS, or ceiling log FOLDER NODE GROUP [GROUP GROUP]")
+}

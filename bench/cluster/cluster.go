@@ -1,0 +1,203 @@
+// Package cluster runs the systems as processes on this machine, which must have Linux.
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/bench/driver"
+	"github.com/kvorum/kvorum/bench/load"
+	"github.com/kvorum/kvorum/client"
+)
+
+const (
+	replicas     = 3
+	waitLimit    = 2 * time.Minute
+	pollInterval = 25 * time.Millisecond
+)
+
+// Cluster is the processes of one system.
+type Cluster struct {
+	Nodes []*Node
+	// Direct opens the cheapest clients; Library the system's own Go client, if it has one.
+	Direct, Library driver.Open
+
+	folder, logPrefix string
+	access            driver.Target    // without addresses
+	admins            []*client.Client // of kvorum, one for each node
+	// ready fails until clients can use each node.
+	ready func(context.Context) error
+	// leaders returns the Addresses of a driver.Target.
+	leaders func(context.Context) ([]string, error)
+}
+
+// System describes the nodes of a new cluster, and how to reach them.
+type System func(context.Context, *Cluster) error
+
+// Start runs a system with its data in a new folder under work, and waits until it is ready. The
+// names of its logs begin with logPrefix. After an error nothing but the logs is left.
+func Start(ctx context.Context, system System, work, logPrefix string) (*Cluster, error) {
+	folder, err := os.MkdirTemp(work, "kvorum-bench-")
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{folder: folder, logPrefix: logPrefix}
+	if err = system(ctx, c); err == nil {
+		err = c.StartNodes(ctx)
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Cluster) add(address string, command ...string) *Node {
+	n := &Node{Address: address, command: command, log: fmt.Sprintf("%s-n%d.log", c.logPrefix, len(c.Nodes))}
+	c.Nodes = append(c.Nodes, n)
+	return n
+}
+
+// StartNodes starts all nodes, and waits up to 2 minutes until they are ready.
+func (c *Cluster) StartNodes(ctx context.Context) error {
+	for _, n := range c.Nodes {
+		if err := n.Start(ctx); err != nil {
+			return err
+		}
+	}
+	return c.await(ctx, c.ready)
+}
+
+// Kill kills all nodes and keeps their data.
+func (c *Cluster) Kill() {
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+}
+
+// Close kills all nodes and removes their data.
+func (c *Cluster) Close() {
+	c.Kill()
+	for _, admin := range c.admins {
+		_ = admin.Close()
+	}
+	if err := os.RemoveAll(c.folder); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+	}
+}
+
+// CheckAlive fails if a node has ended by itself. Two nodes would be faster than three.
+func (c *Cluster) CheckAlive() (err error) {
+	for _, n := range c.Nodes {
+		err = errors.Join(err, n.checkAlive())
+	}
+	return err
+}
+
+// CPU returns the processor time of all running nodes together.
+func (c *Cluster) CPU() (sum time.Duration) {
+	for _, n := range c.Nodes {
+		if n.process != nil {
+			sum += ProcessCPU(n.process.Pid)
+		}
+	}
+	return sum
+}
+
+// Leaders returns a target that sends each key to its leader. It waits up to 2 minutes for them.
+func (c *Cluster) Leaders(ctx context.Context) (driver.Target, error) {
+	var addresses []string
+	err := c.await(ctx, func(ctx context.Context) (err error) {
+		addresses, err = c.leaders(ctx)
+		return err
+	})
+	target := c.access
+	target.Addresses = addresses
+	return target, err
+}
+
+// AnyOf returns a target that sends each request to one of the nodes, at random.
+func (c *Cluster) AnyOf(nodes ...*Node) driver.Target {
+	target := c.access
+	target.Random = true
+	for _, n := range nodes {
+		target.Addresses = append(target.Addresses, n.Address)
+	}
+	return target
+}
+
+func (c *Cluster) await(ctx context.Context, condition func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, waitLimit)
+	defer cancel()
+	for {
+		err := condition(ctx)
+		if err == nil {
+			return nil
+		}
+		if end := errors.Join(load.Sleep(ctx, pollInterval), c.CheckAlive()); end != nil {
+			return errors.Join(end, err)
+		}
+	}
+}
+
+// healthCheck returns a condition: all nodes answer this path with 200.
+func (c *Cluster) healthCheck(path string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		// A request that came before the election may wait for longer than the election takes.
+		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+		defer cancel()
+		scheme := "http://"
+		if c.access.TLS != nil {
+			scheme = "https://"
+		}
+		for _, n := range c.Nodes {
+			if _, err := c.fetch(ctx, http.MethodGet, scheme+n.Address+path, ""); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func (c *Cluster) fetch(ctx context.Context, method, url, body string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	reply, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: c.access.TLS}).RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer reply.Body.Close()
+	content, err := io.ReadAll(reply.Body)
+	if err == nil && reply.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s: %s", url, reply.Status, content)
+	}
+	return content, err
+}
+
+var portsTried atomic.Int64
+
+// freeAddresses stays below the ports that the kernel gives to clients, so that a node finds its
+// port free after a restart. If no port is free, the node that gets the address will say so.
+func freeAddresses(count int) (addresses []string) {
+	const first, ports = 10_000, 20_000
+	for tries := 0; len(addresses) < count; tries++ {
+		address := fmt.Sprint("127.0.0.1:", first+(int64(os.Getpid())*997+portsTried.Add(1))%ports)
+		if listener, err := net.Listen("tcp", address); err == nil {
+			_ = listener.Close()
+		} else if tries < ports {
+			continue
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses
+}

@@ -1,0 +1,133 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kvorum/kvorum/bench/driver"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Kvorum is three nodes that each hold all of 1 to 3 shards. flags are added to those of serve.
+func Kvorum(program string, shards int, flags []string) System {
+	return func(_ context.Context, c *Cluster) error {
+		peers := freeAddresses(replicas)
+		for i, address := range freeAddresses(replicas) {
+			name := fmt.Sprint("n", i)
+			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.folder, name),
+				"--listen", address, "--peer-listen", peers[i], "--join", strings.Join(peers, ","),
+				"--shards", strconv.Itoa(shards), "--create-after", "100ms"}, flags...)...)
+			n.profiler = freeAddresses(1)[0]
+			admin, err := driver.NewKvorumClient(c.AnyOf(n))
+			if err != nil {
+				return err
+			}
+			c.admins = append(c.admins, admin)
+		}
+		c.Direct, c.Library = driver.HTTP, driver.KvorumLibrary
+		c.ready, c.leaders = c.healthCheck("/v1/health/ready"), c.kvorumLeaders
+		return nil
+	}
+}
+
+// kvorumLeaders returns the leader of each slot, once each shard has three voters and no node leads
+// two shards. Until then the cluster would still change by itself.
+func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error) {
+	status, err := c.admins[0].ClusterStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	byShard, leads := map[uint32]string{}, map[string]bool{}
+	for _, shard := range status.Shards {
+		i := slices.IndexFunc(shard.Replicas, func(r wire.ReplicaStatus) bool {
+			return r.Status != nil && r.Status.Role == "leader" && len(r.Status.Configuration.Voters) == replicas
+		})
+		if i < 0 || leads[shard.Replicas[i].APIAddress] {
+			return nil, fmt.Errorf("shard %d has no leader of its own with %d voters", shard.Shard, replicas)
+		}
+		address := shard.Replicas[i].APIAddress
+		byShard[shard.Shard], leads[address] = address, true
+	}
+	for _, shard := range status.Table.Slots {
+		bySlot = append(bySlot, byShard[shard])
+	}
+	return bySlot, nil
+}
+
+// Snapshot returns when all replicas of kvorum's shard 0 have written a snapshot.
+func (c *Cluster) Snapshot(ctx context.Context) error {
+	reply, err := c.admins[0].Snapshot(ctx, 0)
+	if err == nil && len(reply.Errors) > 0 {
+		err = fmt.Errorf("snapshot: %v", reply.Errors)
+	}
+	return err
+}
+
+// AwaitCatchUp returns when all replicas of kvorum's shard 0 have applied what was committed at the
+// previous look, some 25 ms before. It waits up to 2 minutes.
+func (c *Cluster) AwaitCatchUp(ctx context.Context) error {
+	if err := c.await(ctx, c.ready); err != nil {
+		return err
+	}
+	var committed uint64
+	return c.await(ctx, func(ctx context.Context) error {
+		status, err := c.admins[0].ClusterStatus(ctx)
+		if err != nil {
+			return err
+		}
+		goal, current := committed, 0
+		for _, r := range status.Shards[0].Replicas {
+			if r.Status == nil {
+				continue
+			}
+			committed = max(committed, r.Status.CommitIndex)
+			if goal > 0 && r.Status.AppliedIndex >= goal {
+				current++
+			}
+		}
+		if current < replicas {
+			return errors.New("a replica is behind")
+		}
+		return nil
+	})
+}
+
+// Profile saves profiles of each node of kvorum: of the processor while during runs, and of the
+// heap after it. The names of the files begin with prefix.
+func (c *Cluster) Profile(ctx context.Context, prefix string, during func() error) error {
+	leaders, err := c.Leaders(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range c.Nodes {
+		if _, err := c.fetch(ctx, http.MethodPost, "http://"+n.profiler+"/start", ""); err != nil {
+			return fmt.Errorf("only a kvorum that bench --profile has built gives profiles: %w", err)
+		}
+	}
+	if err := during(); err != nil {
+		return err
+	}
+	for _, kind := range []string{"cpu", "heap"} {
+		for i, n := range c.Nodes {
+			profile, err := c.fetch(ctx, http.MethodPost, "http://"+n.profiler+"/"+kind, "")
+			if err != nil {
+				return err
+			}
+			role := "follower"
+			if slices.Contains(leaders.Addresses, n.Address) {
+				role = "leader"
+			}
+			if err := os.WriteFile(fmt.Sprintf("%s-%s-n%d.%s.prof", prefix, role, i, kind), profile, 0o644); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Node is one server process.
+type Node struct {
+	Address  string // for clients
+	profiler string // address of what testdata/profiler.go adds to kvorum
+	command  []string
+	log      string
+	process  *os.Process // nil while the node is meant to be down
+	exited   chan struct{}
+}
+
+// Start starts the process and does not wait until it is ready. It is killed when ctx ends, and by
+// the kernel if this program dies.
+func (n *Node) Start(ctx context.Context) error {
+	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	command := exec.CommandContext(ctx, n.command[0], n.command[1:]...)
+	command.Stdout, command.Stderr = log, log
+	command.Env = append(os.Environ(), "BENCH_PROFILER="+n.profiler)
+	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	if err := command.Start(); err != nil {
+		return err
+	}
+	n.process, n.exited = command.Process, make(chan struct{})
+	go func() {
+		_ = command.Wait() // its log says why it ended
+		close(n.exited)
+	}()
+	return nil
+}
+
+// Kill sends SIGKILL and waits for the end of the process, if there is one.
+func (n *Node) Kill() {
+	if n.process != nil {
+		_ = n.process.Kill() // fails if it has ended already
+		<-n.exited
+		n.process = nil
+	}
+}
+
+func (n *Node) checkAlive() error {
+	select {
+	case <-n.exited:
+		if n.process != nil {
+			return fmt.Errorf("a server has ended by itself: see %s", n.log)
+		}
+	default:
+	}
+	return nil
+}
+
+// ResidentBytes returns the memory of the running process, with the pages of files that it maps.
+func (n *Node) ResidentBytes() (int, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.process.Pid))
+	if err != nil {
+		return 0, err
+	}
+	var size, resident int
+	_, err = fmt.Sscan(string(text), &size, &resident)
+	return resident * os.Getpagesize(), err
+}
+
+// OpenFiles counts the files and connections of the running process.
+func (n *Node) OpenFiles() (int, error) {
+	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.process.Pid))
+	return len(files), err
+}
+
+// ProcessCPU returns the processor time of a process, in the kernel too; 0 if it has ended.
+func ProcessCPU(pid int) time.Duration {
+	// The clock of clock_getcpuclockid(3). /proc counts in steps of 10 ms, too coarse for a round.
+	var t unix.Timespec
+	_ = unix.ClockGettime(int32(^pid<<3|2), &t)
+	return time.Duration(t.Nano())
+}
+
+// MachineIdle returns for how long the processors have had nothing to do, all added up.
+func MachineIdle() (time.Duration, error) {
+	text, err := os.ReadFile("/proc/stat")
+	if err != nil {
+		return 0, err
+	}
+	var busy, idle, waitingForDisk time.Duration
+	_, err = fmt.Sscanf(string(text), "cpu %d %d %d %d %d", &busy, &busy, &busy, &idle, &waitingForDisk)
+	return (idle + waitingForDisk) * 10 * time.Millisecond, err
+}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kvorum/kvorum/bench/cluster"
+	"github.com/kvorum/kvorum/bench/load"
+	"github.com/kvorum/kvorum/bench/report"
+)
+
+// disturbance measures a round while something else happens in the cluster.
+type disturbance func(context.Context, *runner, timing) (report.Round, error)
+
+func writersSaturate(ctx context.Context, r *runner, t timing) (round report.Round, err error) {
+	err = withClients(ctx, r.cluster, 256, func(writers []load.Client) error {
+		writes, err := load.Run(ctx, load.Plan{Clients: writers, Operation: load.Put, Data: r.data, Window: func() (err error) {
+			round, err = r.measureFor(ctx, t)
+			return err
+		}})
+		if err != nil {
+			return err
+		}
+		// Writers that fail do not saturate anything.
+		for kind, count := range writes.Errors {
+			round.Errors["writers: "+kind] = count
+		}
+		if len(writes.Refusals) > 0 {
+			round.Errors["writers: refused"] = len(writes.Refusals)
+		}
+		round.Values[report.WriterRate] = float64(writes.Operations) / writes.Elapsed.Seconds()
+		return nil
+	})
+	// Most of the processor time was for the puts.
+	delete(round.Values, report.ServerCPU)
+	delete(round.Values, report.GeneratorCPU)
+	return round, err
+}
+
+// snapshotIsWritten measures for exactly as long as that takes, so that calm time does not lower
+// the p99.
+func snapshotIsWritten(ctx context.Context, r *runner, t timing) (report.Round, error) {
+	return r.measureDuring(ctx, t.warmUp, func() error { return r.cluster.Snapshot(ctx) })
+}
+
+// followerCatchesUp lets a follower miss puts, and measures from its start until it has them.
+func followerCatchesUp(ctx context.Context, r *runner, t timing) (report.Round, error) {
+	nodes := r.cluster.Nodes
+	follower := nodes[slices.IndexFunc(nodes, func(n *cluster.Node) bool { return n.Address != r.leaders[0] })]
+	follower.Kill()
+	return r.measureDuring(ctx, t.window, func() error {
+		if err := follower.Start(ctx); err != nil {
+			return err
+		}
+		return r.cluster.AwaitCatchUp(ctx)
+	})
+}

@@ -1,0 +1,110 @@
+// Package driver has the clients with which the generator reaches each system.
+package driver
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"io"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/kvorum/kvorum/bench/load"
+)
+
+// Target says where requests go.
+type Target struct {
+	// Addresses (host:port) are chosen by the last byte of a request's first key, modulo their number.
+	Addresses []string
+	Random    bool        // choose at random instead
+	TLS       *tls.Config // nil: none
+	Token     string
+}
+
+func (t Target) addressFor(key []byte) string {
+	if t.Random {
+		return t.Addresses[rand.IntN(len(t.Addresses))]
+	}
+	return t.Addresses[int(key[len(key)-1])%len(t.Addresses)]
+}
+
+// Pool is a number of clients. They connect at their first request.
+type Pool struct {
+	Clients []load.Client
+	closers []io.Closer
+}
+
+// Open makes a pool of this many clients.
+type Open func(target Target, clients int) (*Pool, error)
+
+// Close closes all connections. No request may be in progress.
+func (p *Pool) Close() {
+	for _, c := range p.closers {
+		_ = c.Close()
+	}
+}
+
+// socketPool gives each client its own connections.
+func socketPool(target Target, clients int, newClient func(*sockets) load.Client) *Pool {
+	pool := &Pool{}
+	for range clients {
+		s := &sockets{target: target, open: map[string]*socket{}}
+		pool.Clients, pool.closers = append(pool.Clients, newClient(s)), append(pool.closers, s)
+	}
+	return pool
+}
+
+// sockets has one connection to each address. It needs no goroutines, and never repeats a request.
+type sockets struct {
+	target  Target
+	open    map[string]*socket
+	request []byte
+}
+
+type socket struct {
+	net.Conn
+	reader *bufio.Reader
+}
+
+// exchange sends s.request and calls read. After an error the next request gets a new connection.
+func (s *sockets) exchange(ctx context.Context, key []byte, read func(*bufio.Reader) error) (err error) {
+	address := s.target.addressFor(key)
+	c := s.open[address]
+	if c == nil {
+		if c, err = s.dial(ctx, address); err != nil {
+			return err
+		}
+		s.open[address] = c
+	}
+	_ = c.SetDeadline(time.Now().Add(load.Patience)) // fails only if Write does
+	if _, err = c.Write(s.request); err == nil {
+		err = read(c.reader)
+	}
+	if err != nil {
+		_ = s.Close()
+	}
+	return err
+}
+
+func (s *sockets) dial(ctx context.Context, address string) (*socket, error) {
+	// Many source addresses, as a node shares its connections out among them.
+	source := &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(2+rand.IntN(250)))}
+	dialer := net.Dialer{LocalAddr: source, Timeout: load.Patience, KeepAlive: -1}
+	c, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	if s.target.TLS != nil {
+		c = tls.Client(c, s.target.TLS)
+	}
+	return &socket{c, bufio.NewReader(c)}, nil
+}
+
+func (s *sockets) Close() error {
+	for _, c := range s.open {
+		_ = c.Close()
+	}
+	clear(s.open)
+	return nil
+}

@@ -1,0 +1,169 @@
+// Package load is the generator: clients that each send a request, check the reply, and send the
+// next one. It is the same for all systems.
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// Patience is how long a client waits for a reply at least.
+	Patience = 20 * time.Second
+	// A refused client waits as long as Retry-After asks it to.
+	pauseAfterRefusal = time.Second
+	pauseAfterError   = 100 * time.Millisecond
+	readBackCallers   = 16
+)
+
+// Plan says what a run does.
+type Plan struct {
+	Clients   []Client
+	Operation Operation
+	Data      *Data // with at least as many keys as a request has puts
+	WarmUp    time.Duration
+	// Window is called after the warm-up. The run is measured until it returns.
+	Window func() error
+}
+
+// Result is what clients saw.
+type Result struct {
+	Elapsed    time.Duration // of the window
+	Operations int           // with a correct reply within the window; each put of a batch is one
+	// Latencies of correct replies and of refusals, sorted. Requests that were open at the end of the
+	// window are included: otherwise a stall would hide itself.
+	Latencies, Refusals []time.Duration
+	Errors              map[string]int // by kind, also those outside the window
+}
+
+const (
+	warmingUp = iota
+	measuring
+	ending
+)
+
+type run struct {
+	phase  atomic.Int32
+	ended  chan struct{}
+	mu     sync.Mutex // guards result and wrong
+	result Result
+	wrong  error
+}
+
+// Run carries out the plan. It fails if a reply was wrong (ErrWrong), if no request succeeded, if
+// Window fails, or if ctx ends.
+func Run(ctx context.Context, plan Plan) (Result, error) {
+	requests, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	r := &run{ended: make(chan struct{}), result: Result{Errors: map[string]int{}}}
+	stamp := 1 + rand.IntN(99_999_999)
+	var callers []*caller
+	var running sync.WaitGroup
+	for _, client := range plan.Clients {
+		c := &caller{client: client, data: plan.Data, stamp: stamp, pairs: make([]Pair, plan.Operation)}
+		callers = append(callers, c)
+		running.Go(func() { r.repeat(requests, c) })
+	}
+	err := Sleep(ctx, plan.WarmUp)
+	start := time.Now()
+	r.phase.Store(measuring)
+	if err == nil {
+		err = plan.Window()
+	}
+	r.phase.Store(ending)
+	r.result.Elapsed = time.Since(start)
+	close(r.ended)
+	defer time.AfterFunc(Patience, giveUp).Stop()
+	running.Wait()
+	for _, c := range callers[:min(len(callers), readBackCallers)] {
+		if err := c.readBack(requests); err != nil && !errors.Is(err, ErrRefused) {
+			r.count(err)
+		}
+	}
+	if err = errors.Join(err, r.wrong, ctx.Err()); err != nil {
+		return Result{}, err
+	}
+	if len(r.result.Latencies) == 0 {
+		return Result{}, fmt.Errorf("no request succeeded: %d refusals, errors: %v", len(r.result.Refusals), r.result.Errors)
+	}
+	slices.Sort(r.result.Latencies)
+	slices.Sort(r.result.Refusals)
+	return r.result, nil
+}
+
+func (r *run) repeat(ctx context.Context, c *caller) {
+	// A context of its own, or all callers would share the lock of one.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var own Result
+	for r.phase.Load() != ending {
+		start := time.Now()
+		err := c.call(ctx)
+		took, phase := time.Since(start), r.phase.Load()
+		switch {
+		case errors.Is(err, ErrRefused):
+			if phase != warmingUp {
+				own.Refusals = append(own.Refusals, took)
+			}
+			r.pause(pauseAfterRefusal)
+		case err != nil:
+			r.count(err)
+			r.pause(pauseAfterError)
+		case phase != warmingUp:
+			own.Latencies = append(own.Latencies, took)
+			if phase == measuring {
+				own.Operations += max(1, len(c.pairs))
+			}
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.result.Operations += own.Operations
+	r.result.Latencies = append(r.result.Latencies, own.Latencies...)
+	r.result.Refusals = append(r.result.Refusals, own.Refusals...)
+}
+
+func (r *run) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-r.ended:
+	}
+}
+
+func (r *run) count(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if errors.Is(err, ErrWrong) {
+		r.wrong = err
+	}
+	// The last part of the text has no address and no key, so equal errors are counted together.
+	parts := strings.Split(err.Error(), ": ")
+	r.result.Errors[parts[len(parts)-1]]++
+}
+
+// Quantile returns the least duration that this share (above 0, at most 1) of a sorted list does
+// not exceed, and 0 for an empty list.
+func Quantile(sorted []time.Duration, share float64) time.Duration {
+	if len(sorted) == 0 {
+		return 0
+	}
+	return sorted[int(math.Ceil(share*float64(len(sorted))))-1]
+}
+
+// Sleep waits for d, and fails if ctx ends before.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kvorum/kvorum/bench/cluster"
+)
+
+// preparePrograms builds the programs that the scenarios need and no flag names. It finds what is
+// missing before the first scenario takes time.
+func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (err error) {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(o.work, &disk); err != nil || disk.Type == unix.TMPFS_MAGIC {
+		return errors.Join(fmt.Errorf("%s is no folder on a disk: name one with --work", o.work), err)
+	}
+	needed := map[string]bool{}
+	for _, s := range scenarios {
+		for _, d := range s.sides {
+			needed[d.system] = true
+		}
+	}
+	if _, err := exec.LookPath(o.redis); err != nil && needed["redis"] {
+		return fmt.Errorf("install the package redis-server, or leave redis out of --systems: %w", err)
+	}
+	if o.kvorum == "" && (needed["kvorum"] || needed["secure"]) {
+		// In its own module, so that it has its own versions of the libraries that etcd uses too.
+		if o.profile {
+			o.kvorum, err = build(ctx, ".", "kvorum-profiled", "-overlay", "bench/testdata/overlay.json", "./cmd/kvorum")
+		} else {
+			o.kvorum, err = build(ctx, ".", "kvorum", "./cmd/kvorum")
+		}
+	}
+	if err == nil && o.etcd == "" && needed["etcd"] {
+		o.etcd, err = build(ctx, "bench", "etcd", "go.etcd.io/etcd/server/v3")
+	}
+	if err == nil && (needed["bare"] || needed["log"]) {
+		o.ceiling, err = build(ctx, "bench", "ceiling", "-buildvcs=false", "./ceiling")
+	}
+	return err
+}
+
+func build(ctx context.Context, module, name string, args ...string) (string, error) {
+	if _, err := os.Stat("bench/go.mod"); err != nil {
+		return "", fmt.Errorf("run bench in the root of the repository: %w", err)
+	}
+	program, err := filepath.Abs(filepath.Join("bin", name))
+	if err != nil {
+		return "", err
+	}
+	progress("building bin/%s", name)
+	command := exec.CommandContext(ctx, "go", append([]string{"build", "-C", module, "-o", program}, args...)...)
+	command.Stderr = os.Stderr
+	if err := command.Run(); err != nil {
+		return "", fmt.Errorf("building %s: %w", name, err)
+	}
+	return program, nil
+}
+
+// start runs a new, empty cluster for a side.
+func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Cluster, error) {
+	systems := map[string]cluster.System{
+		"kvorum":   cluster.Kvorum(o.kvorum, d.shards, strings.Fields(o.kvorumFlags)),
+		"secure":   cluster.SecureKvorum(o.kvorum, strings.Fields(o.kvorumFlags)),
+		"baseline": cluster.Kvorum(o.baseline, d.shards, nil),
+		"etcd":     cluster.Etcd(o.etcd, o.etcdConnections),
+		"redis":    cluster.Redis(o.redis),
+		"bare":     cluster.BareHTTP(o.ceiling),
+		"log":      cluster.BareLog(o.ceiling, d.shards),
+	}
+	return cluster.Start(ctx, systems[d.system], o.work, filepath.Join(o.out, "logs", s.name+"-"+d.name()))
+}
+
+func (o *options) profiles(d side) bool {
+	return o.profile && (d.system == "kvorum" || d.system == "secure")
+}
+
+func (o *options) saveProfiles(ctx context.Context, s scenario, d side, c *cluster.Cluster, during func() error) error {
+	progress("  profile of %s", d.name())
+	folder := filepath.Join(o.out, "profiles")
+	if err := os.MkdirAll(folder, 0o755); err != nil {
+		return err
+	}
+	return c.Profile(ctx, filepath.Join(folder, s.name+"-"+d.name()), during)
+}

@@ -1,0 +1,120 @@
+// Package report turns measurements into tables, plots and one line of JSON.
+package report
+
+import (
+	"math"
+	"slices"
+)
+
+// Metric names a number that was measured, with its unit.
+type Metric string
+
+// Processor times are for one operation. A megabyte has 2^20 bytes.
+const (
+	Rate         Metric = "operations_per_s"
+	WriterRate   Metric = "puts_beside_per_s"
+	Median       Metric = "median_ms"
+	P99          Metric = "p99_ms"
+	ServerCPU    Metric = "servers_cpu_us"
+	GeneratorCPU Metric = "generator_cpu_us"
+	Idle         Metric = "idle_percent"   // of the machine
+	Others       Metric = "others_percent" // of the machine: neither idle, servers nor generator
+	Refused      Metric = "refused_requests"
+	RefusalP99   Metric = "refusal_p99_ms"
+	Window       Metric = "window_s"
+	Resident     Metric = "resident_mb" // of the largest node
+	Restarted    Metric = "resident_after_restart_mb"
+	Loading      Metric = "loading_s"
+	Ready        Metric = "ready_s"
+	Connection   Metric = "connection_kb"
+)
+
+// Round is one measurement.
+type Round struct {
+	Values map[Metric]float64 `json:"values"`
+	Errors map[string]int     `json:"errors,omitempty"`
+}
+
+// Series is the rounds of one side of a scenario. Rounds of two sides with the same index were
+// measured shortly after each other.
+type Series struct {
+	Scenario string  `json:"scenario"`
+	Side     string  `json:"side"`
+	Rounds   []Round `json:"rounds"`
+}
+
+// Results is all that a run has measured.
+type Results struct {
+	Setup  string   `json:"setup"` // machine and settings, in words
+	Sizes  Sizes    `json:"sizes"`
+	Series []Series `json:"series"`
+	Failed []string `json:"failed,omitempty"` // scenarios, with the reason; they have no series
+}
+
+// Sizes are those settings that goals depend on.
+type Sizes struct {
+	ManyKeys        int `json:"many_keys"`
+	ManyClients     int `json:"many_clients"`
+	IdleConnections int `json:"idle_connections"`
+}
+
+// FullSizes returns the sizes that the goals are meant for.
+func FullSizes() Sizes { return Sizes{1_000_000, 12_000, 10_000} }
+
+func (r *Results) find(scenario, side string) Series {
+	for _, s := range r.Series {
+		if s.Scenario == scenario && s.Side == side {
+			return s
+		}
+	}
+	return Series{}
+}
+
+func (s Series) values(m Metric) (list []float64) {
+	for _, round := range s.Rounds {
+		if value, measured := round.Values[m]; measured {
+			list = append(list, value)
+		}
+	}
+	return list
+}
+
+func (s Series) median(m Metric) float64 { return median(s.values(m)) }
+
+func (s Series) errors() map[string]int {
+	all := map[string]int{}
+	for _, round := range s.Rounds {
+		for kind, count := range round.Errors {
+			all[kind] += count
+		}
+	}
+	return all
+}
+
+// ratio is the median of the ratios of the rounds. What slows the machine for a while then meets
+// both sides of a ratio. It is NaN if a side was not measured.
+func ratio(a, b Series, m Metric) float64 {
+	var ratios []float64
+	for i := range min(len(a.Rounds), len(b.Rounds)) {
+		if value, measured := a.Rounds[i].Values[m]; measured && b.Rounds[i].Values[m] > 0 {
+			ratios = append(ratios, value/b.Rounds[i].Values[m])
+		}
+	}
+	return median(ratios)
+}
+
+// median of an empty list is NaN.
+func median(list []float64) float64 {
+	if len(list) == 0 {
+		return math.NaN()
+	}
+	sorted := slices.Sorted(slices.Values(list))
+	return (sorted[(len(list)-1)/2] + sorted[len(list)/2]) / 2
+}
+
+func sum(list []float64) (total float64) {
+	for _, value := range list {
+		total += value
+	}
+	return total
+}

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kvorum/kvorum/bench/cluster"
+	"github.com/kvorum/kvorum/bench/load"
+	"github.com/kvorum/kvorum/bench/report"
+)
+
+// timing is that of the rounds of a scenario.
+type timing struct {
+	rounds         int
+	warmUp, window time.Duration
+	reconnect      bool // connections last for one round, so that those of two sides do not add up
+}
+
+func inShortRounds(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
+	return o.inTurn(ctx, s, timing{rounds: o.rounds, warmUp: o.duration / 5, window: o.duration})
+}
+
+// inLongRounds is for requests and disturbances that can take seconds.
+func inLongRounds(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
+	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 3 * o.duration, window: 4 * o.duration, reconnect: true})
+}
+
+// inTurn starts the clusters of all sides, and puts load on one at a time.
+func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Series, error) {
+	runners, closeAll, err := o.startRunners(ctx, s)
+	defer closeAll()
+	if err != nil {
+		return nil, err
+	}
+	order := slices.Clone(runners)
+	for number := 1; number <= t.rounds; number++ {
+		for _, r := range order {
+			round, err := r.round(ctx, t)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", r.name(), err)
+			}
+			progress("  %d/%d %-20s %s", number, t.rounds, r.name(), round)
+			r.rounds = append(r.rounds, round)
+		}
+		slices.Reverse(order) // no side always follows the same other one
+	}
+	var series []report.Series
+	t.window = 7 * o.duration
+	for _, r := range runners {
+		series = append(series, report.Series{Scenario: s.name, Side: r.name(), Rounds: r.rounds})
+		if o.profiles(r.side) {
+			// In a round that does not count, as the profiler takes time too.
+			if err := o.saveProfiles(ctx, s, r.side, r.cluster, func() error { _, err := r.round(ctx, t); return err }); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return series, nil
+}
+
+// startRunners returns a runner for each side, with its keys stored. Call closeAll after an error
+// too.
+func (o *options) startRunners(ctx context.Context, s scenario) (runners []*runner, closeAll func(), err error) {
+	owners := map[setup]*runner{}
+	var starting errgroup.Group
+	for _, d := range s.sides {
+		r := &runner{side: d, data: load.NewData(d.keys, d.valueBytes)}
+		runners = append(runners, r)
+		if owners[d.setup] == nil {
+			owners[d.setup] = r
+			starting.Go(func() (err error) {
+				r.cluster, err = o.start(ctx, s, d)
+				return err
+			})
+		}
+	}
+	err = starting.Wait()
+	for _, r := range runners {
+		r.cluster = owners[r.setup].cluster
+		if err == nil && owners[r.setup] == r {
+			progress("  loading %d keys into %s", r.keys, r.name())
+			err = fill(ctx, r.cluster, r.data)
+		}
+	}
+	return runners, func() {
+		for _, r := range runners {
+			r.disconnect()
+			if owners[r.setup] == r && r.cluster != nil {
+				r.cluster.Close()
+			}
+		}
+	}, err
+}
+
+func fill(ctx context.Context, c *cluster.Cluster, data *load.Data) error {
+	return withClients(ctx, c, 16, func(clients []load.Client) error { return load.Fill(ctx, clients, data) })
+}
+
+// withClients calls use with clients of the leaders, and closes them afterwards.
+func withClients(ctx context.Context, c *cluster.Cluster, count int, use func([]load.Client) error) error {
+	target, err := c.Leaders(ctx)
+	if err != nil {
+		return err
+	}
+	pool, err := c.Direct(target, count)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+	return use(pool.Clients)
+}

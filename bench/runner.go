@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/bench/cluster"
+	"github.com/kvorum/kvorum/bench/driver"
+	"github.com/kvorum/kvorum/bench/load"
+	"github.com/kvorum/kvorum/bench/report"
+)
+
+// runner measures the rounds of one side.
+type runner struct {
+	side
+	cluster *cluster.Cluster
+	data    *load.Data
+	leaders []string // when the pool was opened
+	pool    *driver.Pool
+	rounds  []report.Round
+}
+
+func (r *runner) round(ctx context.Context, t timing) (report.Round, error) {
+	target, err := r.cluster.Leaders(ctx)
+	if err != nil {
+		return report.Round{}, err
+	}
+	if r.pool == nil || !slices.Equal(r.leaders, target.Addresses) {
+		if err := r.connect(target); err != nil {
+			return report.Round{}, err
+		}
+		if !t.reconnect {
+			t.warmUp += t.window // for the handshakes
+		}
+	}
+	if t.reconnect {
+		defer r.disconnect()
+	}
+	if r.beside != nil {
+		return r.beside(ctx, r, t)
+	}
+	return r.measureFor(ctx, t)
+}
+
+func (r *runner) connect(target driver.Target) (err error) {
+	r.disconnect()
+	r.leaders = target.Addresses
+	if r.anyNode {
+		target = r.cluster.AnyOf(r.cluster.Nodes...)
+	}
+	open := r.cluster.Direct
+	if r.library {
+		open = r.cluster.Library
+	}
+	r.pool, err = open(target, r.clients)
+	return err
+}
+
+func (r *runner) disconnect() {
+	if r.pool != nil {
+		r.pool.Close()
+		r.pool = nil
+	}
+}
+
+func (r *runner) measureFor(ctx context.Context, t timing) (report.Round, error) {
+	return r.measureDuring(ctx, t.warmUp, func() error { return load.Sleep(ctx, t.window) })
+}
+
+func (r *runner) measureDuring(ctx context.Context, warmUp time.Duration, window func() error) (report.Round, error) {
+	var used processorTime
+	result, err := load.Run(ctx, load.Plan{Clients: r.pool.Clients, Operation: r.operation, Data: r.data, WarmUp: warmUp,
+		Window: func() (err error) {
+			used, err = processorTimeDuring(r.cluster, window)
+			return err
+		}})
+	if err = errors.Join(err, r.cluster.CheckAlive()); err != nil {
+		return report.Round{}, err
+	}
+	round := newRound(result, used)
+	round.Values[report.Resident], _, err = residentMegabytes(r.cluster)
+	return round, err
+}
+
+type processorTime struct{ servers, generator, idle time.Duration }
+
+func processorTimeDuring(c *cluster.Cluster, window func() error) (processorTime, error) {
+	servers, generator := c.CPU(), cluster.ProcessCPU(os.Getpid())
+	idleBefore, err := cluster.MachineIdle()
+	if err = errors.Join(err, window()); err != nil {
+		return processorTime{}, err
+	}
+	idle, err := cluster.MachineIdle()
+	return processorTime{c.CPU() - servers, cluster.ProcessCPU(os.Getpid()) - generator, idle - idleBefore}, err
+}
+
+func newRound(result load.Result, used processorTime) report.Round {
+	operations, machine := float64(result.Operations), float64(result.Elapsed)*float64(runtime.NumCPU())
+	values := map[report.Metric]float64{
+		report.Window: result.Elapsed.Seconds(),
+		report.Rate:   operations / result.Elapsed.Seconds(),
+		report.Median: 1e3 * load.Quantile(result.Latencies, 0.5).Seconds(),
+		report.P99:    1e3 * load.Quantile(result.Latencies, 0.99).Seconds(),
+		report.Idle:   100 * float64(used.idle) / machine,
+		report.Others: max(0, 100-100*float64(used.idle+used.servers+used.generator)/machine),
+	}
+	if operations > 0 {
+		values[report.ServerCPU] = 1e6 * used.servers.Seconds() / operations
+		values[report.GeneratorCPU] = 1e6 * used.generator.Seconds() / operations
+	}
+	if len(result.Refusals) > 0 {
+		values[report.Refused] = float64(len(result.Refusals))
+		values[report.RefusalP99] = 1e3 * load.Quantile(result.Refusals, 0.99).Seconds()
+	}
+	return report.Round{Values: values, Errors: result.Errors}
+}

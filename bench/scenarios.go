@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/kvorum/kvorum/bench/load"
+	"github.com/kvorum/kvorum/bench/report"
+)
+
+const (
+	valueBytes      = 256
+	smallValueBytes = 100 // where there are many keys
+)
+
+// scenario compares its sides. The package report knows both by their names.
+type scenario struct {
+	name    string
+	measure func(context.Context, *options, scenario) ([]report.Series, error)
+	sides   []side
+}
+
+// setup describes a cluster. Sides of a scenario with the same setup share one.
+type setup struct {
+	system                   string
+	shards, keys, valueBytes int
+}
+
+// side is one load on one system.
+type side struct {
+	setup
+	variant   string // tells apart the sides of one system
+	operation load.Operation
+	clients   int
+	library   bool // all clients share the system's Go client
+	anyNode   bool // requests do not seek the leader
+	beside    disturbance
+}
+
+func (d side) name() string { return d.system + d.variant }
+
+func (d side) as(variant string) side {
+	d.variant = "-" + variant
+	return d
+}
+
+// on returns this side for each system. The baseline does all that kvorum does.
+func (d side) on(systems ...string) (sides []side) {
+	for _, system := range systems {
+		if system == "kvorum" {
+			sides = append(sides, d.on("baseline")...)
+		}
+		d.system = system
+		sides = append(sides, d)
+	}
+	return sides
+}
+
+func (o *options) side(operation load.Operation, clients int) side {
+	return side{setup: setup{shards: 1, keys: o.keys, valueBytes: valueBytes}, operation: operation, clients: clients}
+}
+
+func (d side) withKeys(keys int) side {
+	d.keys, d.valueBytes = keys, smallValueBytes
+	return d
+}
+
+func (d side) throughLibrary() side {
+	d.library = true
+	return d
+}
+
+func (d side) while(beside disturbance) side {
+	d.beside = beside
+	return d
+}
+
+func (o *options) scenarios() []scenario {
+	reads, large := o.side(load.Get, 16), o.side(load.Put, 64).withKeys(o.sizes.ManyKeys)
+	return []scenario{
+		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "log")},
+		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "log", "bare")},
+		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "log", "bare")},
+		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare")},
+		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare")},
+		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure")},
+		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
+		{"batch", inShortRounds, slices.Concat(
+			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "log"))},
+		o.shardScenario(64), o.shardScenario(256),
+		{"reads-beside-writes", inShortRounds, slices.Concat(
+			reads.as("calm").on("etcd", "kvorum"), reads.while(writersSaturate).on("kvorum", "etcd"))},
+		{"maintenance", inLongRounds, slices.Concat(large.as("snapshot").while(snapshotIsWritten).on("kvorum"),
+			large.as("calm").on("kvorum"), large.as("catch-up").while(followerCatchesUp).on("kvorum"))},
+		o.overloadScenario(),
+		{"memory", oneByOne(measureMemory), large.on("etcd", "kvorum", "redis")},
+		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(1).on("kvorum", "secure", "bare")},
+		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
+	}
+}
+
+func (o *options) shardScenario(clients int) scenario {
+	one := o.side(load.Put, clients)
+	three := one.as("3-shards")
+	three.shards = 3
+	forwarded := three.as("forwarded")
+	forwarded.anyNode = true
+	return scenario{fmt.Sprint("shards-", clients), inShortRounds,
+		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"))}
+}
+
+// overloadScenario looks for the peak with a twelfth and a third of the clients.
+func (o *options) overloadScenario() scenario {
+	var sides []side
+	for _, clients := range []int{o.sizes.ManyClients / 12, o.sizes.ManyClients / 3} {
+		sides = append(sides, o.side(load.Put, clients).as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
+	}
+	return scenario{"overload", inLongRounds, append(sides, o.side(load.Put, o.sizes.ManyClients).on("kvorum", "etcd")...)}
+}
+
+func (o *options) keyScenario(exponent int) scenario {
+	const few = 10_000
+	many, put, get := int(math.Pow10(exponent)), o.side(load.Put, 64), o.side(load.Get, 64)
+	return scenario{fmt.Sprint("keys-1e", exponent), inShortRounds, slices.Concat(
+		put.withKeys(few).as("put-few").on("kvorum"), put.withKeys(many).as("put").on("kvorum"),
+		get.withKeys(few).as("get-few").on("kvorum"), get.withKeys(many).as("get").on("kvorum"))}
+}
