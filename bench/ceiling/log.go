@@ -43,7 +43,7 @@ func startMember(file string, peers []string, node int, leads bool) (*raft.Raft,
 	config := raft.DefaultConfig()
 	config.LocalID, config.LogLevel = raft.ServerID(peers[node]), "warn"
 	config.BatchApplyCh, config.CommitTimeout, config.LeaderLeaseTimeout = true, 100*time.Millisecond, time.Second
-	// The log is cut often, since a file that grows is slower to write than one whose pages are reused.
+	// The log is cut often, since new pages of a file are slower to write than reused ones.
 	config.SnapshotInterval, config.SnapshotThreshold, config.TrailingLogs = time.Second, 256, 256
 	if !leads {
 		config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour

@@ -15,7 +15,7 @@ import (
 
 // Target says where requests go.
 type Target struct {
-	// Addresses (host:port) are chosen by the last byte of a request's first key, modulo their number.
+	// Addresses are chosen by the last byte of a request's first key, modulo their number.
 	Addresses []string
 	Random    bool        // choose at random instead
 	TLS       *tls.Config // nil: none

@@ -24,8 +24,8 @@ type Pair struct{ Key, Value []byte }
 type Client interface {
 	// Put stores the pairs with one request, and returns nil only if all are acknowledged.
 	Put(ctx context.Context, pairs []Pair) error
-	// Get returns a value that is valid until the next call. An absent key is ErrWrong. A system that
-	// keeps no values returns errors.ErrUnsupported.
+	// Get returns a value that is valid until the next call. An absent key is ErrWrong. A system
+	// that keeps no values returns errors.ErrUnsupported.
 	Get(ctx context.Context, key []byte) ([]byte, error)
 }
 

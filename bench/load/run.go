@@ -38,8 +38,8 @@ type Plan struct {
 type Result struct {
 	Elapsed    time.Duration // of the window
 	Operations int           // with a correct reply within the window; each put of a batch is one
-	// Latencies of correct replies and of refusals, sorted. Requests that were open at the end of the
-	// window are included: otherwise a stall would hide itself.
+	// Latencies of correct replies and of refusals, sorted. Requests that were open at the end of
+	// the window are included: otherwise a stall would hide itself.
 	Latencies, Refusals []time.Duration
 	Errors              map[string]int // by kind, also those outside the window
 }

@@ -1,0 +1,51 @@
+package report
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func series(scenario, side string, m Metric, values ...float64) Series {
+	s := Series{Scenario: scenario, Side: side}
+	for _, value := range values {
+		s.Rounds = append(s.Rounds, Round{Values: map[Metric]float64{m: value}})
+	}
+	return s
+}
+
+func puts(side string, rates ...float64) Series { return series("put-64", side, Rate, rates...) }
+
+func withError(s Series) Series {
+	s.Rounds[0].Errors = map[string]int{"EOF": 1}
+	return s
+}
+
+func TestTable(t *testing.T) {
+	for want, measured := range map[string][]Series{
+		"| 5,000/s | 12,300/s | 9,880/s (0.80 ×) | 2.47 × etcd | ≥ 2 × | reached |": {puts("etcd", 5000), puts("kvorum", 12345), puts("secure", 9876)},
+		// The ratio of the medians would be 2.25.
+		"| 1.50 × etcd | ≥ 2 × | **missed** |":   {puts("etcd", 10, 20, 30), puts("kvorum", 15, 90, 45)},
+		"| 3.00 × etcd | ≥ 2 × | **errors** |":   {puts("etcd", 1), withError(puts("kvorum", 3))},
+		"| 4.00 × etcd | ≥ 2 × | **errors** |":   {withError(puts("etcd", 1)), puts("kvorum", 4)},
+		"| ≥ 2 × | not judged |":                 {puts("kvorum", 3)},
+		"| 0.60 × etcd | ≤ 0.5 × | **missed** |": {series("put-64", "etcd", P99, 10), series("put-64", "kvorum", P99, 6)},
+		"| ≤ 300 MB | **missed** |":              {series("memory", "redis", Resident, 200), series("memory", "kvorum", Resident, 301)},
+		"| ≤ 20.0 KB | not judged |":             {series("idle", "kvorum", Connection, 5)},
+		"| 0.70 × peak (100/s) |":                {series("overload", "kvorum-1", Rate, 100), series("overload", "kvorum-2", Rate, 80), series("overload", "kvorum", Rate, 70)},
+	} {
+		r := Results{Series: measured, Sizes: Sizes{ManyKeys: 1_000_000, IdleConnections: 500}}
+		if !strings.Contains(r.Table(), want) {
+			t.Errorf("no %q in\n%s", want, r.Table())
+		}
+	}
+}
+
+func TestSummaryHasNoRatioWithErrors(t *testing.T) {
+	r := Results{Series: []Series{puts("etcd", 2), puts("kvorum", 3),
+		series("put-1", "etcd", Rate, 1), withError(series("put-1", "kvorum", Rate, 9))}}
+	var got map[string]any
+	if err := json.Unmarshal([]byte(r.Summary()), &got); err != nil || got["put_64"] != 1.5 || got["put_1"] != nil || got["cpu_put"] != nil {
+		t.Errorf("%s: %v", r.Summary(), err)
+	}
+}
