@@ -21,7 +21,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-floor bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
+.PHONY: audit grow probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -122,13 +122,17 @@ outages: ## how long each single fault leaves a shard without service, at leader
 wasm: ## build and vet cmd/kvorum for GOOS=wasip1, as the simulator runs it
 	$(GO) run ./internal/wasmbuild -vet -o bin/kvorum.wasm
 
-bench-floor: ## the two speed floors: kvorum beside a bare raft (puts) and a bare HTTP server (GETs), in turn, and the ratios
-	$(GO) run ./internal/benchfloor
+bench: ## kvorum beside etcd, Redis and bare servers (some 13 minutes; QUICK=1: 4); ONLY=regexp for some scenarios, BENCHFLAGS= for flags
+	$(GO) build -C bench -o ../bin/bench .
+	bin/bench $(if $(QUICK),--quick) --only '$(ONLY)' $(BENCHFLAGS)
+
+bench-keys: ## latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and memory for three replicas of that)
+	$(MAKE) --no-print-directory bench ONLY=^keys-
 
 bench-security: ## what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
 	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./node
 
-bench: ## all benchmarks; BENCH=regexp for some
+microbench: ## the benchmarks of all packages; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
 fuzz: ## each fuzz target for FUZZTIME (10s)

@@ -25,7 +25,7 @@ import (
 
 // The speed floor of reads: linearizable GETs over HTTP at the leader of a real shard, 64
 // connections, against a bare gorilla/mux server that answers from a map. Compare the two within
-// one run: make bench-floor.
+// one run: make microbench BENCH=Floor.
 const floorConnections = 64
 
 func BenchmarkFloorGet(b *testing.B) {

@@ -78,7 +78,6 @@ func importRules() map[string]importRule {
 		"internal/longtest":    {none, none},
 		"internal/testcluster": {[]string{"client", "node", "replica/controller"}, none},
 		"internal/memlimit":    {none, none},
-		"internal/benchfloor":  {none, none},
 	}
 }
 

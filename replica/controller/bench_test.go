@@ -21,7 +21,7 @@ import (
 
 // The speed floor: puts from 1,024 callers through three real replicas on loopback, against a bare
 // hashicorp/raft with the same log, the same batching and an empty state machine. Compare the two
-// within one run: make bench-floor.
+// within one run: make microbench BENCH=Floor.
 const (
 	floorCallers    = 1024
 	floorValueBytes = 128
