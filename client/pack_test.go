@@ -26,8 +26,10 @@ func servePacks(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (
 
 func waitUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for ctx := testContext(t); !holds(); <-time.After(time.Millisecond) {
-		if ctx.Err() != nil {
+	for ctx := testContext(t); !holds(); {
+		select {
+		case <-time.After(time.Millisecond):
+		case <-ctx.Done():
 			t.Fatal("waited in vain for", what)
 		}
 	}

@@ -58,10 +58,15 @@ func TestPackedCallsTellWhatSingleOnesDo(t *testing.T) {
 	want, told := describeCalls(t, alone, "\xfea"), make(chan []string, 1)
 	go func() { told <- describeCalls(t, packing, "\xfec") }()
 	packs := 0
-	for ; len(told) == 0; <-time.After(time.Millisecond) {
-		packs += packing.SendQueued()
+	var packed []string
+	for packed == nil {
+		select {
+		case packed = <-told:
+		case <-time.After(time.Millisecond):
+			packs += packing.SendQueued()
+		}
 	}
-	for i, got := range <-told {
+	for i, got := range packed {
 		if got != want[i] {
 			t.Errorf("call %d:\npacked %salone  %s", i, got, want[i])
 		}
