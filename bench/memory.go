@@ -62,7 +62,9 @@ func measureMemory(ctx context.Context, t trial) (values, error) {
 			return err
 		}
 		v[report.Loading] = time.Since(start).Seconds()
-		v[report.Resident], _, err = t.settledMegabytes(ctx)
+		if v[report.Resident], _, err = t.settledMegabytes(ctx); err == nil {
+			v[report.Anonymous], err = anonymousMegabytes(t.cluster)
+		}
 		return err
 	})
 	if err != nil || t.system == "redis" {
@@ -80,6 +82,9 @@ func measureMemory(ctx context.Context, t trial) (values, error) {
 	})
 	if err == nil {
 		v[report.Restarted], _, err = t.settledMegabytes(ctx)
+	}
+	if err == nil {
+		v[report.AnonymousRestarted], err = anonymousMegabytes(t.cluster)
 	}
 	return v, err
 }
@@ -140,7 +145,7 @@ func (t trial) settledMegabytes(ctx context.Context) (largest, all float64, err 
 
 func residentMegabytes(c *cluster.Cluster) (largest, all float64, err error) {
 	for _, n := range c.Nodes {
-		bytes, err := n.ResidentBytes()
+		bytes, _, err := n.ResidentBytes()
 		if err != nil {
 			return 0, 0, err
 		}
@@ -148,4 +153,16 @@ func residentMegabytes(c *cluster.Cluster) (largest, all float64, err error) {
 		largest, all = max(largest, megabytes), all+megabytes
 	}
 	return largest, all, nil
+}
+
+// anonymousMegabytes is the memory of the largest node without the files that it maps.
+func anonymousMegabytes(c *cluster.Cluster) (largest float64, err error) {
+	for _, n := range c.Nodes {
+		all, files, err := n.ResidentBytes()
+		if err != nil {
+			return 0, err
+		}
+		largest = max(largest, float64(all-files)/(1<<20))
+	}
+	return largest, nil
 }

@@ -147,13 +147,11 @@ func (r *Router) sendWrites(to target, writes []replica.ForwardedWrite) ([]repli
 	return results, nil
 }
 
-// errNoWritesPath is the reply of an older release. It has applied none of the writes.
-var errNoWritesPath = &wire.Error{Code: wire.CodeNoSuchPath}
-
 // forwardInGroup is forward for a write that can share a request with others.
 func (k *keyRequest) forwardInGroup(ctx context.Context, to target, write replica.ForwardedWrite) error {
 	result, err := k.router.groups.forward(ctx, to, write)
-	if errors.Is(err, errNoWritesPath) || err == nil && result.SendAlone {
+	isOlderRelease := errors.Is(err, &wire.Error{Code: wire.CodeNoSuchPath})
+	if isOlderRelease || err == nil && result.SendAlone {
 		return k.forward(ctx, to)
 	}
 	k.router.metrics.countForward(err)

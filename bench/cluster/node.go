@@ -64,15 +64,15 @@ func (n *Node) checkAlive() error {
 	return nil
 }
 
-// ResidentBytes returns the memory of the running process, with the pages of files that it maps.
-func (n *Node) ResidentBytes() (int, error) {
+// ResidentBytes returns the memory of the running process, and the part of it that is pages of
+// mapped files. The kernel takes these back when it needs memory.
+func (n *Node) ResidentBytes() (all, files int, err error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.process.Pid))
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	var size, resident int
-	_, err = fmt.Sscan(string(text), &size, &resident)
-	return resident * os.Getpagesize(), err
+	_, err = fmt.Sscan(string(text), new(int), &all, &files)
+	return all * os.Getpagesize(), files * os.Getpagesize(), err
 }
 
 // OpenFiles counts the files and connections of the running process.

@@ -75,7 +75,9 @@ func (r *Results) sizeRows() []row {
 	without := reference{"kvorum-calm", "without"}
 	return []row{
 		{keys + "resident after loading", "memory", "", Resident, reference{"redis", "Redis"}, limit(300)},
+		{"the same without mapped files", "memory", "", Anonymous, etcd, goal{}},
 		{keys + "resident after a restart", "memory", "", Restarted, etcd, limit(250)},
+		{"the same without mapped files", "memory", "", AnonymousRestarted, etcd, goal{}},
 		{keys + "all killed, ready again", "memory", "", Ready, etcd, limit(1.5)},
 		{clients + "put", "overload", "", Rate, reference{r.peakSide(), "peak"}, atLeast(0.8)},
 		{clients + "p99", "overload", "", P99, etcd, limit(1000)},

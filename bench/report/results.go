@@ -24,9 +24,12 @@ const (
 	Window       Metric = "window_s"
 	Resident     Metric = "resident_mb" // of the largest node
 	Restarted    Metric = "resident_after_restart_mb"
-	Loading      Metric = "loading_s"
-	Ready        Metric = "ready_s"
-	Connection   Metric = "connection_kb"
+	// The same two without mapped files.
+	Anonymous          Metric = "anonymous_mb"
+	AnonymousRestarted Metric = "anonymous_after_restart_mb"
+	Loading            Metric = "loading_s"
+	Ready              Metric = "ready_s"
+	Connection         Metric = "connection_kb"
 )
 
 // Round is one measurement.
