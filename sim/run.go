@@ -160,7 +160,7 @@ func (w *Simulation) runFaults() {
 	clients := w.startClient(w.clientHost, w.endpoints(w.founders()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-seed", fmt.Sprint(w.Seed),
 		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes", fmt.Sprint(c.ValueBytes),
 		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(), "-for", time.Duration(w.Duration-c.Begin).String(),
-		"-backups", fmt.Sprintf("-restore=%v", w.Seed%restoreIn == 0))
+		"-backups", fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-restore=%v", w.Seed%restoreIn == 0))
 	clients.machine.MemoryHash = w.memoryHash
 	var applications *client
 	if w.Seed%applicationsIn == 1 {

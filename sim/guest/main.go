@@ -34,6 +34,7 @@ func main() {
 	flag.StringVar(&endpoints, "endpoints", "", "base URLs, separated by commas")
 	flag.DurationVar(&c.Tick, "tick", 0, "begin operations only at multiples of this time; 0: at any time")
 	flag.Float64Var(&c.Rate, "rate", 0, "operations a second of all clients together, instead of -pause")
+	flag.BoolVar(&c.Shared, "shared", false, "use one Go client, which packs the calls")
 	flag.BoolVar(&c.Backups, "backups", false, "take backups from time to time")
 	flag.BoolVar(&c.Restore, "restore", false, "begin with a restore of some keys")
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")

@@ -68,6 +68,8 @@ type Workload struct {
 	// Clients begin operations only at multiples of this time; 0: at any time
 	Tick       Duration `json:"tick,omitempty"`
 	ValueBytes int      `json:"value_bytes"` // size of the largest values
+	// Clients use one Go client, which packs their calls
+	Shared bool `json:"shared,omitempty"`
 	// all clients stop after this number of operations; 0: no limit
 	Operations int `json:"operations,omitempty"`
 	// when the clients begin; must be before Duration

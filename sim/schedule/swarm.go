@@ -54,6 +54,10 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	if draw.IntN(2) == 0 {
 		s.Workload.Tick = Duration([]time.Duration{30, 60, 90}[draw.IntN(3)] * time.Millisecond)
 	}
+	if seed%sharedIn == 0 {
+		// a pack needs several calls at the same time
+		s.Workload.Shared, s.Workload.Tick = true, Duration(200*time.Millisecond)
+	}
 	if draw.IntN(3) == 0 {
 		s.Skew = (&Drawer{draw, s}).Between(100*time.Millisecond, time.Hour)
 	} else if wall := rand.New(rand.NewPCG(seed, 0x3a11)); wall.IntN(2) == 0 {
@@ -83,6 +87,9 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	}
 	return s
 }
+
+// sharedIn: in one seed in this many, the clients share one Go client.
+const sharedIn = 9
 
 // securedIn: in one seed in this many, all connections use TLS, and clients need a token.
 const securedIn = 4
