@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,6 +16,9 @@ func (cfg *Config) folderIdentity() raftstore.Identity {
 	id := raftstore.Identity{Cluster: cfg.Cluster, Shard: cfg.Shard, Node: cfg.ID, ShardCount: cfg.ShardCount, SlotFunction: cfg.SlotFunction.String()}
 	if id.Node == "" {
 		id.Node = cfg.Node
+	}
+	if cfg.Tuning.LogStore == raftstore.LogStoreWAL {
+		id.LogStore = raftstore.LogStoreWAL
 	}
 	if cfg.Disks != nil {
 		id.Disk, id.Peers = cfg.Disks[cfg.Node], map[string]string{}
@@ -60,6 +64,10 @@ func Prepare(cfg Config) error {
 // openStorage checks and opens the stores in the data folder.
 func (c *Controller) openStorage() (err error) {
 	t := &c.cfg.Tuning
+	const walLimit = raftstore.MaxWALEntryBytes - spareMessageBytes
+	if c.folder.Identity().LogStore == raftstore.LogStoreWAL && c.cfg.MaxValueBytes+int64(t.BatchBytes) > walLimit {
+		return fmt.Errorf("data folder %s has the log store wal: lower --max-value-bytes and --batch-bytes to %d MiB together", c.cfg.DataDir, walLimit>>20)
+	}
 	c.unobserve = c.disk.Observe(c.diskFailed)
 	c.stores, err = raftstore.Open(c.folder, raftstore.Options{
 		Disk: c.disk, Closed: c.closed, CacheBytes: t.LogCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,

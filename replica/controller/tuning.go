@@ -42,6 +42,7 @@ type Tuning struct {
 	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" group:"disk" help:"A log write that takes half of it makes a leader call another one up; one that takes longer makes the node silent until it ends."`
 	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" group:"disk" help:"How often a full disk is tried again."`
 	DiskReserveBytes  int64         `name:"disk-reserve-bytes" default:"4194304" group:"disk" help:"Kept in a file and freed when the disk is full, so that votes and terms can still be stored."`
+	LogStore          string        `name:"log-store" default:"bolt" group:"disk" help:"Where new replicas keep their log: bolt, or wal, which is faster and tested less. A replica that exists keeps its store."`
 }
 
 // DefaultTuning is what the flags default to.
@@ -53,7 +54,7 @@ func DefaultTuning() Tuning {
 		TrailingLogs: 10240, TrailingBytes: 64 << 20,
 		BatchOperations: 512, BatchBytes: 256 << 10, BatchesInFlight: 4, QueueOperations: 16384, QueueBytes: 64 << 20,
 		ProposalTimeout: 10 * time.Second, ReadRoundsInFlight: 1, ConfirmTimeout: time.Second, WatchHistoryBytes: 8 << 20,
-		DiskStallTimeout: 2 * time.Second, DiskProbeInterval: 500 * time.Millisecond, DiskReserveBytes: 4 << 20,
+		DiskStallTimeout: 2 * time.Second, DiskProbeInterval: 500 * time.Millisecond, DiskReserveBytes: 4 << 20, LogStore: "bolt",
 	}
 }
 
@@ -95,5 +96,6 @@ func (t Tuning) Validate() error {
 	refuse(t.ProposalTimeout <= 0 || t.ConfirmTimeout <= 0, "proposal-timeout and confirm-timeout must be positive")
 	refuse(t.ReadRoundsInFlight < 1, "read-rounds-in-flight %d is below 1", t.ReadRoundsInFlight)
 	refuse(t.DiskStallTimeout <= 0 || t.DiskProbeInterval <= 0 || t.DiskReserveBytes < 0, "disk-stall-timeout and disk-probe-interval must be positive, disk-reserve-bytes not negative")
+	refuse(t.LogStore != "bolt" && t.LogStore != "wal", "log-store %q is neither bolt nor wal", t.LogStore)
 	return errors.Join(errs...)
 }

@@ -6,7 +6,7 @@
 // that, and a leader counts itself only after that.
 //
 // README.md beside this file lists the files of a data folder, and says what a crash leaves in
-// each.
+// each. WAL.md describes the optional store that keeps log entries in segment files.
 //
 // Open checks all of them before it writes anything (boltfile.go, logcheck.go, snapshotcheck.go).
 // It refuses a damaged folder, and leaves it as it is.

@@ -23,8 +23,8 @@ type Folder struct {
 }
 
 // OpenFolder opens the data folder of the replica that want describes, or makes a new one;
-// want.Disk and want.Peers are for a new one. It returns an error, and changes nothing, if the
-// folder belongs to another node or to another program.
+// want.Disk, want.Peers and want.LogStore are for a new one. It returns an error, and changes
+// nothing, if the folder belongs to another node or to another program.
 func OpenFolder(path string, want Identity) (*Folder, error) {
 	if err := MakeFolder(path); err != nil {
 		return nil, fmt.Errorf("data folder %s cannot be made: %w; give another with --data", path, err)

@@ -52,9 +52,11 @@ func TestForeignOrDamagedFolderIsRefused(t *testing.T) {
 
 // TestFolderWithoutIdentityIsRefused: a folder that lost its identity is not adopted.
 func TestFolderWithoutIdentityIsRefused(t *testing.T) {
-	f := newUsedFolder(t)
-	must(t, os.Remove(f.file(IdentityFile)))
-	f.mustRefuse("lost its identity")
+	withEachLogStore(t, func(t *testing.T, logStore string) {
+		f := newUsedFolderWith(t, logStore)
+		must(t, os.Remove(f.file(IdentityFile)))
+		f.mustRefuse("lost its identity")
+	})
 }
 
 // TestTruncatedLogFileIsRefused: any length but the whole is refused before bolt maps the file,
@@ -80,31 +82,33 @@ func TestTruncatedLogFileIsRefused(t *testing.T) {
 // TestRefusedFolderIsNotChanged: a refused folder gains no reserve, and keeps what a crash left
 // among the snapshots.
 func TestRefusedFolderIsNotChanged(t *testing.T) {
-	f := newUsedFolder(t)
-	path := f.file(logFile)
-	whole, err := os.ReadFile(path)
-	must(t, err)
-	must(t, os.Remove(f.file(reserveFile)))
-	must(t, os.WriteFile(path, whole[:len(whole)/2+1], 0o600))
-	f.mustRefuse("truncated")
+	withEachLogStore(t, func(t *testing.T, logStore string) {
+		f := newUsedFolderWith(t, logStore)
+		path := f.file(logFile)
+		whole, err := os.ReadFile(path)
+		must(t, err)
+		must(t, os.Remove(f.file(reserveFile)))
+		must(t, os.WriteFile(path, whole[:len(whole)/2+1], 0o600))
+		f.mustRefuse("truncated")
 
-	half := filepath.Join(f.path, snapshotFolder, "2-9-1.tmp")
-	must(t, os.MkdirAll(half, 0o700))
-	must(t, os.WriteFile(filepath.Join(half, "state.bin"), []byte("half"), 0o600))
-	f.mustRefuse("truncated")
+		half := filepath.Join(f.path, snapshotFolder, "2-9-1.tmp")
+		must(t, os.MkdirAll(half, 0o700))
+		must(t, os.WriteFile(filepath.Join(half, "state.bin"), []byte("half"), 0o600))
+		f.mustRefuse("truncated")
 
-	must(t, os.WriteFile(path, whole, 0o600))
-	damaged := filepath.Join(f.path, snapshotFolder, "2-9-2")
-	must(t, os.MkdirAll(damaged, 0o700))
-	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version": 1, "ID": "2-9-2", "Index": 9, "Term": 2}`), 0o600))
-	must(t, os.WriteFile(filepath.Join(damaged, "state.bin"), []byte("damaged"), 0o600))
-	f.mustRefuse("newest snapshot is corrupt")
+		must(t, os.WriteFile(path, whole, 0o600))
+		damaged := filepath.Join(f.path, snapshotFolder, "2-9-2")
+		must(t, os.MkdirAll(damaged, 0o700))
+		must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version": 1, "ID": "2-9-2", "Index": 9, "Term": 2}`), 0o600))
+		must(t, os.WriteFile(filepath.Join(damaged, "state.bin"), []byte("damaged"), 0o600))
+		f.mustRefuse("newest snapshot is corrupt")
 
-	must(t, os.RemoveAll(damaged))
-	f.mustOpen()
-	if _, err := os.Stat(half); !os.IsNotExist(err) {
-		t.Errorf("the half snapshot is still there: %v", err)
-	}
+		must(t, os.RemoveAll(damaged))
+		f.mustOpen()
+		if _, err := os.Stat(half); !os.IsNotExist(err) {
+			t.Errorf("the half snapshot is still there: %v", err)
+		}
+	})
 }
 
 // TestTwoDamagedMetaPagesAreRefused: one damaged meta page is what a crash leaves, two are the end.
@@ -214,11 +218,13 @@ func TestDamagedPagesAreAnError(t *testing.T) {
 
 // TestLogFileInUseIsRefused: two processes on one folder.
 func TestLogFileInUseIsRefused(t *testing.T) {
-	f := newUsedFolder(t)
-	db, err := bolt.Open(f.file(logFile), 0o600, nil)
-	must(t, err)
-	defer db.Close()
-	f.mustRefuse("in use by another process", "--data")
+	withEachLogStore(t, func(t *testing.T, logStore string) {
+		f := newUsedFolderWith(t, logStore)
+		db, err := bolt.Open(f.file(logFile), 0o600, nil)
+		must(t, err)
+		defer db.Close()
+		f.mustRefuse("in use by another process", "--data")
+	})
 }
 
 // TestFlippedBitInIdentityIsRefused: whatever single bit of the identity flips, the folder is

@@ -26,9 +26,15 @@ type Identity struct {
 	Peers map[string]string `json:"peers"`
 	// Raft has been started here once: log, term and vote must be there
 	Formed bool `json:"formed"`
+	// LogStoreWAL, or empty if the log is in raft.db. It never changes. A kvorum that does not know
+	// this field computes another checksum, and so refuses the folder.
+	LogStore string `json:"log_store,omitempty"`
 	// of all other fields
 	Checksum string `json:"checksum"`
 }
+
+// LogStoreWAL is the Identity.LogStore of a folder whose log entries are in segment files.
+const LogStoreWAL = "wal"
 
 // identityVersion is the version of the whole folder. Older ones had one folder for each node.
 const identityVersion = 3
@@ -60,7 +66,8 @@ func (have Identity) sum() (string, error) {
 // peer would make this node refuse that peer for ever.
 func (have Identity) isValid() bool {
 	sum, err := have.sum()
-	return err == nil && have.Version == identityVersion && sum == have.Checksum
+	isKnownStore := have.LogStore == "" || have.LogStore == LogStoreWAL
+	return err == nil && isKnownStore && have.Version == identityVersion && sum == have.Checksum
 }
 
 // checkFlags returns an error if the folder is not the one that the node wants there.

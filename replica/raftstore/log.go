@@ -31,7 +31,7 @@ var errGap = errors.New("the entries before these are not in the log")
 // write deletes them first. After a restart they are part of the log. That is safe: raft allows
 // that a node has stored an entry and never acknowledged it.
 type Log struct {
-	raft.LogStore // *raftFile, which wraps raft-boltdb; raft-boltdb itself in checkLog
+	raft.LogStore // *raftFile, which wraps raft-boltdb, or *walLog; raft-boltdb in checkLog
 	disk          *Disk
 	cache         *logCache
 	// Size tells how many bytes the entries take.
@@ -64,8 +64,9 @@ func newLog(b raft.LogStore, disk *Disk, cacheBytes uint64) (*Log, error) {
 func (s *Log) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore. When it returns nil, all entries are on disk: it has written
-// them in one bbolt transaction, with two fdatasyncs. Raft acknowledges them only after that. When
-// it returns an error, none of them is in the log. It fails at once while the disk is full.
+// them in one bbolt transaction, with two fdatasyncs, or to a segment, with one. Raft acknowledges
+// them only after that. When it returns an error, none of them is in the log. It fails at once
+// while the disk is full.
 func (s *Log) StoreLogs(logs []*raft.Log) error {
 	if err := s.disk.refusal(); err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 // checkLog looks for damage that raft would only find while it serves: an entry with a wrong
 // checksum or missing, entries missing between the newest snapshot and the log, a wrong or lost
 // term or vote. It only reads. It returns the last index of the newest snapshot, and counts the
-// entries in size.
-func checkLog(folder *Folder, first *FirstState, size *LogSize) (snapshot uint64, err error) {
+// entries in size. The entries are those of wal, unless that is nil.
+func checkLog(folder *Folder, wal *walLog, first *FirstState, size *LogSize) (snapshot uint64, err error) {
 	snapshot, term, err := newestSnapshot(filepath.Join(folder.path, snapshotFolder))
 	if err != nil {
 		return 0, fmt.Errorf("data folder %s: the newest snapshot is corrupt (%w); %s", folder.path, err, DamageAdvice)
@@ -31,7 +31,12 @@ func checkLog(folder *Folder, first *FirstState, size *LogSize) (snapshot uint64
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", path, err)
 	}
-	log, err := newLog(b, nil, 0)
+	var entries raft.LogStore = b
+	if wal != nil {
+		entries = wal
+		defer wal.closeIdle()
+	}
+	log, err := newLog(entries, nil, 0)
 	if err == nil {
 		err = folder.checkEntries(log, snapshot, size)
 	}
@@ -39,6 +44,19 @@ func checkLog(folder *Folder, first *FirstState, size *LogSize) (snapshot uint64
 		err = folder.checkHardState(b, log, term)
 	}
 	return snapshot, errors.Join(err, b.Close())
+}
+
+// checkWAL returns the segments of the folder, or nil if its log is in raft.db. It only reads.
+func checkWAL(folder *Folder) (*walLog, error) {
+	id := folder.Identity()
+	if id.LogStore != LogStoreWAL {
+		return nil, nil
+	}
+	wal, err := readWAL(filepath.Join(folder.path, walFolder), id.Formed)
+	if err != nil {
+		return nil, fmt.Errorf("data folder %s: the log is damaged (%w); %s", folder.path, err, DamageAdvice)
+	}
+	return wal, nil
 }
 
 // checkHardState checks the term and the vote; snapshot is the term of the newest snapshot.

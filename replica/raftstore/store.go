@@ -17,7 +17,7 @@ const (
 )
 
 // Store is everything that Raft keeps on disk. It outlives a raft instance, which the controller
-// may replace. Log and Votes share the file raft.db.
+// may replace. Log and Votes share the file raft.db, unless the folder has LogStoreWAL.
 type Store struct {
 	Log       *Log
 	Votes     *Votes
@@ -27,6 +27,7 @@ type Store struct {
 	SnapshotIndex uint64
 
 	file *raftFile
+	wal  *walLog // nil: the log is in file
 	// runs write until it succeeds; returns an error only when the replica is closing
 	retry func(write func() error) error
 }
@@ -58,7 +59,11 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	if err := checkLogFile(path, folder.Identity().Formed); err != nil {
 		return nil, err
 	}
-	snapshotIndex, err := checkLog(folder, o.First, size)
+	wal, err := checkWAL(folder)
+	if err != nil {
+		return nil, err
+	}
+	snapshotIndex, err := checkLog(folder, wal, o.First, size)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +93,7 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	if err := file.Sync(); err != nil { // a write that failed before a restart may still be in the file
 		return nil, err
 	}
-	log, err := newLog(file, o.Disk, o.CacheBytes)
+	log, err := startLog(file, wal, o)
 	if err != nil {
 		return nil, err
 	}
@@ -97,19 +102,35 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	}
 
 	log.Size, log.snapshotted, log.onWrite, log.onDelete = size, snapshots.Covers, o.OnWrite, o.OnDelete
-	return &Store{Log: log, Votes: votes, Snapshots: snapshots, SnapshotIndex: snapshotIndex, file: file, retry: retry}, nil
+	return &Store{Log: log, Votes: votes, Snapshots: snapshots, SnapshotIndex: snapshotIndex, file: file, wal: wal, retry: retry}, nil
+}
+
+// startLog returns the log in wal, or if that is nil, the one in file.
+func startLog(file *raftFile, wal *walLog, o Options) (*Log, error) {
+	if wal == nil {
+		return newLog(file, o.Disk, o.CacheBytes)
+	}
+	if err := wal.start(); err != nil {
+		return nil, err
+	}
+	return newLog(wal, o.Disk, o.CacheBytes)
 }
 
 // Close closes the log file. It first waits until Shrink has ended; if ctx ends before that, it
 // returns an error and leaves the file open.
-func (s *Store) Close(ctx context.Context) error { return s.file.Close(ctx) }
+func (s *Store) Close(ctx context.Context) error {
+	if s.wal != nil {
+		s.wal.close()
+	}
+	return s.file.Close(ctx)
+}
 
 // Shrink replaces the log file by a copy without its free space. Reads go on meanwhile, and writes
 // wait only for the last part of the copy. It gives up when ctx ends. After an error the file is as
 // it was.
 func (s *Store) Shrink(ctx context.Context) error { return s.file.shrink(ctx, s.retry) }
 
-// FileBytes is the size of the log file.
+// FileBytes is the size of raft.db. Segments do not count: they need no Shrink.
 func (s *Store) FileBytes() (int64, error) { return s.file.size() }
 
 // CheckMapping returns an error if the log file is no longer mapped into memory. bbolt maps it anew

@@ -37,8 +37,17 @@ func newEmptyFolder(t *testing.T) *testFolder {
 }
 
 // newUsedFolder has the log entries 1 to 30 of term 2, and this node's vote for itself in term 2.
-func newUsedFolder(t *testing.T) *testFolder {
+func newUsedFolder(t *testing.T) *testFolder { return newUsedFolderWith(t, "") }
+
+// withEachLogStore runs test for each value of Identity.LogStore.
+func withEachLogStore(t *testing.T, test func(t *testing.T, logStore string)) {
+	t.Run("bolt", func(t *testing.T) { test(t, "") })
+	t.Run("wal", func(t *testing.T) { test(t, LogStoreWAL) })
+}
+
+func newUsedFolderWith(t *testing.T, logStore string) *testFolder {
 	f := newEmptyFolder(t)
+	f.identity.LogStore = logStore
 	folder, err := OpenFolder(f.path, f.identity)
 	must(t, err)
 	s, err := f.openStore(folder)
