@@ -38,6 +38,8 @@ type Identity struct {
 	Disk    string            `json:"disk"`
 	Peers   map[string]string `json:"peers"`
 	Formed  bool              `json:"formed"`
+	// "wal", or empty if the entries are in raft.db
+	LogStore string `json:"log_store,omitempty"`
 }
 
 // Entry is an entry of the log.
@@ -80,6 +82,11 @@ func Read(files map[string][]byte) (Image, error) {
 	}
 	if err := image.readLog(log); err != nil {
 		return image, &Corrupt{logName, err.Error()}
+	}
+	if image.Identity != nil && image.Identity.LogStore == "wal" {
+		if err := image.readWAL(files); err != nil {
+			return image, err
+		}
 	}
 	image.HasLog = true
 	image.checkLog()

@@ -122,18 +122,22 @@ func (m *Image) readEntry(key, value []byte) error {
 		m.Entries = append(m.Entries, Entry{Index: index})
 		return nil
 	}
-	e := Entry{Index: index, Term: stored.Term, Type: stored.Type, Data: stored.Data}
-	if stored.Index != index {
-		m.problem("disk-checksum", "under index %d stands entry %d", index, stored.Index)
+	m.addEntry(Entry{Index: index, Term: stored.Term, Type: stored.Type, Data: stored.Data}, stored.Index, stored.Extensions)
+	return nil
+}
+
+// addEntry adds e, after comparing it with the index and the checksum that were stored in it.
+func (m *Image) addEntry(e Entry, storedIndex uint64, extensions []byte) {
+	if storedIndex != e.Index {
+		m.problem("disk-checksum", "under index %d stands entry %d", e.Index, storedIndex)
 	}
-	n := len(stored.Extensions) - 4
-	if n < 0 || checksum(&e, stored.Extensions[:n]) != binary.BigEndian.Uint32(stored.Extensions[n:]) {
-		m.problem("disk-checksum", "entry %d (term %d) fails its checksum", index, e.Term)
+	n := len(extensions) - 4
+	if n < 0 || checksum(&e, extensions[:n]) != binary.BigEndian.Uint32(extensions[n:]) {
+		m.problem("disk-checksum", "entry %d (term %d) fails its checksum", e.Index, e.Term)
 	} else if n > 0 {
-		e.Extensions = stored.Extensions[:n]
+		e.Extensions = extensions[:n]
 	}
 	m.Entries = append(m.Entries, e)
-	return nil
 }
 
 // checksum returns the checksum that the node stores: CRC-32C over index, term, type, data and

@@ -235,7 +235,11 @@ func readDisk(folder string) (nodedisk.Image, error) {
 	if err != nil {
 		return nodedisk.Image{}, err
 	}
-	for _, name := range snapshots {
+	segments, err := filepath.Glob(filepath.Join(folder, "wal", "*"))
+	if err != nil {
+		return nodedisk.Image{}, err
+	}
+	for _, name := range append(snapshots, segments...) {
 		rest, err := filepath.Rel(folder, name)
 		if err != nil {
 			return nodedisk.Image{}, err
