@@ -30,7 +30,7 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 	if _, err := exec.LookPath(o.redis); err != nil && needed["redis"] {
 		return fmt.Errorf("install the package redis-server, or leave redis out of --systems: %w", err)
 	}
-	if o.kvorum == "" && (needed["kvorum"] || needed["secure"]) {
+	if o.kvorum == "" && (needed["kvorum"] || needed["secure"] || needed["wal"]) {
 		// In its own module, so that it has its own versions of the libraries that etcd uses too.
 		if o.profile {
 			o.kvorum, err = build(ctx, ".", "kvorum-profiled", "-overlay", "bench/testdata/overlay.json", "./cmd/kvorum")
@@ -69,6 +69,7 @@ func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Clust
 	systems := map[string]cluster.System{
 		"kvorum":   cluster.Kvorum(o.kvorum, d.shards, strings.Fields(o.kvorumFlags)),
 		"secure":   cluster.SecureKvorum(o.kvorum, strings.Fields(o.kvorumFlags)),
+		"wal":      cluster.Kvorum(o.kvorum, d.shards, append(strings.Fields(o.kvorumFlags), "--log-store=wal")),
 		"baseline": cluster.Kvorum(o.baseline, d.shards, nil),
 		"etcd":     cluster.Etcd(o.etcd, o.etcdConnections),
 		"redis":    cluster.Redis(o.redis),

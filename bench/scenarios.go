@@ -80,22 +80,22 @@ func (d side) while(beside disturbance) side {
 func (o *options) scenarios() []scenario {
 	reads, large := o.side(load.Get, 16), o.side(load.Put, 64).withKeys(o.sizes.ManyKeys)
 	return []scenario{
-		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "log")},
-		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "log", "bare")},
-		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "log", "bare")},
+		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "wal", "log")},
+		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "bare")},
+		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "bare")},
 		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare")},
 		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare")},
-		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure")},
+		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal")},
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
 		{"batch", inShortRounds, slices.Concat(
-			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "log"))},
+			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log"))},
 		o.shardScenario(64), o.shardScenario(256),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum"), reads.while(writersSaturate).on("kvorum", "etcd"))},
 		{"maintenance", inLongRounds, slices.Concat(large.as("snapshot").while(snapshotIsWritten).on("kvorum"),
 			large.as("calm").on("kvorum"), large.as("catch-up").while(followerCatchesUp).on("kvorum"))},
 		o.overloadScenario(),
-		{"memory", oneByOne(measureMemory), large.on("etcd", "kvorum", "redis")},
+		{"memory", oneByOne(measureMemory), large.on("etcd", "kvorum", "wal", "redis")},
 		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(1).on("kvorum", "secure", "bare")},
 		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
 	}

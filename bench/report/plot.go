@@ -70,7 +70,7 @@ func colorOf(side string) string {
 		return "#2b83c6"
 	case "secure":
 		return "#8ecbf0"
-	case "baseline":
+	case "baseline", "wal":
 		return "#cc79a7"
 	case "etcd":
 		return "#e69f00"
