@@ -17,6 +17,7 @@ const (
 	tablePollWait   = 20 * time.Second       // how long a source may wait for the table to change
 	tablePollSlack  = 2 * time.Second        // how long the reply may take in addition
 	tableRetryPause = 200 * time.Millisecond // after a round in which no source had the table
+	tableSamePause  = 50 * time.Millisecond  // after a round in which no source had a newer one
 	// how often to check whether the members are registered
 	registerInterval = 500 * time.Millisecond
 )
@@ -46,7 +47,7 @@ func (r *Router) Run(ctx context.Context) error {
 // followTable long-polls the table, from one source after the other.
 func (r *Router) followTable(ctx context.Context) {
 	for ctx.Err() == nil {
-		found := false
+		found, before := false, r.routing().table.Version
 		for _, source := range r.tableSources() {
 			if r.followSource(ctx, source) {
 				found = true
@@ -58,6 +59,8 @@ func (r *Router) followTable(ctx context.Context) {
 		if !found {
 			r.askSeeds(ctx)
 			sleep(ctx, tableRetryPause)
+		} else if r.routing().table.Version == before {
+			sleep(ctx, tableSamePause) // seeds answer at once, also without news
 		}
 	}
 }
