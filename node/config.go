@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/httpserver"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -66,6 +67,8 @@ type Config struct {
 	Version string
 
 	Security Security
+
+	dial peer.DialFunc // see DevConfig.Network
 }
 
 // MaxShards is how many shards a cluster can have.

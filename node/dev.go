@@ -35,9 +35,27 @@ type DevConfig struct {
 	Limits  Config
 	Logger  *slog.Logger
 	Version string
+	Network Network // default: sockets
 }
 
-// Dev is a cluster in one process: nodes that communicate over real sockets, and a router in front.
+// Network is where the nodes and the router of a Dev listen and dial. Its methods are like the
+// functions of package network.
+type Network interface {
+	Listen(ctx context.Context, address string) (net.Listener, error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+type sockets struct{}
+
+func (sockets) Listen(ctx context.Context, address string) (net.Listener, error) {
+	return network.Listen(ctx, address)
+}
+
+func (sockets) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return network.Dial(ctx, address)
+}
+
+// Dev is a cluster in one process: nodes that communicate over a network, and a router in front.
 type Dev struct {
 	Nodes      []*Node
 	router     *shardrouter.Router
@@ -58,12 +76,16 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Network == nil {
+		cfg.Network = sockets{}
+	}
+	cfg.Limits.dial = cfg.Network.Dial
 	nodes := cfg.Nodes + 1 // and the router
 	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
 		return nil, err
 	}
 	// before anything is written: most failed starts end here
-	front, err := network.Listen(ctx, cfg.Listen)
+	front, err := cfg.Network.Listen(ctx, cfg.Listen)
 	if err != nil {
 		return nil, portError("listen", cfg.Listen, err)
 	}
@@ -104,7 +126,7 @@ func (d *Dev) openNodes(ctx context.Context, cfg DevConfig) error {
 	addresses := map[string]wire.Member{}
 	var join []string
 	for i := range cfg.Nodes {
-		l, err := listenTwo(ctx)
+		l, err := listenTwoOn(ctx, cfg.Network)
 		if err != nil {
 			return err
 		}
@@ -129,12 +151,12 @@ func (d *Dev) openNodes(ctx context.Context, cfg DevConfig) error {
 
 func (l devListeners) close() { _ = errors.Join(l.api.Close(), l.peers.Close()) }
 
-func listenTwo(ctx context.Context) (devListeners, error) {
-	api, err := network.Listen(ctx, "127.0.0.1:0")
+func listenTwoOn(ctx context.Context, on Network) (devListeners, error) {
+	api, err := on.Listen(ctx, "127.0.0.1:0")
 	if err != nil {
 		return devListeners{}, err
 	}
-	peers, err := network.Listen(ctx, "127.0.0.1:0")
+	peers, err := on.Listen(ctx, "127.0.0.1:0")
 	if err != nil {
 		return devListeners{}, errors.Join(err, api.Close())
 	}
@@ -169,7 +191,7 @@ func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 		MaxValueBytes: limits.MaxValueBytes, MaxRequests: limits.MaxRequests, Budget: limits.Budget, RequestTimeout: limits.RequestTimeout,
 		LeaderWait: limits.Timing.LeaderWait, ReadAttempt: limits.Timing.ReadAttempt, AllowedHosts: limits.AllowedHosts, OwnHosts: Config{Listen: cfg.Listen}.ownHosts(),
 		HostsEverywhere: true, // it may run in a container whose port is published on loopback
-		Logger:          cfg.Logger, Registerer: registry, Gatherer: gatherers, ReadyWhenAll: true,
+		Logger:          cfg.Logger, Registerer: registry, Gatherer: gatherers, ReadyWhenAll: true, Dial: limits.dial,
 	})
 	registerConnections(registry, limits.Connections)
 	d.server = newServer(d.router.Handler(), limits, limits.Connections, nil)

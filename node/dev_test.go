@@ -12,12 +12,15 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
+// devTuning lets a leader outlast a stall of a second. The first election waits for no timeout.
 func devTuning() controller.Tuning {
 	t := controller.DefaultTuning()
-	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 300*time.Millisecond, 300*time.Millisecond, 300*time.Millisecond
+	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 1500*time.Millisecond, 1500*time.Millisecond, 1500*time.Millisecond
 	t.DiskReserveBytes = 64 << 10
 	return t
 }
+
+func listenTwo(ctx context.Context) (devListeners, error) { return listenTwoOn(ctx, sockets{}) }
 
 func openDev(t *testing.T, folder string) *Dev {
 	t.Helper()
@@ -72,6 +75,7 @@ func call(t testing.TB, d *Dev, method, path, body string) (int, http.Header, st
 }
 
 func TestDevClusterServesAndKeepsItsData(t *testing.T) {
+	t.Parallel()
 	folder := t.TempDir()
 	d := openDev(t, folder)
 	for key, shard := range map[string]string{"user:a": "1", "user:b": "2", "user:c": "0"} {

@@ -106,7 +106,7 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 		Version: cfg.Version, ReplaceAfter: cfg.ReplaceAfter,
 		MaxValueBytes: cfg.MaxValueBytes, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget, RequestTimeout: cfg.RequestTimeout,
 		LeaderWait: cfg.Timing.LeaderWait, ReadAttempt: cfg.Timing.ReadAttempt, AllowedHosts: cfg.AllowedHosts, OwnHosts: cfg.ownHosts(),
-		Logger: cfg.Logger, Registerer: n.registry, Gatherer: n.registry, Security: n.security, Access: cfg.Security.access(),
+		Logger: cfg.Logger, Registerer: n.registry, Gatherer: n.registry, Security: n.security, Dial: cfg.dial, Access: cfg.Security.access(),
 	})
 	if alone {
 		registerConnections(n.registry, cfg.Connections)

@@ -13,6 +13,9 @@ import (
 // handshakeTimeout bounds connecting plus handshake at the dialer, and the handshake at the server.
 const handshakeTimeout = 5 * time.Second
 
+// DialFunc opens a connection to host:port; nil stands for network.Dial.
+type DialFunc func(ctx context.Context, address string) (net.Conn, error)
+
 // Dial connects to a node, and returns the stream and the node's identity. It takes at most 5 s, or
 // until ctx ends; the stream has no deadline. If the node refuses, or is not the one that was
 // meant, the error is a *Refusal. Any error proves that nothing was sent on the stream.
@@ -32,7 +35,10 @@ func (s *Security) Dial(ctx context.Context, self Identity, kind Kind, to Target
 }
 
 func (s *Security) dial(ctx context.Context, self Identity, kind Kind, to Target) (net.Conn, Identity, error) {
-	bare, err := network.Dial(ctx, to.Address)
+	if to.Dial == nil {
+		to.Dial = network.Dial
+	}
+	bare, err := to.Dial(ctx, to.Address)
 	if err != nil {
 		return nil, Identity{}, err
 	}

@@ -56,6 +56,7 @@ type Target struct {
 	Address string // host:port; the host is resolved at each dial
 	Shard   uint32 // whose replica there is meant; without meaning on connections of kind API
 	Node    string
+	Dial    DialFunc // opens the connection to Address
 }
 
 func (t Target) String() string {

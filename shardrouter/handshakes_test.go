@@ -5,14 +5,16 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 )
 
 // TestSlowNodeGetsFewHandshakes dials a node that does not answer, for many requests at once.
-func TestSlowNodeGetsFewHandshakes(t *testing.T) {
-	t.Parallel()
-	l, err := network.Listen(t.Context(), "127.0.0.1:0")
+func TestSlowNodeGetsFewHandshakes(t *testing.T) { memnet.Test(t, testSlowNodeGetsFewHandshakes) }
+
+func testSlowNodeGetsFewHandshakes(t *testing.T) {
+	var memory memnet.Network
+	l, err := memory.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +28,7 @@ func TestSlowNodeGetsFewHandshakes(t *testing.T) {
 		accepted <- n
 	}()
 	const requests = 100
-	transport := newTransport(func() peer.Identity { return peer.Identity{} }, peer.NewSecurity([]access.Secret{access.NewSecret()}))
+	transport := newTransport(func() peer.Identity { return peer.Identity{} }, peer.NewSecurity([]access.Secret{access.NewSecret()}), memory.Dial)
 	var dials sync.WaitGroup
 	for range requests {
 		dials.Go(func() { _, _ = transport.DialContext(t.Context(), "tcp", target{address: l.Addr().String()}.host()) })

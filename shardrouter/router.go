@@ -66,6 +66,7 @@ type Config struct {
 	ReadyWhenAll bool
 
 	Security *peer.Security // of connections to nodes
+	Dial     peer.DialFunc  // opens them; default: network.Dial
 	Access   Access
 
 	Registerer prometheus.Registerer
@@ -161,7 +162,7 @@ func New(cfg Config) *Router {
 	r.auth.init(cfg.Access)
 	r.leaders.init()
 	r.unresponsive.init()
-	r.transport = newTransport(r.identity, cfg.Security)
+	r.transport = newTransport(r.identity, cfg.Security, cfg.Dial)
 	r.metrics = newMetrics(cfg.Registerer, r)
 	r.hosts = newHostRule(cfg.AllowedHosts, cfg.OwnHosts)
 	r.hosts.everywhere = r.hosts.everywhere || cfg.HostsEverywhere

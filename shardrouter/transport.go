@@ -55,7 +55,7 @@ func (r *Router) identity() peer.Identity {
 }
 
 // newTransport speaks HTTP/1.1 over connections of the peer protocol.
-func newTransport(self func() peer.Identity, security *peer.Security) *http.Transport {
+func newTransport(self func() peer.Identity, security *peer.Security, dial peer.DialFunc) *http.Transport {
 	var limit handshakes
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, host string) (net.Conn, error) {
@@ -72,7 +72,7 @@ func newTransport(self func() peer.Identity, security *peer.Security) *http.Tran
 				}
 				defer end()
 			}
-			conn, _, err := security.Dial(ctx, self(), peer.API, peer.Target{Address: to.address, Node: to.node})
+			conn, _, err := security.Dial(ctx, self(), peer.API, peer.Target{Address: to.address, Node: to.node, Dial: dial})
 			return conn, err
 		},
 		DisableCompression:  true,

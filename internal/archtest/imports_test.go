@@ -76,7 +76,8 @@ func importRules() map[string]importRule {
 		"internal/browsertest": {none, []string{"github.com/chromedp"}},
 		"internal/watchdog":    {none, none},
 		"internal/longtest":    {none, none},
-		"internal/testcluster": {[]string{"client", "node", "replica/controller"}, none},
+		"internal/testcluster": {[]string{"client", "internal/memnet", "node", "replica/controller"}, none},
+		"internal/memnet":      {none, none},
 		"internal/memlimit":    {none, none},
 		"internal/benchfloor":  {none, none},
 	}

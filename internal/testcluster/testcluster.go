@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/node"
 	"github.com/kvorum/kvorum/replica/controller"
 )
@@ -15,9 +16,24 @@ import (
 // API.
 func Start(t testing.TB) string {
 	t.Helper()
+	return start(t, nil, client.Config{}).Endpoints[0]
+}
+
+// StartInMemory is Start for a test under memnet.Test, where keys expire only while the test waits.
+// It returns the Endpoints and the Dial that a client needs.
+func StartInMemory(t testing.TB) client.Config {
+	t.Helper()
+	memory := new(memnet.Network)
+	return start(t, memory, client.Config{Dial: memory.Dial})
+}
+
+// start returns config with the cluster's endpoint.
+func start(t testing.TB, on node.Network, config client.Config) client.Config {
+	t.Helper()
 	tuning := controller.DefaultTuning()
+	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
 	tuning.DiskReserveBytes = 64 << 10
-	dev, err := node.OpenDev(t.Context(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: t.TempDir(), Shards: 2, Nodes: 1, Tuning: tuning, Version: "test"})
+	dev, err := node.OpenDev(t.Context(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: t.TempDir(), Shards: 2, Nodes: 1, Tuning: tuning, Version: "test", Network: on})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,14 +44,14 @@ func Start(t testing.TB) string {
 			t.Error("closing the cluster:", err)
 		}
 	})
-	url := "http://" + dev.APIAddress()
+	config.Endpoints = []string{"http://" + dev.APIAddress()}
 	// A read of each shard waits until it has a leader.
-	for _, err := range Connect(t, client.Config{Endpoints: []string{url}}).List(t.Context(), client.ListOptions{}) {
+	for _, err := range Connect(t, config).List(t.Context(), client.ListOptions{}) {
 		if err != nil {
 			t.Fatal("the cluster does not get ready:", err)
 		}
 	}
-	return url
+	return config
 }
 
 // Connect returns a client that is closed when the test ends.

@@ -61,6 +61,7 @@ type Config struct {
 	Turns      *Turns
 	Tuning     Tuning
 	Security   *peer.Security // of connections to other nodes
+	Dial       peer.DialFunc  // opens them; default: network.Dial
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

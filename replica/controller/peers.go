@@ -24,7 +24,7 @@ func (c *Controller) dialMember(ctx context.Context, kind peer.Kind, id string) 
 	if m.PeerAddress == "" {
 		return nil, fmt.Errorf("the address of node %s is not known", m.ID)
 	}
-	conn, them, err := c.cfg.Security.Dial(ctx, c.PeerIdentity(), kind, peer.Target{Address: m.PeerAddress, Shard: c.cfg.Shard, Node: id})
+	conn, them, err := c.cfg.Security.Dial(ctx, c.PeerIdentity(), kind, peer.Target{Address: m.PeerAddress, Shard: c.cfg.Shard, Node: id, Dial: c.cfg.Dial})
 	if err != nil {
 		var refusal *peer.Refusal
 		if errors.As(err, &refusal) && refusal.Reason == peer.DiskChanged {
