@@ -80,12 +80,10 @@ type allowedSleep struct {
 
 func allowedSleeps() map[string]allowedSleep {
 	return map[string]allowedSleep{
-		"node/dev_test.go":                         {1, "polls a condition over HTTP, at most 30 s"},
-		"jepsen-lite/proxy_leader_test.go":         {1, "polls who leads, until the context ends"},
-		"shardrouter/harness_test.go":              {2, "polls conditions until a deadline"},
-		"replica/controller/harness_test.go":       {1, "eventually: polls a condition, at most 20 s"},
-		"replica/controller/guard_g2_test.go":      {1, "gives a wrong implementation time to go wrong; a right one passes without"},
-		"replica/controller/guard_g7_full_test.go": {1, "watches for six election timeouts that nothing happens"},
+		"node/dev_test.go":                 {1, "polls a condition over HTTP, at most 30 s"},
+		"jepsen-lite/proxy_leader_test.go": {1, "polls who leads, until the context ends"},
+		"shardrouter/harness_test.go":      {2, "polls conditions until a deadline"},
+		"replica/controller/bench_test.go": {1, "paces writers in virtual time"},
 	}
 }
 
@@ -93,7 +91,7 @@ func allowedSleeps() map[string]allowedSleep {
 // time is virtual, and sleeping takes none.
 func checkSleeps(all []source) (violations []string) {
 	for _, s := range all {
-		if !s.isTest() && !within(s.folder(), "jepsen-lite") || s.imports()["testing/synctest"] != "" {
+		if !s.isTest() && !within(s.folder(), "jepsen-lite") || hasVirtualTime(s) {
 			continue
 		}
 		allowed := allowedSleeps()[s.name].times
@@ -115,6 +113,10 @@ func checkSleeps(all []source) (violations []string) {
 		}
 	}
 	return violations
+}
+
+func hasVirtualTime(s source) bool {
+	return s.imports()["testing/synctest"] != "" || s.imports()[module+"/internal/memnet"] != ""
 }
 
 // sleeps reports whether n is time.Sleep or the statement <-time.After(d), which is the same.

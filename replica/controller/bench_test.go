@@ -260,7 +260,7 @@ func BenchmarkReadBesideWrites(b *testing.B) {
 	for _, writers := range []int{0, 64} {
 		for _, consistency := range []wire.Consistency{wire.Stale, wire.Linearizable} {
 			b.Run(fmt.Sprintf("%s/writers-%d", consistency, writers), func(b *testing.B) {
-				stop, done := writeBeside(s.nodes[leader], writers)
+				stop, done := writeBeside(s.nodes[leader], writers, 0)
 				b.ResetTimer()
 				for range b.N {
 					if _, err := s.get(leader, "key", consistency); err != nil {
@@ -275,7 +275,7 @@ func BenchmarkReadBesideWrites(b *testing.B) {
 	}
 }
 
-func writeBeside(c *Controller, writers int) (stop chan struct{}, done *sync.WaitGroup) {
+func writeBeside(c *Controller, writers int, pause time.Duration) (stop chan struct{}, done *sync.WaitGroup) {
 	stop, done = make(chan struct{}), &sync.WaitGroup{}
 	for w := range writers {
 		done.Go(func() {
@@ -286,6 +286,7 @@ func writeBeside(c *Controller, writers int) (stop chan struct{}, done *sync.Wai
 				default:
 					// same last byte, same slot
 					_, _ = c.Propose(context.Background(), put(fmt.Sprintf("%d-key", w), "beside"))
+					time.Sleep(pause)
 				}
 			}
 		})

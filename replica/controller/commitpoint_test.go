@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -16,6 +17,10 @@ func silentWhenIdle(_ int, cfg *Config) { cfg.Tuning.CommitTimeout = time.Hour }
 
 // TestFollowerReadsAtOnceWhatWasWritten: it does not wait for the leader's next message.
 func TestFollowerReadsAtOnceWhatWasWritten(t *testing.T) {
+	memnet.Test(t, testFollowerReadsAtOnceWhatWasWritten)
+}
+
+func testFollowerReadsAtOnceWhatWasWritten(t *testing.T) {
 	s := newTestShard(t, 3, silentWhenIdle)
 	s.allReady() // a node that starts is ready no later
 	for i := range 10 {
@@ -32,6 +37,10 @@ func TestFollowerReadsAtOnceWhatWasWritten(t *testing.T) {
 // TestSessionReadsAtOnceWhatItWrote: the same for a stale read that must show the session's own
 // write.
 func TestSessionReadsAtOnceWhatItWrote(t *testing.T) {
+	memnet.Test(t, testSessionReadsAtOnceWhatItWrote)
+}
+
+func testSessionReadsAtOnceWhatItWrote(t *testing.T) {
 	s := newTestShard(t, 3, silentWhenIdle)
 	s.allReady()
 	for i := range 5 {
@@ -49,6 +58,10 @@ func TestSessionReadsAtOnceWhatItWrote(t *testing.T) {
 // TestFollowerReadWaitsForMissingEntry: the follower hears that an entry is committed before it has
 // stored it.
 func TestFollowerReadWaitsForMissingEntry(t *testing.T) {
+	memnet.Test(t, testFollowerReadWaitsForMissingEntry)
+}
+
+func testFollowerReadWaitsForMissingEntry(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		silentWhenIdle(i, cfg)
 		cfg.Tuning.DiskStallTimeout = time.Minute
@@ -76,6 +89,10 @@ func TestFollowerReadWaitsForMissingEntry(t *testing.T) {
 // TestCommitPointNeedsTheSameEntry (I11): a follower that has another entry at the index takes
 // nothing for committed.
 func TestCommitPointNeedsTheSameEntry(t *testing.T) {
+	memnet.Test(t, testCommitPointNeedsTheSameEntry)
+}
+
+func testCommitPointNeedsTheSameEntry(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		silentWhenIdle(i, cfg)
 		neverElects(cfg)
@@ -110,6 +127,10 @@ func TestCommitPointNeedsTheSameEntry(t *testing.T) {
 
 // TestCommitPointWhileRaftIsReplaced: there is no raft instance then, and the point is left alone.
 func TestCommitPointWhileRaftIsReplaced(t *testing.T) {
+	memnet.Test(t, testCommitPointWhileRaftIsReplaced)
+}
+
+func testCommitPointWhileRaftIsReplaced(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.leader()
 	s.allReady()

@@ -2,7 +2,9 @@ package controller
 
 import (
 	"testing"
+	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -10,6 +12,10 @@ import (
 // silent the other must be asked within the same round, and the next rounds turn to the other at
 // once.
 func TestRoundsAskOthersForSlowVoters(t *testing.T) {
+	memnet.Test(t, testRoundsAskOthersForSlowVoters)
+}
+
+func testRoundsAskOthersForSlowVoters(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.mustPut("x", "1")
@@ -22,6 +28,7 @@ func TestRoundsAskOthersForSlowVoters(t *testing.T) {
 			}
 			return s.nodes[0].controlPeer(s.members[silent].ID).slow.Load() && !other.slow.Load()
 		})
+		time.Sleep(promptReply) // so that the held answers are late
 		s.links[0][silent].release(back)
 	}
 	s.links[0][1].hold(back)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // sentHeartbeat hands the leader's transport a heartbeat for a follower, and reports whether it
@@ -31,7 +33,7 @@ func TestHeartbeatsAfterAnsweredMessages(t *testing.T) {
 		{"messages flow", 5 * time.Millisecond, false},
 		{"no messages", time.Hour, true},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		memnet.Run(t, c.name, func(t *testing.T) {
 			s := newTestShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.CommitTimeout = c.commitTimeout })
 			leader := s.leader()
 			s.mustPut("k", "v")

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -15,7 +16,7 @@ import (
 // replies show it. Raft is patient here: no election helps.
 func TestReadsOutliveForgottenConnections(t *testing.T) {
 	for name, lost := range map[string][]direction{"requests": {forward}, "replies": {back}, "both": {forward, back}} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 			s.electFirst(0)
 			s.mustPutAt(0, "k", "v")

@@ -4,10 +4,15 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
 func TestShardWritesReadsAndSurvives(t *testing.T) {
+	memnet.Test(t, testShardWritesReadsAndSurvives)
+}
+
+func testShardWritesReadsAndSurvives(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	leader := s.leader()
 	for k := range 50 {
@@ -28,13 +33,13 @@ func TestShardWritesReadsAndSurvives(t *testing.T) {
 	}
 	s.mustPut("after", "failover")
 	s.start(leader)
-	got, err := s.get(leader, "after", wire.Linearizable)
-	for err != nil {
-		got, err = s.get(leader, "after", wire.Linearizable)
-	}
-	if got != "failover" {
-		t.Fatalf("restarted node reads %q", got)
-	}
+	eventually(t, "the restarted node to read", func() bool {
+		got, err := s.get(leader, "after", wire.Linearizable)
+		if err == nil && got != "failover" {
+			t.Fatalf("restarted node reads %q", got)
+		}
+		return err == nil
+	})
 	for i := range s.nodes { // everything at once
 		s.stop(i)
 	}

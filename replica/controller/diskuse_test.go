@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -28,7 +29,9 @@ func folderBytes(t *testing.T, folder string) (sum int64) {
 
 // TestDiskUseFollowsData: overwriting does not fill the disk, restarts don't either, and what was
 // deleted is given back: the log's entries, the room in its file, and the old snapshot.
-func TestDiskUseFollowsData(t *testing.T) {
+func TestDiskUseFollowsData(t *testing.T) { memnet.Test(t, testDiskUseFollowsData) }
+
+func testDiskUseFollowsData(t *testing.T) {
 	const value, keys = 64 << 10, 16 // 1 MiB
 	s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.Tuning.LogLeastBytes = 64 << 10 })
 	use := func() int64 { return folderBytes(t, s.folders[0]) }

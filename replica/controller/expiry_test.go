@@ -6,12 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
 // TestIdleLeaderRemovesExpiredRows: no client writes, and still the row is removed at each replica,
 // also by a leader that was elected after it was stored.
 func TestIdleLeaderRemovesExpiredRows(t *testing.T) {
+	memnet.Test(t, testIdleLeaderRemovesExpiredRows)
+}
+
+func testIdleLeaderRemovesExpiredRows(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	expires := func(ttl time.Duration, during func()) {
 		t.Helper()
@@ -49,6 +54,10 @@ func TestIdleLeaderRemovesExpiredRows(t *testing.T) {
 
 // TestIdleLeaderWritesNothingWithoutNeed: rows that expire much later cause no log entries.
 func TestIdleLeaderWritesNothingWithoutNeed(t *testing.T) {
+	memnet.Test(t, testIdleLeaderWritesNothingWithoutNeed)
+}
+
+func testIdleLeaderWritesNothingWithoutNeed(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	c := put("k", "v")
 	c.TTL = uint64(time.Hour.Milliseconds())
@@ -74,6 +83,10 @@ func TestIdleLeaderWritesNothingWithoutNeed(t *testing.T) {
 // TestExpiresInCountsFromTheProposal: the time that a row needs to become durable is a part of its
 // time to live. A client that holds a lock must not take it for longer than it has it.
 func TestExpiresInCountsFromTheProposal(t *testing.T) {
+	memnet.Test(t, testExpiresInCountsFromTheProposal)
+}
+
+func testExpiresInCountsFromTheProposal(t *testing.T) {
 	const ttl, delay = time.Hour, 100 * time.Millisecond
 	s := newLinkedShard(t, 1, nil)
 	c := s.nodes[s.leader()]
@@ -111,7 +124,7 @@ func TestLeaderLooksAgainForRowsThatExpire(t *testing.T) {
 		"deleted": {store.Command{Kind: store.CommandDelete, Key: keys[0]}, expiring("second")},
 		"locked":  {txn(store.CommandPrepare, store.Transaction{Then: []store.Command{put("first", "w")}, Keys: keys}), txn(store.CommandFinish, store.Transaction{Decision: store.Abort, Keys: keys})},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			s := newTestShard(t, 1, nil)
 			c := s.nodes[s.leader()]
 			for _, command := range []store.Command{expiring("first"), commands.before} {

@@ -8,12 +8,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestFailedNodeAnswersNoRead: after a fatal error the data of a node may be wrong.
-func TestFailedNodeAnswersNoRead(t *testing.T) {
+func TestFailedNodeAnswersNoRead(t *testing.T) { memnet.Test(t, testFailedNodeAnswersNoRead) }
+
+func testFailedNodeAnswersNoRead(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.leader()
 	s.mustPut("k", "v")
@@ -31,6 +34,10 @@ func TestFailedNodeAnswersNoRead(t *testing.T) {
 
 // TestWaitingReadFailsWithItsNode: the node fails while a read waits for its index.
 func TestWaitingReadFailsWithItsNode(t *testing.T) {
+	memnet.Test(t, testWaitingReadFailsWithItsNode)
+}
+
+func testWaitingReadFailsWithItsNode(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		if i == 2 {
 			neverElects(cfg)
@@ -59,6 +66,10 @@ func TestWaitingReadFailsWithItsNode(t *testing.T) {
 // TestOtherFlagsThanTheShardsAreFatal: the first Init in the log wins; a node that was started with
 // other flags must not serve.
 func TestOtherFlagsThanTheShardsAreFatal(t *testing.T) {
+	memnet.Test(t, testOtherFlagsThanTheShardsAreFatal)
+}
+
+func testOtherFlagsThanTheShardsAreFatal(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.leader()
 	c := s.nodes[0]
@@ -77,6 +88,10 @@ func TestOtherFlagsThanTheShardsAreFatal(t *testing.T) {
 // TestBoundedReadCountsFromStartOfRound: a bounded read may use a round that began within the
 // bound, not one that ended within it.
 func TestBoundedReadCountsFromStartOfRound(t *testing.T) {
+	memnet.Test(t, testBoundedReadCountsFromStartOfRound)
+}
+
+func testBoundedReadCountsFromStartOfRound(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.leader()
 	s.allReady()
@@ -107,12 +122,16 @@ func TestBoundedReadCountsFromStartOfRound(t *testing.T) {
 // TestTransferUnderLoadReplacesNothing: a successful transfer refuses writes for a moment; this
 // must not count as a stuck one.
 func TestTransferUnderLoadReplacesNothing(t *testing.T) {
+	memnet.Test(t, testTransferUnderLoadReplacesNothing)
+}
+
+func testTransferUnderLoadReplacesNothing(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	leader := s.leader()
 	s.allReady()
 	c := s.nodes[leader]
 	before := c.group.Load()
-	stop, done := writeBeside(c, 16)
+	stop, done := writeBeside(c, 16, time.Millisecond)
 	eventually(t, "a transfer that refuses a write", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()

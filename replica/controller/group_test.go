@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -14,6 +15,10 @@ import (
 // snapshot and its log. Our checks find that before, unless the disk returns something else the
 // second time. Then it must be an error that says what to do.
 func TestMissingEntriesBehindSnapshotAreAnError(t *testing.T) {
+	memnet.Test(t, testMissingEntriesBehindSnapshotAreAnError)
+}
+
+func testMissingEntriesBehindSnapshotAreAnError(t *testing.T) {
 	stores := newUnstartedShard(t, 1).openStopped(0)
 	defer stores.Close(t.Context())
 	for _, index := range []uint64{5, 6} {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -50,7 +51,9 @@ func within(t *testing.T, limit time.Duration, what string, f func()) {
 
 // TestG10HangingEntryIsUnknown: an entry that is not applied in time is reported as unknown, and
 // another one may be proposed in its place.
-func TestG10HangingEntryIsUnknown(t *testing.T) {
+func TestG10HangingEntryIsUnknown(t *testing.T) { memnet.Test(t, testG10HangingEntryIsUnknown) }
+
+func testG10HangingEntryIsUnknown(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.ProposalTimeout = 300 * time.Millisecond
@@ -73,7 +76,9 @@ func TestG10HangingEntryIsUnknown(t *testing.T) {
 
 // TestG10CloseEndsWhatIsUnderWay: Close returns in time while a disk hangs, and every write ends:
 // those that were proposed as unknown, the others as not applied.
-func TestG10CloseEndsWhatIsUnderWay(t *testing.T) {
+func TestG10CloseEndsWhatIsUnderWay(t *testing.T) { memnet.Test(t, testG10CloseEndsWhatIsUnderWay) }
+
+func testG10CloseEndsWhatIsUnderWay(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.DiskStallTimeout = time.Minute

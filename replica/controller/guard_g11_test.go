@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -35,7 +36,9 @@ func (s *testShard) wipe(i int) {
 
 // TestG11WipedNodeIsRefused: a node that lost its data folder has forgotten its votes and the
 // entries that it acknowledged. It can not come back under its old id.
-func TestG11WipedNodeIsRefused(t *testing.T) {
+func TestG11WipedNodeIsRefused(t *testing.T) { memnet.Test(t, testG11WipedNodeIsRefused) }
+
+func testG11WipedNodeIsRefused(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	s.leader()
 	s.mustPut("k", "v")
@@ -53,6 +56,10 @@ func TestG11WipedNodeIsRefused(t *testing.T) {
 
 // TestG11WipedNodeIsRefusedByAnyone: also by a member that has never met it.
 func TestG11WipedNodeIsRefusedByAnyone(t *testing.T) {
+	memnet.Test(t, testG11WipedNodeIsRefusedByAnyone)
+}
+
+func testG11WipedNodeIsRefusedByAnyone(t *testing.T) {
 	// nobody campaigns: no raft message is ever sent
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	for i := range s.nodes {
@@ -73,7 +80,9 @@ func TestG11WipedNodeIsRefusedByAnyone(t *testing.T) {
 }
 
 // TestG11SameFolderIsAccepted: a restarted node is accepted, also with another address.
-func TestG11SameFolderIsAccepted(t *testing.T) {
+func TestG11SameFolderIsAccepted(t *testing.T) { memnet.Test(t, testG11SameFolderIsAccepted) }
+
+func testG11SameFolderIsAccepted(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	s.leader()
 	s.mustPut("k", "v")

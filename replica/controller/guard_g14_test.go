@@ -6,12 +6,16 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestG14FarBehindIsBroughtUp: a follower whose pipeline was interrupted gets all missing entries
 // at once, though nothing more is written. Raft alone would send one message for each commit
 // timeout, which takes more than a minute here.
-func TestG14FarBehindIsBroughtUp(t *testing.T) {
+func TestG14FarBehindIsBroughtUp(t *testing.T) { memnet.Test(t, testG14FarBehindIsBroughtUp) }
+
+func testG14FarBehindIsBroughtUp(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.MaxAppendEntries = 1

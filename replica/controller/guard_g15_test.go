@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestG15LaterTermIsRefused: entries and snapshots of a later term than their message are refused.
@@ -51,6 +53,10 @@ func TestG15LaterTermIsRefused(t *testing.T) {
 // TestG15NothingOfALaterTermIsStored: the same with a whole node, which then restarts with the log
 // that it had.
 func TestG15NothingOfALaterTermIsStored(t *testing.T) {
+	memnet.Test(t, testG15NothingOfALaterTermIsStored)
+}
+
+func testG15NothingOfALaterTermIsStored(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	s.leader()
 	s.mustPut("k", "v")

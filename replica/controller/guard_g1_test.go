@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -18,6 +19,10 @@ func (s *testShard) heartbeat(from int, term uint64) *raft.AppendEntriesRequest 
 // TestG1HeartbeatWaitsForTheMainLoop: while the main loop is writing to the log, a heartbeat of a
 // later term changes nothing.
 func TestG1HeartbeatWaitsForTheMainLoop(t *testing.T) {
+	memnet.Test(t, testG1HeartbeatWaitsForTheMainLoop)
+}
+
+func testG1HeartbeatWaitsForTheMainLoop(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.DiskStallTimeout = time.Minute })
 	leader := s.leader()
 	s.allReady()
@@ -58,6 +63,10 @@ func TestG1HeartbeatWaitsForTheMainLoop(t *testing.T) {
 // not store it in that term: the real leader of the term may have another entry there
 // (hashicorp/raft#695).
 func TestG1DeposedLeaderStoresNothing(t *testing.T) {
+	memnet.Test(t, testG1DeposedLeaderStoresNothing)
+}
+
+func testG1DeposedLeaderStoresNothing(t *testing.T) {
 	s := newLinkedShard(t, 3, nil)
 	for round := range 4 {
 		leader := s.leader()

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -11,7 +12,9 @@ import (
 // and only then the acknowledgements reach the old leader. They prove nothing about a read that
 // began in between, but raft's VerifyLeader counts them. n0 is the old leader, whose clock runs
 // slow as after a pause; n4 still follows it; n1 to n3 elect a new one.
-func TestG2NoStaleReadFromLateAcks(t *testing.T) {
+func TestG2NoStaleReadFromLateAcks(t *testing.T) { memnet.Test(t, testG2NoStaleReadFromLateAcks) }
+
+func testG2NoStaleReadFromLateAcks(t *testing.T) {
 	s := newLinkedShard(t, 5, func(i int, cfg *Config) {
 		if i == 0 || i == 4 {
 			neverElects(cfg)
@@ -80,6 +83,10 @@ func TestG2NoStaleReadFromLateAcks(t *testing.T) {
 // index of a new leader may be behind what the old one acknowledged. Here the others answer, but
 // can not store that entry.
 func TestG2NoReadBeforeTheTermHasStarted(t *testing.T) {
+	memnet.Test(t, testG2NoReadBeforeTheTermHasStarted)
+}
+
+func testG2NoReadBeforeTheTermHasStarted(t *testing.T) {
 	s := electWithOldCommitIndex(t, 5)
 	r := s.nodes[1].raft()
 	for _, i := range []int{0, 2} {

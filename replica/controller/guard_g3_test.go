@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // the keys under which hashicorp/raft stores its term and its vote
@@ -22,7 +24,9 @@ func must(t *testing.T, err error) {
 
 // TestG3TornVoteElectsNobody: a node that crashed between the two writes of a vote does not vote
 // for a candidate with an old log (hashicorp/raft#661).
-func TestG3TornVoteElectsNobody(t *testing.T) {
+func TestG3TornVoteElectsNobody(t *testing.T) { memnet.Test(t, testG3TornVoteElectsNobody) }
+
+func testG3TornVoteElectsNobody(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	s.leader()
 	s.mustPut("k", "acknowledged")

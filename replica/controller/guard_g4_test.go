@@ -4,15 +4,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestG4ReadWaitsForTheMachine: raft's applied index is ahead of the state machine, so a read that
 // relied on it would return old data. Here the state machine of a follower is stopped between two
-// entries.
+// entries. That takes a mutex, which would stop simulated time, so the test runs in real time.
 func TestG4ReadWaitsForTheMachine(t *testing.T) {
-	s := newLinkedShard(t, 3, nil)
-	s.lead(0)
+	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
+		neverElects(cfg)
+		cfg.Tuning.DiskStallTimeout, cfg.Tuning.ConfirmTimeout = time.Minute, time.Minute
+	})
+	s.electFirst(0)
 	s.allReady()
 	s.mustPut("x", "0")
 	s.allSee("x", "0")
@@ -51,6 +55,10 @@ func TestG4ReadWaitsForTheMachine(t *testing.T) {
 // TestG4ConfigurationEntriesCount: entries without commands raise the applied index, too. Otherwise
 // a read could wait for ever.
 func TestG4ConfigurationEntriesCount(t *testing.T) {
+	memnet.Test(t, testG4ConfigurationEntriesCount)
+}
+
+func testG4ConfigurationEntriesCount(t *testing.T) {
 	s := newLinkedShard(t, 3, nil)
 	s.lead(0)
 	s.allReady()

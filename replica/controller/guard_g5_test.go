@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -33,6 +34,10 @@ func snapshotBytes(t *testing.T, v *store.View) []byte {
 // TestG5LateSnapshotChangesNothing: a late snapshot is answered, and changes neither the state
 // machine nor raft's indexes.
 func TestG5LateSnapshotChangesNothing(t *testing.T) {
+	memnet.Test(t, testG5LateSnapshotChangesNothing)
+}
+
+func testG5LateSnapshotChangesNothing(t *testing.T) {
 	s := newLinkedShard(t, 3, nil)
 	s.lead(0)
 	s.allReady()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -36,7 +37,9 @@ func (s *linkedShard) freeDisk(i int) {
 
 // TestG7FullDiskOnTheLeader: writes under way are unknown, another node leads, and this one refuses
 // writes as not applied. When the disk has space again, the node recovers by itself.
-func TestG7FullDiskOnTheLeader(t *testing.T) {
+func TestG7FullDiskOnTheLeader(t *testing.T) { memnet.Test(t, testG7FullDiskOnTheLeader) }
+
+func testG7FullDiskOnTheLeader(t *testing.T) {
 	s := newLinkedShard(t, 3, nil)
 	s.lead(0)
 	s.allReady()
@@ -71,7 +74,9 @@ func TestG7FullDiskOnTheLeader(t *testing.T) {
 
 // TestG7FullDiskIsNamedInRefusal: while the node still leads, it refuses writes with the code
 // disk-full.
-func TestG7FullDiskIsNamedInRefusal(t *testing.T) {
+func TestG7FullDiskIsNamedInRefusal(t *testing.T) { memnet.Test(t, testG7FullDiskIsNamedInRefusal) }
+
+func testG7FullDiskIsNamedInRefusal(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()
@@ -90,7 +95,9 @@ func TestG7FullDiskIsNamedInRefusal(t *testing.T) {
 
 // TestG7FullDiskHandsOver: a leader that knows that its disk is full hands over, even if no other
 // node would start an election.
-func TestG7FullDiskHandsOver(t *testing.T) {
+func TestG7FullDiskHandsOver(t *testing.T) { memnet.Test(t, testG7FullDiskHandsOver) }
+
+func testG7FullDiskHandsOver(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()
@@ -103,7 +110,9 @@ func TestG7FullDiskHandsOver(t *testing.T) {
 
 // TestG7FullDiskIsNotElected: a node that can't store entries must not win elections, though it can
 // still vote.
-func TestG7FullDiskIsNotElected(t *testing.T) {
+func TestG7FullDiskIsNotElected(t *testing.T) { memnet.Test(t, testG7FullDiskIsNotElected) }
+
+func testG7FullDiskIsNotElected(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		if i != 0 {
 			neverElects(cfg)
@@ -135,7 +144,9 @@ func TestG7FullDiskIsNotElected(t *testing.T) {
 
 // TestG7VoteWriteIsHeld: a vote that can not be stored is not answered until it can. Raft would
 // panic.
-func TestG7VoteWriteIsHeld(t *testing.T) {
+func TestG7VoteWriteIsHeld(t *testing.T) { memnet.Test(t, testG7VoteWriteIsHeld) }
+
+func testG7VoteWriteIsHeld(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()
@@ -167,7 +178,9 @@ func TestG7VoteWriteIsHeld(t *testing.T) {
 
 // TestG7EndsWhileATermIsHeld: a node can be closed while raft waits until the disk takes a term. If
 // raft got the error it would panic.
-func TestG7EndsWhileATermIsHeld(t *testing.T) {
+func TestG7EndsWhileATermIsHeld(t *testing.T) { memnet.Test(t, testG7EndsWhileATermIsHeld) }
+
+func testG7EndsWhileATermIsHeld(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()

@@ -7,12 +7,17 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
 // TestG7NoPreVoteIfVoteCannotBeStored: a node refuses pre-votes while its disk is stalled or fails.
 // On a full disk the reserve has space for the vote, so it grants them.
 func TestG7NoPreVoteIfVoteCannotBeStored(t *testing.T) {
+	memnet.Test(t, testG7NoPreVoteIfVoteCannotBeStored)
+}
+
+func testG7NoPreVoteIfVoteCannotBeStored(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg) // so that nobody leads
 		cfg.Tuning.DiskProbeInterval = time.Hour

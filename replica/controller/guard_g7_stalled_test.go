@@ -6,13 +6,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestG7StalledDiskOnTheLeader: raft's heartbeats need no disk, so such a leader would stay leader.
 // Here it stops sending, the others elect and serve, and it recovers by itself.
-func TestG7StalledDiskOnTheLeader(t *testing.T) {
+func TestG7StalledDiskOnTheLeader(t *testing.T) { memnet.Test(t, testG7StalledDiskOnTheLeader) }
+
+func testG7StalledDiskOnTheLeader(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.ProposalTimeout = time.Minute })
 	s.lead(0)
 	s.allReady()
@@ -49,7 +52,9 @@ func TestG7StalledDiskOnTheLeader(t *testing.T) {
 }
 
 // TestG7StalledDiskIsSilent: a node whose log write hangs sends nothing.
-func TestG7StalledDiskIsSilent(t *testing.T) {
+func TestG7StalledDiskIsSilent(t *testing.T) { memnet.Test(t, testG7StalledDiskIsSilent) }
+
+func testG7StalledDiskIsSilent(t *testing.T) {
 	s := newLinkedShard(t, 3, nil)
 	s.lead(0)
 	s.allReady()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -20,7 +21,7 @@ func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 		"stalled": func(l *gate) { l.hold() },
 		"failed":  func(l *gate) { l.fail(syscall.EIO) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 			s.electFirst(0)
 			s.allReady()
@@ -49,6 +50,10 @@ func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 // TestG7TimeoutNowIsIgnoredExceptFromLeader: a late message of an earlier leader neither deposes
 // the present one nor makes a follower start an election.
 func TestG7TimeoutNowIsIgnoredExceptFromLeader(t *testing.T) {
+	memnet.Test(t, testG7TimeoutNowIsIgnoredExceptFromLeader)
+}
+
+func testG7TimeoutNowIsIgnoredExceptFromLeader(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()
@@ -71,6 +76,10 @@ func TestG7TimeoutNowIsIgnoredExceptFromLeader(t *testing.T) {
 // TestG7TimeoutNowIsSentOnceATerm: a leader sends it once, only after an entry of its term was
 // applied, and only to a voter of the same term.
 func TestG7TimeoutNowIsSentOnceATerm(t *testing.T) {
+	memnet.Test(t, testG7TimeoutNowIsSentOnceATerm)
+}
+
+func testG7TimeoutNowIsSentOnceATerm(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()

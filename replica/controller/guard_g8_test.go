@@ -9,13 +9,16 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestG8StuckTransferIsRepaired: after hashicorp/raft#696 has happened, a leader refuses all writes
 // for ever. The node replaces its raft instance and takes writes again.
-func TestG8StuckTransferIsRepaired(t *testing.T) {
+func TestG8StuckTransferIsRepaired(t *testing.T) { memnet.Test(t, testG8StuckTransferIsRepaired) }
+
+func testG8StuckTransferIsRepaired(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		cfg.Tuning.DiskStallTimeout = time.Minute // a slow disk must not depose n0
 		if i != 0 {
@@ -106,7 +109,7 @@ func (s *testShard) contradict(i, n int) {
 // it.
 func TestG8SnapshotLivelockIsRepaired(t *testing.T) {
 	for _, trailing := range []uint64{1, 10240} {
-		t.Run(fmt.Sprint("trailing-logs=", trailing), func(t *testing.T) { testSnapshotLivelock(t, trailing) })
+		memnet.Run(t, fmt.Sprint("trailing-logs=", trailing), func(t *testing.T) { testSnapshotLivelock(t, trailing) })
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -16,6 +17,10 @@ import (
 // then fails to store the leader's. Raft still counts on the removed entries (a TODO in its
 // appendEntries) and refuses all messages.
 func TestG8HalfDoneTruncationIsRepaired(t *testing.T) {
+	memnet.Test(t, testG8HalfDoneTruncationIsRepaired)
+}
+
+func testG8HalfDoneTruncationIsRepaired(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		cfg.Tuning.BatchOperations, cfg.Tuning.BatchesInFlight = 1, 32
 		if i == 0 {
@@ -56,6 +61,10 @@ func TestG8HalfDoneTruncationIsRepaired(t *testing.T) {
 // It must restore it later by itself: the snapshot of the next leader may end earlier, and raft
 // would delete that as the older one.
 func TestG8UnrestoredSnapshotIsRestored(t *testing.T) {
+	memnet.Test(t, testG8UnrestoredSnapshotIsRestored)
+}
+
+func testG8UnrestoredSnapshotIsRestored(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.TrailingLogs, cfg.Tuning.SnapshotRetain = 1, 1 })
 	s.lead(0)
 	s.mustPut("k", "before")

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestG9UnknownCandidateGetsVote: a candidate that was added to the shard while this replica lagged
@@ -13,7 +15,7 @@ func TestG9UnknownCandidateGetsVote(t *testing.T) {
 	for name, c := range map[string]struct {
 		guarded, granted bool
 	}{"raft alone": {false, false}, "with the guard": {true, true}} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			s := newTestShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 			eventually(t, "raft to run", func() bool { return s.nodes[0].raft() != nil })
 			header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("new"), Addr: []byte("new")}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/network"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/replica/raftstore"
@@ -17,7 +18,26 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// testShard is a real shard: controllers with real disks, on loopback sockets.
+var memory memnet.Network
+
+// listenFor listens in memory for a test, and on a socket for a benchmark.
+func listenFor(t testing.TB, address string) (net.Listener, error) {
+	if _, measures := t.(*testing.B); measures {
+		return network.Listen(context.Background(), address)
+	}
+	return memory.Listen(context.Background(), address)
+}
+
+// dialFor reaches the listeners of listenFor.
+func dialFor(t testing.TB) peer.DialFunc {
+	if _, measures := t.(*testing.B); measures {
+		return network.Dial
+	}
+	return memory.Dial
+}
+
+// testShard is a real shard: controllers with real disks. Use it under memnet.Test: in real time a
+// short stall of the machine changes its leader.
 type testShard struct {
 	t       testing.TB
 	members []wire.Member
@@ -62,12 +82,10 @@ func newTestShard(t testing.TB, n int, change func(i int, cfg *Config)) *testSha
 
 func (s *testShard) listen(address string) net.Listener {
 	s.t.Helper()
-	var l net.Listener
-	eventually(s.t, "the port "+address, func() bool {
-		var err error
-		l, err = network.Listen(context.Background(), address)
-		return err == nil
-	})
+	l, err := listenFor(s.t, address)
+	if err != nil {
+		s.t.Fatal(err)
+	}
 	return l
 }
 
@@ -81,7 +99,7 @@ func (s *testShard) config(i int) Config {
 		disks[m.ID] = fmt.Sprintf("disk-%d-%d", j, s.wiped[j])
 	}
 	cfg := Config{Cluster: "test", Shard: 0, Disks: disks, Node: s.members[i].ID, ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20,
-		Members: s.members, DataDir: s.folders[i], Tuning: fastTuning(), Logger: log}
+		Members: s.members, DataDir: s.folders[i], Tuning: fastTuning(), Dial: dialFor(s.t), Logger: log}
 	if s.change != nil {
 		s.change(i, &cfg)
 	}

@@ -5,12 +5,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestHeldWritesWait: writes that come during a hold are applied after it, whether it was released
 // or ended by itself; and nobody can begin the next one at once.
-func TestHeldWritesWait(t *testing.T) {
+func TestHeldWritesWait(t *testing.T) { memnet.Test(t, testHeldWritesWait) }
+
+func testHeldWritesWait(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.allReady()
 	c := s.nodes[0]

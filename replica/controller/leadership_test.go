@@ -9,12 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestTransferLeadership: to a named node, to one that is chosen, to itself; an unknown and a dead
 // node are refused.
-func TestTransferLeadership(t *testing.T) {
+func TestTransferLeadership(t *testing.T) { memnet.Test(t, testTransferLeadership) }
+
+func testTransferLeadership(t *testing.T) {
 	// leadership moves by transfers only
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
@@ -55,6 +58,10 @@ func TestTransferLeadership(t *testing.T) {
 // could not store, up to 10 s. The transport tries again itself, so the follower gets its entries
 // as soon as it is well.
 func TestRefusedFollowerIsNotBackedOff(t *testing.T) {
+	memnet.Test(t, testRefusedFollowerIsNotBackedOff)
+}
+
+func testRefusedFollowerIsNotBackedOff(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()
@@ -72,6 +79,10 @@ func TestRefusedFollowerIsNotBackedOff(t *testing.T) {
 
 // TestUnreachableFollowerIsNotBackedOff: the same for one that was cut off.
 func TestUnreachableFollowerIsNotBackedOff(t *testing.T) {
+	memnet.Test(t, testUnreachableFollowerIsNotBackedOff)
+}
+
+func testUnreachableFollowerIsNotBackedOff(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()
@@ -80,6 +91,7 @@ func TestUnreachableFollowerIsNotBackedOff(t *testing.T) {
 	until := time.Now().Add(2500 * time.Millisecond)
 	for n := 0; time.Now().Before(until); n++ {
 		s.mustPutAt(0, "k", fmt.Sprint(n))
+		time.Sleep(20 * time.Millisecond)
 	}
 	s.mustPutAt(0, "k", "last")
 	s.heal()

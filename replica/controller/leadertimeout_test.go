@@ -3,12 +3,18 @@ package controller
 import (
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestSilentLeaderIsReplacedInTime: a new leader is elected soon after --heartbeat-timeout. With
 // raft's own timers the median is 2.06 timeouts, and one election in four takes less than 1.75. So
-// three of four within 1.75 are no coincidence. One may take longer, on a busy machine.
+// three of four within 1.75 are no coincidence. One may take longer, after a split vote.
 func TestSilentLeaderIsReplacedInTime(t *testing.T) {
+	memnet.Test(t, testSilentLeaderIsReplacedInTime)
+}
+
+func testSilentLeaderIsReplacedInTime(t *testing.T) {
 	const timeout = 1500 * time.Millisecond
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = timeout, timeout, timeout

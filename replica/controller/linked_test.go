@@ -185,7 +185,7 @@ func (p fakePeerStream) Dial(address raft.ServerAddress, timeout time.Duration) 
 	defer cancel()
 	for _, m := range p.s.members {
 		if m.ID == string(address) {
-			conn, _, err := (*peer.Security)(nil).Dial(ctx, p.self, peer.Raft, peer.Target{Address: m.PeerAddress, Shard: p.self.Shard, Node: m.ID})
+			conn, _, err := (*peer.Security)(nil).Dial(ctx, p.self, peer.Raft, peer.Target{Address: m.PeerAddress, Shard: p.self.Shard, Node: m.ID, Dial: dialFor(p.s.t)})
 			return conn, err
 		}
 	}

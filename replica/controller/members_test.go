@@ -7,13 +7,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // Members change only if the configuration is the one that the change was planned for, and never so
 // that the shard could lose data or its leader.
-func TestMembersChangeOnlyAsPlanned(t *testing.T) {
+func TestMembersChangeOnlyAsPlanned(t *testing.T) { memnet.Test(t, testMembersChangeOnlyAsPlanned) }
+
+func testMembersChangeOnlyAsPlanned(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	leader := s.nodes[s.leader()]
 	planned := leader.View().Configuration().Index
@@ -36,13 +39,11 @@ func TestMembersChangeOnlyAsPlanned(t *testing.T) {
 		"removal of the leader":                       {RemoveMember, leader.ID(), now, "hand over"},
 		"promotion of a replica that is not a member": {PromoteMember, "n9~a", now, "no learner"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			err := leader.ChangeMember(t.Context(), test.change, test.id, test.configuration)
-			var refusal *Error
-			if !errors.As(err, &refusal) || refusal.Code != wire.CodeConflict || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("%v, want a refusal with %q", err, test.want)
-			}
-		})
+		err := leader.ChangeMember(t.Context(), test.change, test.id, test.configuration)
+		var refusal *Error
+		if !errors.As(err, &refusal) || refusal.Code != wire.CodeConflict || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s: %v, want a refusal with %q", name, err, test.want)
+		}
 	}
 	if got := leader.View().Configuration(); len(got.Voters) != 3 || len(got.Learners) != 1 {
 		t.Errorf("members: %+v", got)
@@ -52,6 +53,10 @@ func TestMembersChangeOnlyAsPlanned(t *testing.T) {
 // TestRemovalWaitsForSplitInTheLog: a split that is in the log, but not applied yet, needs the
 // replica that is to be removed.
 func TestRemovalWaitsForSplitInTheLog(t *testing.T) {
+	memnet.Test(t, testRemovalWaitsForSplitInTheLog)
+}
+
+func testRemovalWaitsForSplitInTheLog(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.DiskStallTimeout = time.Minute })
 	s.lead(0)
 	s.mustPut("a", "1")
@@ -76,6 +81,10 @@ func TestRemovalWaitsForSplitInTheLog(t *testing.T) {
 // TestReadsGoOnAfterARefusedRemoval: a removal writes a log entry before it is checked. Reads wait
 // until the state machine has applied that entry, so it must get it.
 func TestReadsGoOnAfterARefusedRemoval(t *testing.T) {
+	memnet.Test(t, testReadsGoOnAfterARefusedRemoval)
+}
+
+func testReadsGoOnAfterARefusedRemoval(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	s.mustPut("a", "1")
 	leader := s.nodes[s.leader()]

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -49,7 +50,9 @@ func TestMessagesThatMakeNoSenseAreRefused(t *testing.T) {
 }
 
 // TestFaultyMemberEndsNobody sends messages as a member, which raft itself would not survive.
-func TestFaultyMemberEndsNobody(t *testing.T) {
+func TestFaultyMemberEndsNobody(t *testing.T) { memnet.Test(t, testFaultyMemberEndsNobody) }
+
+func testFaultyMemberEndsNobody(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	leader := s.leader()
 	s.mustPut("k", "v")

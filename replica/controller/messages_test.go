@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestLongMessageIsShortened: a replication message has at most messageBytes, or one entry.
@@ -25,7 +27,9 @@ func TestLongMessageIsShortened(t *testing.T) {
 }
 
 // TestLargeEntriesReachAFollower that lacks more of them than fit into a message.
-func TestLargeEntriesReachAFollower(t *testing.T) {
+func TestLargeEntriesReachAFollower(t *testing.T) { memnet.Test(t, testLargeEntriesReachAFollower) }
+
+func testLargeEntriesReachAFollower(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.DiskStallTimeout = time.Minute // a slow disk must not depose n0

@@ -6,12 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
 // TestWriteWithoutEffectIsNotLogged: a command that changes nothing is answered as the log would
 // have it, and leaves no entry there.
 func TestWriteWithoutEffectIsNotLogged(t *testing.T) {
+	memnet.Test(t, testWriteWithoutEffectIsNotLogged)
+}
+
+func testWriteWithoutEffectIsNotLogged(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	c := s.nodes[s.leader()]
 	present := s.mustPut("present", "v").Result.Revision
@@ -60,6 +65,10 @@ func TestWriteWithoutEffectIsNotLogged(t *testing.T) {
 // TestOnlyTheLeaderSaysThatKeysAreLocked: another replica may not know yet that they are free. It
 // must say that it does not lead, so that the router asks the leader.
 func TestOnlyTheLeaderSaysThatKeysAreLocked(t *testing.T) {
+	memnet.Test(t, testOnlyTheLeaderSaysThatKeysAreLocked)
+}
+
+func testOnlyTheLeaderSaysThatKeysAreLocked(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	leader := s.leader()
 	key := []byte("k")
@@ -82,6 +91,10 @@ func TestOnlyTheLeaderSaysThatKeysAreLocked(t *testing.T) {
 // TestRefusedIdempotencyKeysAreRarelyLogged: once there is no room for idempotency rows, one write
 // a second finds out if there is some again. Writes of other kinds have their own room, and go on.
 func TestRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
+	memnet.Test(t, testRefusedIdempotencyKeysAreRarelyLogged)
+}
+
+func testRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
 	s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.IdempotencyBytes = 64 * store.IdempotencyRowBytes })
 	c := s.nodes[s.leader()]
 	single := func(n int) store.Command {
@@ -108,33 +121,32 @@ func TestRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
 		{"batched", batched, []store.Command{single(-2)}},
 		{"single", single, nil},
 	} {
-		t.Run(kind.name, func(t *testing.T) {
-			write := func(command store.Command) store.Code {
-				applied, err := c.Propose(context.Background(), command)
-				must(t, err)
-				return applied.Result.Code
+		t.Log("writes of the kind", kind.name)
+		write := func(command store.Command) store.Code {
+			applied, err := c.Propose(context.Background(), command)
+			must(t, err)
+			return applied.Result.Code
+		}
+		rows := 0
+		for write(kind.command(rows)) != store.IdempotencyFull {
+			rows++
+		}
+		began, before := time.Now(), c.raft().LastIndex()
+		for n := range 1000 {
+			if code := write(kind.command(rows + n)); code != store.IdempotencyFull {
+				t.Fatalf("write %d: %v", n, code)
 			}
-			rows := 0
-			for write(kind.command(rows)) != store.IdempotencyFull {
-				rows++
+		}
+		if entries := c.raft().LastIndex() - before; entries > uint64(time.Since(began)/noRoomFor)+1 {
+			t.Errorf("%d entries for 1000 refused writes", entries)
+		}
+		if code := write(kind.command(0)); code != store.Created && code != store.Replaced {
+			t.Errorf("a repetition was answered by %v", code)
+		}
+		for _, other := range kind.others {
+			if code := write(other); code != store.Replaced {
+				t.Errorf("%s was answered by %v", other.IdempotencyKey, code)
 			}
-			began, before := time.Now(), c.raft().LastIndex()
-			for n := range 1000 {
-				if code := write(kind.command(rows + n)); code != store.IdempotencyFull {
-					t.Fatalf("write %d: %v", n, code)
-				}
-			}
-			if entries := c.raft().LastIndex() - before; entries > uint64(time.Since(began)/noRoomFor)+1 {
-				t.Errorf("%d entries for 1000 refused writes", entries)
-			}
-			if code := write(kind.command(0)); code != store.Created && code != store.Replaced {
-				t.Errorf("a repetition was answered by %v", code)
-			}
-			for _, other := range kind.others {
-				if code := write(other); code != store.Replaced {
-					t.Errorf("%s was answered by %v", other.IdempotencyKey, code)
-				}
-			}
-		})
+		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // othersMay lists what in the folder, and whether the folder itself, gives any permission to the
@@ -42,7 +44,9 @@ func openToOthers(t *testing.T, folder string) {
 
 // TestFolderIsPrivate: whatever the modes were before, and whatever is written later, only the
 // owner has access.
-func TestFolderIsPrivate(t *testing.T) {
+func TestFolderIsPrivate(t *testing.T) { memnet.Test(t, testFolderIsPrivate) }
+
+func testFolderIsPrivate(t *testing.T) {
 	s := newUnstartedShard(t, 1)
 	folder := s.folders[0]
 	must(t, os.MkdirAll(folder, 0o755))

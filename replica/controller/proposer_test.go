@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -34,7 +35,9 @@ func newHeldShard(t *testing.T, change func(cfg *Config)) *linkedShard {
 
 // TestProposerKeepsOrder: writes started one after the other are applied in that order, over many
 // batches in flight.
-func TestProposerKeepsOrder(t *testing.T) {
+func TestProposerKeepsOrder(t *testing.T) { memnet.Test(t, testProposerKeepsOrder) }
+
+func testProposerKeepsOrder(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.BatchOperations = 7
@@ -62,7 +65,9 @@ func TestProposerKeepsOrder(t *testing.T) {
 }
 
 // TestCancelledWriteIsNotApplied: not-applied after a deadline is a proof.
-func TestCancelledWriteIsNotApplied(t *testing.T) {
+func TestCancelledWriteIsNotApplied(t *testing.T) { memnet.Test(t, testCancelledWriteIsNotApplied) }
+
+func testCancelledWriteIsNotApplied(t *testing.T) {
 	s := newHeldShard(t, nil)
 	c := s.nodes[0]
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
@@ -83,7 +88,9 @@ func TestCancelledWriteIsNotApplied(t *testing.T) {
 
 // TestWriteUnderWayIsUnknown: after it was proposed, a write whose time is up may still take
 // effect, and here it does.
-func TestWriteUnderWayIsUnknown(t *testing.T) {
+func TestWriteUnderWayIsUnknown(t *testing.T) { memnet.Test(t, testWriteUnderWayIsUnknown) }
+
+func testWriteUnderWayIsUnknown(t *testing.T) {
 	s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.BatchesInFlight = 2 })
 	c := s.nodes[0]
 	p := c.Start(put("under way", "1"))
@@ -106,7 +113,7 @@ func TestQueueBounds(t *testing.T) {
 			cfg.Tuning.QueueBytes = 10 * command.EncodedSize()
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			s := newHeldShard(t, change)
 			c := s.nodes[0]
 			var writes []*Proposal

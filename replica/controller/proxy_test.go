@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/peer"
 )
 
 // direction of bytes on a link: forward is from the node that dialled.
@@ -26,6 +26,7 @@ const (
 type link struct {
 	listener net.Listener
 	target   string
+	dial     peer.DialFunc
 	moved    [2]atomic.Uint64 // bytes that reached the other side
 	waiting  [2]atomic.Uint64 // bytes that were held at least once
 	pumps    sync.WaitGroup
@@ -47,11 +48,11 @@ type flow struct {
 }
 
 func newLink(t testing.TB, target string) *link {
-	listener, err := network.Listen(context.Background(), "127.0.0.1:0")
+	listener, err := listenFor(t, "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &link{listener: listener, target: target}
+	l := &link{listener: listener, target: target, dial: dialFor(t)}
 	l.mu.changed, l.mu.conns = make(chan struct{}), map[net.Conn]*flow{}
 	l.pumps.Add(1)
 	go l.accept()
@@ -74,7 +75,7 @@ func (l *link) accept() {
 			from.Close()
 			continue
 		}
-		to, err := network.Dial(context.Background(), l.target)
+		to, err := l.dial(context.Background(), l.target)
 		if err != nil {
 			from.Close()
 			continue

@@ -8,13 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestMemoryQuota: puts are refused beyond the quota; deletes and reads go on, and deletes make
 // room.
-func TestMemoryQuota(t *testing.T) {
+func TestMemoryQuota(t *testing.T) { memnet.Test(t, testMemoryQuota) }
+
+func testMemoryQuota(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.MemoryQuota = 1 << 20
@@ -65,7 +68,7 @@ func TestOnlyDataUsesUpTheQuota(t *testing.T) {
 		},
 		"log cache": func(int) store.Command { return put("same", strings.Repeat("x", 100)) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			s := newTestShard(t, 1, func(_ int, cfg *Config) {
 				cfg.MemoryQuota = quota
 				cfg.Tuning.LogCacheBytes = 4 * quota
@@ -100,7 +103,7 @@ func TestOnlyDataUsesUpTheQuota(t *testing.T) {
 func TestQuotaHoldsInBursts(t *testing.T) {
 	const quota = 1 << 20
 	for name, size := range map[string]int{"large values": 64 << 10, "tiny values": 1} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			s := newHeldShard(t, func(cfg *Config) {
 				cfg.MemoryQuota = quota
 				cfg.Tuning.BatchesInFlight, cfg.Tuning.BatchBytes = 8, 512<<10
@@ -140,7 +143,9 @@ func TestQuotaHoldsInBursts(t *testing.T) {
 }
 
 // TestReservationsAreReleased: by each way in which a write can end.
-func TestReservationsAreReleased(t *testing.T) {
+func TestReservationsAreReleased(t *testing.T) { memnet.Test(t, testReservationsAreReleased) }
+
+func testReservationsAreReleased(t *testing.T) {
 	s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.QueueOperations = 2 })
 	c := s.nodes[0]
 	ctx, cancel := context.WithCancel(context.Background())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -26,7 +27,9 @@ func (s *testShard) getBounded(i int, key string, bound time.Duration) (string, 
 // TestReadDuringElection: while no leader is confirmed by a majority, a linearizable read fails
 // with no-leader, on the old leader, too; a stale one is answered. The next leader returns what the
 // old one has acknowledged.
-func TestReadDuringElection(t *testing.T) {
+func TestReadDuringElection(t *testing.T) { memnet.Test(t, testReadDuringElection) }
+
+func testReadDuringElection(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
 	s.electFirst(0)
 	s.allReady()
@@ -55,7 +58,9 @@ func TestReadDuringElection(t *testing.T) {
 
 // TestBoundedReadKeepsItsBound: cut off, a follower serves what it confirmed within the bound, and
 // nothing older.
-func TestBoundedReadKeepsItsBound(t *testing.T) {
+func TestBoundedReadKeepsItsBound(t *testing.T) { memnet.Test(t, testBoundedReadKeepsItsBound) }
+
+func testBoundedReadKeepsItsBound(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		if i == 2 {
 			neverElects(cfg)
@@ -115,7 +120,9 @@ func TestFreshnessIsThatOfNewestRound(t *testing.T) {
 
 // TestSessionReadWaits: a read with a session's index waits for it.
 // TestSessionIndexBeyondLogIsRefused has those that wait in vain.
-func TestSessionReadWaits(t *testing.T) {
+func TestSessionReadWaits(t *testing.T) { memnet.Test(t, testSessionReadWaits) }
+
+func testSessionReadWaits(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	leader := s.leader()
 	a := s.mustPut("x", "1")
@@ -133,6 +140,10 @@ func TestSessionReadWaits(t *testing.T) {
 // the read waits; once there is one it is refused at once, at the leader and at followers. A mark
 // that comes true meanwhile is served.
 func TestSessionIndexBeyondLogIsRefused(t *testing.T) {
+	memnet.Test(t, testSessionIndexBeyondLogIsRefused)
+}
+
+func testSessionIndexBeyondLogIsRefused(t *testing.T) {
 	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
 		if i == 2 {
 			neverElects(cfg)
@@ -189,7 +200,9 @@ func TestPatienceLimitsWholeRead(t *testing.T) {
 
 // TestReadGivesUpAfterPatience: a read gives up in its own time, whether it waits for voters that
 // say nothing or for an index that does not come. The contexts only bound the test.
-func TestReadGivesUpAfterPatience(t *testing.T) {
+func TestReadGivesUpAfterPatience(t *testing.T) { memnet.Test(t, testReadGivesUpAfterPatience) }
+
+func testReadGivesUpAfterPatience(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.ConfirmTimeout = time.Minute

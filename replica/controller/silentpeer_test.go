@@ -7,11 +7,17 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestUnfinishedSnapshotIsGivenUp: Raft reads a snapshot in its main loop, so a sender that falls
 // silent would stop the replica.
 func TestUnfinishedSnapshotIsGivenUp(t *testing.T) {
+	memnet.Test(t, testUnfinishedSnapshotIsGivenUp)
+}
+
+func testUnfinishedSnapshotIsGivenUp(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.RPCTimeout = 500 * time.Millisecond
@@ -32,6 +38,10 @@ func TestUnfinishedSnapshotIsGivenUp(t *testing.T) {
 }
 
 func TestCloseDoesNotWaitForASilentFollower(t *testing.T) {
+	memnet.Test(t, testCloseDoesNotWaitForASilentFollower)
+}
+
+func testCloseDoesNotWaitForASilentFollower(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		// without the pipeline, Raft waits for each reply

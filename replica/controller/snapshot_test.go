@@ -8,12 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestSnapshotRestartAndCatchUp: a node restarts from a snapshot, and one that fell behind the log
 // gets one.
-func TestSnapshotRestartAndCatchUp(t *testing.T) {
+func TestSnapshotRestartAndCatchUp(t *testing.T) { memnet.Test(t, testSnapshotRestartAndCatchUp) }
+
+func testSnapshotRestartAndCatchUp(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.TrailingLogs = 2 })
 	s.lead(0)
 	s.mustPut("early", "1")
@@ -26,6 +29,7 @@ func TestSnapshotRestartAndCatchUp(t *testing.T) {
 	for i := range 2 {
 		at, err := s.nodes[i].Snapshot(context.Background())
 		must(t, err)
+		time.Sleep(time.Millisecond)                            // raft names snapshots by index and time
 		again, err := s.nodes[i].Snapshot(context.Background()) // perhaps nothing new
 		must(t, err)
 		if at == 0 || again < at || s.nodes[i].Status().SnapshotIndex < at {
@@ -59,7 +63,9 @@ func TestSnapshotRestartAndCatchUp(t *testing.T) {
 
 // TestSnapshotIfLarge: the log is bounded in bytes, whatever its number of entries, and so is what
 // trails a snapshot.
-func TestSnapshotIfLarge(t *testing.T) {
+func TestSnapshotIfLarge(t *testing.T) { memnet.Test(t, testSnapshotIfLarge) }
+
+func testSnapshotIfLarge(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) {
 		cfg.Tuning.SnapshotBytes, cfg.Tuning.TrailingBytes = 256<<10, 64<<10
 	})

@@ -5,13 +5,16 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
 // TestElapsedTimeIsMeasured: the machine's time goes on with the writes of each leader, over
 // restarts, and never ahead of the time that has passed. Before the leader's own entry is applied
 // it has nothing to say.
-func TestElapsedTimeIsMeasured(t *testing.T) {
+func TestElapsedTimeIsMeasured(t *testing.T) { memnet.Test(t, testElapsedTimeIsMeasured) }
+
+func testElapsedTimeIsMeasured(t *testing.T) {
 	began := time.Now()
 	s := newTestShard(t, 1, nil)
 	last := uint64(0)

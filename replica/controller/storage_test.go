@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -88,7 +89,9 @@ func (s *testShard) content(i int) map[string]string {
 
 // TestNodeRefusesDamagedFolder: a node does not start on a damaged log, leaves the folder as it is,
 // and starts once the log is whole again.
-func TestNodeRefusesDamagedFolder(t *testing.T) {
+func TestNodeRefusesDamagedFolder(t *testing.T) { memnet.Test(t, testNodeRefusesDamagedFolder) }
+
+func testNodeRefusesDamagedFolder(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.leader()
 	s.mustPut("k", "v")
@@ -109,6 +112,10 @@ func TestNodeRefusesDamagedFolder(t *testing.T) {
 // TestCrashDuringBootstrapIsRepaired: after a crash between the first term and the first entry, the
 // node still writes the initial members.
 func TestCrashDuringBootstrapIsRepaired(t *testing.T) {
+	memnet.Test(t, testCrashDuringBootstrapIsRepaired)
+}
+
+func testCrashDuringBootstrapIsRepaired(t *testing.T) {
 	s := newUnstartedShard(t, 1)
 	folder := s.folder(0)
 	stored := s.openStopped(0)

@@ -14,11 +14,17 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestCloseDoesNotWaitForFrozenPeers: a node that asks for votes, and is not answered, stops long
 // before its requests time out. (Found by the simulator, seed 1700: "raft did not stop in time".)
 func TestCloseDoesNotWaitForFrozenPeers(t *testing.T) {
+	memnet.Test(t, testCloseDoesNotWaitForFrozenPeers)
+}
+
+func testCloseDoesNotWaitForFrozenPeers(t *testing.T) {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.RPCTimeout = time.Hour
@@ -132,7 +138,9 @@ func TestRestOfRefusedSnapshotIsRead(t *testing.T) {
 }
 
 // TestConnectionCanBeClosedTwice: a group whose end was given up can be ended again.
-func TestConnectionCanBeClosedTwice(t *testing.T) {
+func TestConnectionCanBeClosedTwice(t *testing.T) { memnet.Test(t, testConnectionCanBeClosedTwice) }
+
+func testConnectionCanBeClosedTwice(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.leader()
 	g := s.nodes[0].group.Load()

@@ -3,11 +3,17 @@ package controller
 import (
 	"errors"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestVoteRequestIsRepeatedAfterQuickFailure: once for each kept connection that may have died, and
 // once more; not after a success.
 func TestVoteRequestIsRepeatedAfterQuickFailure(t *testing.T) {
+	memnet.Test(t, testVoteRequestIsRepeatedAfterQuickFailure)
+}
+
+func testVoteRequestIsRepeatedAfterQuickFailure(t *testing.T) {
 	s := newTestShard(t, 1, nil)
 	s.leader()
 	transport := s.nodes[0].group.Load().transport
