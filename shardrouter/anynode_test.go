@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -171,8 +172,10 @@ func TestBoundedAndStaleReads(t *testing.T) {
 	}
 }
 
-func TestClusterAndHealth(t *testing.T) {
-	c := sharedCluster(t)
+func TestClusterAndHealth(t *testing.T) { memnet.Test(t, testClusterAndHealth) }
+
+func testClusterAndHealth(t *testing.T) {
+	c := memoryCluster(t, 3, 3)
 	eventually(t, "all shards are registered everywhere", func() error {
 		for _, base := range c.bases() {
 			r := c.do(t, request{method: "GET", base: base, path: "/v1/cluster/table"})

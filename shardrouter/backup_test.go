@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
@@ -118,7 +119,9 @@ func readArchive(t *testing.T, text []byte) (values map[string]string, header ar
 // TestBackupIsOfOneMoment: a client writes to shard 1 after its view was opened, and then to shard
 // 0 before its view is opened. The two views show the second write without the first, as it never
 // was. So they are opened again.
-func TestBackupIsOfOneMoment(t *testing.T) {
+func TestBackupIsOfOneMoment(t *testing.T) { memnet.Test(t, testBackupIsOfOneMoment) }
+
+func testBackupIsOfOneMoment(t *testing.T) {
 	zero, one, base := runFakeShards(t)
 	written := make(chan struct{})
 	one.after = func(n int) {
@@ -144,7 +147,9 @@ func TestBackupIsOfOneMoment(t *testing.T) {
 }
 
 // TestBackupGivesUp: something is written at each attempt.
-func TestBackupGivesUp(t *testing.T) {
+func TestBackupGivesUp(t *testing.T) { memnet.Test(t, testBackupGivesUp) }
+
+func testBackupGivesUp(t *testing.T) {
 	_, one, base := runFakeShards(t)
 	one.after = func(int) { one.write() }
 	r, err := (&cluster{}).try(request{method: "GET", base: base, path: "/v1/backup"})

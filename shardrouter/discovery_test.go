@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
@@ -22,8 +23,9 @@ import (
 func runRouter(t *testing.T, cfg shardrouter.Config) string {
 	t.Helper()
 	cfg.Self = peer.Identity{Cluster: "fake", Node: "router-test"}
+	cfg.Dial = fakeNetwork.Dial
 	r := shardrouter.New(cfg)
-	server := httptest.NewServer(r.Handler())
+	server := fakeNetwork.Serve(t, fakeHost, r.Handler())
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
@@ -37,7 +39,6 @@ func runRouter(t *testing.T, cfg shardrouter.Config) string {
 		case <-time.After(10 * time.Second):
 			t.Error("Run does not end")
 		}
-		server.Close()
 	})
 	return server.URL
 }
@@ -61,7 +62,9 @@ func writeThrough(t *testing.T, base, path string) (reply, error) {
 
 // TestTableIsFoundThroughAnySeed: the only seed is a node of shard 1. It passes on the slot table,
 // which has the addresses of shard 0.
-func TestTableIsFoundThroughAnySeed(t *testing.T) {
+func TestTableIsFoundThroughAnySeed(t *testing.T) { memnet.Test(t, testTableIsFoundThroughAnySeed) }
+
+func testTableIsFoundThroughAnySeed(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
 	table := fakeTable(4, half, map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}})
 	for _, n := range []*fakeNode{zero, one} {
@@ -83,6 +86,10 @@ func TestTableIsFoundThroughAnySeed(t *testing.T) {
 // TestWithoutTableRepliesAreNotReady: no node can be reached, so nobody knows which shard a key
 // belongs to.
 func TestWithoutTableRepliesAreNotReady(t *testing.T) {
+	memnet.Test(t, testWithoutTableRepliesAreNotReady)
+}
+
+func testWithoutTableRepliesAreNotReady(t *testing.T) {
 	base := runRouter(t, shardrouter.Config{Seeds: []string{"127.0.0.1:1"}})
 	spec := loadDescription(t)
 	for _, q := range []request{
@@ -103,7 +110,9 @@ func TestWithoutTableRepliesAreNotReady(t *testing.T) {
 
 // TestSeedsReplaceStaleAddresses: the addresses in the slot table are out of date, those of the
 // seeds are right.
-func TestSeedsReplaceStaleAddresses(t *testing.T) {
+func TestSeedsReplaceStaleAddresses(t *testing.T) { memnet.Test(t, testSeedsReplaceStaleAddresses) }
+
+func testSeedsReplaceStaleAddresses(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
 	old := fakeTable(9, half, map[uint32][]wire.Member{0: {{ID: "s0n0", PeerAddress: one.address}}, 1: {{ID: "s1n0", PeerAddress: "127.0.0.1:1"}}})
 	for _, n := range []*fakeNode{zero, one} {
@@ -131,7 +140,9 @@ func TestSeedsReplaceStaleAddresses(t *testing.T) {
 
 // TestWriteFollowsMovedSlot: the router's table is out of date. The old owner refuses the write,
 // and the new table has the new owner.
-func TestWriteFollowsMovedSlot(t *testing.T) {
+func TestWriteFollowsMovedSlot(t *testing.T) { memnet.Test(t, testWriteFollowsMovedSlot) }
+
+func testWriteFollowsMovedSlot(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
 	shards := map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}}
 	for _, n := range []*fakeNode{zero, one} {
@@ -159,7 +170,9 @@ func TestWriteFollowsMovedSlot(t *testing.T) {
 
 // TestListingCutShortHasCursor: a shard disconnects in the middle of a listing. The last line says
 // so, and its cursor continues after the last key.
-func TestListingCutShortHasCursor(t *testing.T) {
+func TestListingCutShortHasCursor(t *testing.T) { memnet.Test(t, testListingCutShortHasCursor) }
+
+func testListingCutShortHasCursor(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.nodes[0].set(func() {
 		f.nodes[0].rows = func(w http.ResponseWriter, r *http.Request) {
@@ -185,7 +198,7 @@ func TestListingCutShortHasCursor(t *testing.T) {
 // Results that have arrived stay; missing ones are unknown for writes and not applied for gets.
 func TestMissingBatchResultsAreUnknownForWrites(t *testing.T) {
 	for _, incomplete := range []string{"", "true"} {
-		t.Run("incomplete="+incomplete, func(t *testing.T) { missingBatchResults(t, incomplete) })
+		memnet.Run(t, "incomplete="+incomplete, func(t *testing.T) { missingBatchResults(t, incomplete) })
 	}
 }
 
@@ -235,7 +248,9 @@ func missingBatchResults(t *testing.T, incomplete string) {
 
 // TestBatchGoesOnAtTheNextLeader: a leader that hands over in the middle of a batch refuses the
 // rest of it. Only that rest is sent to the next leader.
-func TestBatchGoesOnAtTheNextLeader(t *testing.T) {
+func TestBatchGoesOnAtTheNextLeader(t *testing.T) { memnet.Test(t, testBatchGoesOnAtTheNextLeader) }
+
+func testBatchGoesOnAtTheNextLeader(t *testing.T) {
 	f := newFakeCluster(t, 2, nil)
 	f.lead(0)
 	answer := func(w http.ResponseWriter, results ...wire.BatchResult) {
@@ -277,7 +292,9 @@ func TestBatchGoesOnAtTheNextLeader(t *testing.T) {
 
 // TestListingNeedsAllSlots: while a shard splits, the views of old and new shards may leave out
 // slots. Then there is no listing, instead of one without their keys.
-func TestListingNeedsAllSlots(t *testing.T) {
+func TestListingNeedsAllSlots(t *testing.T) { memnet.Test(t, testListingNeedsAllSlots) }
+
+func testListingNeedsAllSlots(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.lead(0)
 	var owned store.SlotSet
@@ -301,5 +318,26 @@ func TestListingNeedsAllSlots(t *testing.T) {
 	owned[3] = 0
 	if r := list(); r.status != 503 {
 		t.Errorf("without eight slots: %d %s", r.status, r.body)
+	}
+}
+
+// TestSeedIsAskedWithPauses: no replica of shard 0 can be reached, so only a seed has the table.
+func TestSeedIsAskedWithPauses(t *testing.T) { memnet.Test(t, testSeedIsAskedWithPauses) }
+
+func testSeedIsAskedWithPauses(t *testing.T) {
+	const most = 50
+	seed := newFakeNode(t, "s1n0", 1)
+	table := fakeTable(1, half, map[uint32][]wire.Member{0: {{ID: "s0n0", PeerAddress: closedAddress(t)}}, 1: {member(seed)}})
+	var asked atomic.Int64
+	seed.set(func() {
+		seed.other = map[string]http.HandlerFunc{"/v1/shard/table": func(w http.ResponseWriter, r *http.Request) {
+			asked.Add(1)
+			_ = json.NewEncoder(w).Encode(table)
+		}}
+	})
+	runRouter(t, shardrouter.Config{Seeds: []string{seed.address}})
+	time.Sleep(time.Second)
+	if n := asked.Load(); n < 2 || n > most {
+		t.Errorf("the seed was asked %d times in a second", n)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -15,18 +15,18 @@ import (
 // vanished.
 func silentAddress(t *testing.T) string {
 	t.Helper()
-	l, err := network.Listen(context.Background(), "127.0.0.1:0")
+	l, err := fakeNetwork.Listen(context.Background(), fakeHost+":0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	return l.Addr().String() // the kernel accepts, and nobody reads
+	return l.Addr().String()
 }
 
 // closedAddress is an address where nobody listens.
 func closedAddress(t *testing.T) string {
 	t.Helper()
-	l, err := network.Listen(context.Background(), "127.0.0.1:0")
+	l, err := fakeNetwork.Listen(context.Background(), fakeHost+":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,14 +39,18 @@ func closedAddress(t *testing.T) string {
 // default. The write waits for it, in whatever way the old leader's address fails.
 func TestWriteWaitsForElection(t *testing.T) {
 	const requestTime = 5 * time.Second
-	for name, address := range map[string]string{"refuses": closedAddress(t), "does not resolve": "s0n0.invalid:7080", "says nothing": silentAddress(t)} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+	for name, newAddress := range map[string]func(*testing.T) string{
+		"refuses":          closedAddress,
+		"does not resolve": func(*testing.T) string { return "s0n0.invalid:7080" },
+		"says nothing":     silentAddress,
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
 			f := newFakeCluster(t, 3, func(c *shardrouter.Config) {
 				c.RequestTimeout, c.LeaderWait = requestTime, 0 // the default
 				c.Seeds = c.Seeds[1:]
 			})
 			f.nodes[0].stop()
+			address := newAddress(t)
 			for _, n := range f.nodes {
 				n.set(func() { n.members[0] = wire.Member{ID: "s0n0", PeerAddress: address} })
 			}
@@ -75,8 +79,9 @@ func TestWriteWaitsForElection(t *testing.T) {
 
 // TestLeaderNewsEndsProbe: a replica that does not answer delays the question who leads. When the
 // local replica learns of a new leader, the question ends early.
-func TestLeaderNewsEndsProbe(t *testing.T) {
-	t.Parallel()
+func TestLeaderNewsEndsProbe(t *testing.T) { memnet.Test(t, testLeaderNewsEndsProbe) }
+
+func testLeaderNewsEndsProbe(t *testing.T) {
 	f := newFakeCluster(t, 3, func(c *shardrouter.Config) { c.Seeds = c.Seeds[1:] })
 	silent := silentAddress(t)
 	for _, n := range f.nodes {
@@ -102,7 +107,10 @@ func TestLeaderNewsEndsProbe(t *testing.T) {
 // TestUnreachableOldLeaderIsReportedAsNoLeader: the old leader cannot be reached and nobody leads,
 // but two of three replicas answer. So the error must not say that no replica could be reached.
 func TestUnreachableOldLeaderIsReportedAsNoLeader(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testUnreachableOldLeaderIsReportedAsNoLeader)
+}
+
+func testUnreachableOldLeaderIsReportedAsNoLeader(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	f.lead(0)
 	f.nodes[0].set(func() { f.nodes[0].key = f.nodes[0].acceptOnce })

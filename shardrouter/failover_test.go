@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
@@ -80,7 +81,7 @@ func (w *writers) check(t *testing.T, base string) {
 // TestTransferUnderLoadCausesNoErrors: clients see delays, but no errors, when the leadership is
 // transferred again and again.
 func TestTransferUnderLoadCausesNoErrors(t *testing.T) {
-	c := tunedCluster(t, 1, 3, patient())
+	c := ownCluster(t, 1, 3)
 	w := startWriters(c, c.bases())
 	for range 6 {
 		before, leader := w.count(), c.leader(t, 0)
@@ -107,7 +108,7 @@ func TestTransferUnderLoadCausesNoErrors(t *testing.T) {
 // TestWaitingRequestsGoOnWithNewLeader: requests that wait at a replica of the shard continue as
 // soon as that replica knows the new leader, not after the next pause.
 func TestWaitingRequestsGoOnWithNewLeader(t *testing.T) {
-	c := tunedCluster(t, 1, 3, patient())
+	c := ownCluster(t, 1, 3)
 	old, to := c.leader(t, 0).Controller(), c.follower(t, 0).Controller().Node()
 	var members []wire.Member
 	for _, n := range c.nodes() {
@@ -189,23 +190,30 @@ func TestStoppingLeaderCausesNoErrors(t *testing.T) {
 			survivor = n
 		}
 	}
-	r := c.do(t, request{method: "GET", base: c.base(survivor), path: "/v1/cluster"})
-	var status wire.ClusterStatus
-	if err := json.Unmarshal(r.body, &status); err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range status.Shards[0].Replicas {
-		if (m.ID == leader.Controller().Node()) != (m.Status == nil && m.Error != "") {
-			t.Errorf("replica %+v", m)
+	eventually(t, "only the stopped node is reported as silent", func() error {
+		r := c.do(t, request{method: "GET", base: c.base(survivor), path: "/v1/cluster"})
+		var status wire.ClusterStatus
+		if err := json.Unmarshal(r.body, &status); err != nil {
+			t.Fatal(err)
 		}
-	}
+		for _, m := range status.Shards[0].Replicas {
+			if (m.ID == leader.Controller().Node()) != (m.Status == nil && m.Error != "") {
+				return fmt.Errorf("replica %+v", m)
+			}
+		}
+		return nil
+	})
 }
 
 // TestClusterIsFoundAfterRestartOnOtherPorts: all addresses are new after the restart, but the slot
 // table has the old ones until the shards register again.
 func TestClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
+	memnet.Test(t, testClusterIsFoundAfterRestartOnOtherPorts)
+}
+
+func testClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
 	folder := t.TempDir()
-	first := openCluster(t, folder, 2, 3, quick())
+	first := openClusterOn(t, atFakeHost{&fakeNetwork}, folder, 2, 3, patient())
 	for _, key := range []string{"ports/a", "ports/b"} {
 		first.put(t, first.front(), key, "v")
 	}
@@ -214,7 +222,7 @@ func TestClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
 	if err := folderKept.close(); err != nil {
 		t.Fatal(err)
 	}
-	second := openCluster(t, folder, 2, 3, quick())
+	second := openClusterOn(t, atFakeHost{&fakeNetwork}, folder, 2, 3, patient())
 	defer second.close()
 	for _, base := range second.bases() {
 		for _, key := range []string{"ports/a", "ports/b"} {

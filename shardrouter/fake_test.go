@@ -14,12 +14,40 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
+
+// Fake nodes and their routers are at fakeHost in fakeNetwork. Their tests run under memnet.Test,
+// where the short timeouts of a router do not depend on the speed of the machine.
+var fakeNetwork memnet.Network
+
+const fakeHost = "127.0.0.2"
+
+// atFakeHost puts real nodes there, too.
+type atFakeHost struct{ *memnet.Network }
+
+func (n atFakeHost) Listen(ctx context.Context, _ string) (net.Listener, error) {
+	return n.Network.Listen(ctx, fakeHost+":0")
+}
+
+// transportTo returns new connections for fakeHost, and the shared sockets for other hosts.
+// Connections in memory must not be passed on to the next test.
+func transportTo(host string) (transport http.RoundTripper, release func()) {
+	if host != fakeHost {
+		return realTransport, func() {}
+	}
+	own := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return fakeNetwork.Dial(ctx, address)
+	}}
+	return own, own.CloseIdleConnections
+}
+
+// realTransport is not http.DefaultTransport, whose connections each httptest.Server closes.
+var realTransport = http.DefaultTransport.(*http.Transport).Clone()
 
 // fakeNode speaks the real peer protocol and answers as a test wants, for situations in which real
 // nodes are only rarely.
@@ -47,7 +75,7 @@ type fakeNode struct {
 
 func newFakeNode(t *testing.T, id string, shard uint32) *fakeNode {
 	t.Helper()
-	l, err := network.Listen(context.Background(), "127.0.0.1:0")
+	l, err := fakeNetwork.Listen(context.Background(), fakeHost+":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,15 +240,14 @@ func newFakeCluster(t *testing.T, replicas int, change func(*shardrouter.Config)
 		n.set(func() { n.members = members })
 	}
 	cfg := shardrouter.Config{
-		Self: peer.Identity{Cluster: "fake", Node: "router-test"}, Seeds: seeds, ShardCount: 1,
+		Self: peer.Identity{Cluster: "fake", Node: "router-test"}, Seeds: seeds, ShardCount: 1, Dial: fakeNetwork.Dial,
 		RequestTimeout: 2 * time.Second, LeaderWait: 600 * time.Millisecond, ReadAttempt: 300 * time.Millisecond,
 	}
 	if change != nil {
 		change(&cfg)
 	}
 	f.router = shardrouter.New(cfg)
-	f.server = httptest.NewServer(f.router.Handler())
-	t.Cleanup(f.server.Close)
+	f.server = fakeNetwork.Serve(t, fakeHost, f.router.Handler())
 	return f
 }
 

@@ -21,17 +21,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// quick are timings for tests: elections within a few hundred milliseconds.
-func quick() controller.Tuning {
-	t := controller.DefaultTuning()
-	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 300*time.Millisecond, 300*time.Millisecond, 300*time.Millisecond
-	t.ConfirmTimeout = 300 * time.Millisecond
-	return t
-}
-
-// patient are timings for tests that stop no node. On a busy machine a leader may get no processor
-// or disk for a second. It must stay the leader, or the outcome of a write would be unknown for a
-// reason that no test is about.
+// patient are timings for tests that need no election. On a busy machine a leader may get no
+// processor or disk for a second. It must stay the leader, or the outcome of a write would be
+// unknown for a reason that no test is about.
 func patient() controller.Tuning {
 	t := controller.DefaultTuning()
 	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 4*time.Second, 4*time.Second, 4*time.Second
@@ -115,14 +107,19 @@ func sharedCluster(t *testing.T) *cluster {
 // ownCluster is a cluster that the test may break.
 func ownCluster(t *testing.T, shards, replicas int) *cluster {
 	t.Helper()
-	return tunedCluster(t, shards, replicas, quick())
+	return ownClusterOn(t, nil, shards, replicas, patient())
 }
 
-// tunedCluster is ownCluster with other timings. A transfer of leadership, for example, fails after
-// one election timeout.
-func tunedCluster(t *testing.T, shards, replicas int, tuning controller.Tuning) *cluster {
+// memoryCluster is ownCluster for a test under memnet.Test, where waiting for an election or a
+// timeout costs nothing.
+func memoryCluster(t *testing.T, shards, replicas int) *cluster {
 	t.Helper()
-	c := openCluster(t, t.TempDir(), shards, replicas, tuning)
+	return ownClusterOn(t, atFakeHost{&fakeNetwork}, shards, replicas, controller.DefaultTuning())
+}
+
+func ownClusterOn(t *testing.T, on node.Network, shards, replicas int, tuning controller.Tuning) *cluster {
+	t.Helper()
+	c := openClusterOn(t, on, t.TempDir(), shards, replicas, tuning)
 	t.Cleanup(func() {
 		if err := c.close(); err != nil {
 			t.Log("closing the cluster:", err)
@@ -133,8 +130,13 @@ func tunedCluster(t *testing.T, shards, replicas int, tuning controller.Tuning) 
 
 func openCluster(t *testing.T, folder string, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
+	return openClusterOn(t, nil, folder, shards, replicas, tuning)
+}
+
+func openClusterOn(t *testing.T, on node.Network, folder string, shards, replicas int, tuning controller.Tuning) *cluster {
+	t.Helper()
 	dev, err := node.OpenDev(context.Background(), node.DevConfig{
-		Listen: "127.0.0.1:0", DataDir: folder, Shards: shards, Nodes: shards * replicas, Tuning: tuning, Version: "test",
+		Listen: "127.0.0.1:0", DataDir: folder, Shards: shards, Nodes: shards * replicas, Tuning: tuning, Version: "test", Network: on,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -142,14 +144,12 @@ func openCluster(t *testing.T, folder string, shards, replicas int, tuning contr
 	c := &cluster{dev: dev, folder: folder, spec: loadDescription(t)}
 	eventually(t, "the cluster is ready", func() error {
 		for _, base := range c.bases() {
-			response, err := http.Get(base + "/v1/health/ready")
+			r, err := c.try(request{method: "GET", base: base, path: "/v1/health/ready"})
 			if err != nil {
 				return err
 			}
-			body, _ := io.ReadAll(response.Body)
-			response.Body.Close()
-			if response.StatusCode != http.StatusOK {
-				return fmt.Errorf("%s: %s", base, body)
+			if r.status != http.StatusOK {
+				return fmt.Errorf("%s: %s", base, r.body)
 			}
 		}
 		return nil
@@ -295,7 +295,9 @@ func (c *cluster) try(q request) (reply, error) {
 	for name, value := range q.header {
 		httpReq.Header[name] = append(httpReq.Header[name], value)
 	}
-	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	transport, release := transportTo(base.Hostname())
+	defer release()
+	client := http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	response, err := client.Do(httpReq)
 	if err != nil {
 		return reply{}, err

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -149,7 +150,7 @@ func TestWatchGoesOnAtAnotherNode(t *testing.T) {
 // TestWatchSurvivesFailoverAndSplit: writers count up their keys while leaders change, nodes
 // restart and a shard splits. Each watcher must see each number once and in order.
 func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
-	c := tunedCluster(t, 2, 3, patient())
+	c := ownCluster(t, 2, 3)
 	const keys, writes = 8, 120
 	var watching sync.WaitGroup
 	for i, base := range c.bases() {
@@ -215,7 +216,7 @@ func (c *cluster) transferAll(t *testing.T) {
 
 // TestWatchWithoutHistory ends with the reason, so that the client can begin anew.
 func TestWatchWithoutHistory(t *testing.T) {
-	tuning := quick()
+	tuning := patient()
 	tuning.WatchHistoryBytes = 1
 	c := openCluster(t, t.TempDir(), 1, 1, tuning)
 	defer func() { _ = c.close() }()
@@ -234,7 +235,7 @@ func TestWatchWithoutHistory(t *testing.T) {
 // TestWatchDuringRestore: a watch sees the rows that a restore stores, though they have old
 // revisions, and can go on after a break. After the first ordinary write it has to begin anew once.
 func TestWatchDuringRestore(t *testing.T) {
-	c := openCluster(t, t.TempDir(), 2, 1, quick())
+	c := openCluster(t, t.TempDir(), 2, 1, patient())
 	defer func() { _ = c.close() }()
 	if r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":100}`)}); r.status != 200 {
 		t.Fatalf("%d %s", r.status, r.body)
@@ -268,7 +269,7 @@ func TestWatchDuringRestore(t *testing.T) {
 // TestRefusedWatchLeavesNothing: one shard no longer knows the position, and the watches of the
 // others, which nobody would read, must end.
 func TestRefusedWatchLeavesNothing(t *testing.T) {
-	tuning := quick()
+	tuning := patient()
 	tuning.WatchHistoryBytes = 1
 	c := openCluster(t, t.TempDir(), 3, 3, tuning)
 	defer func() { _ = c.close() }()
@@ -296,22 +297,26 @@ func TestRefusedWatchLeavesNothing(t *testing.T) {
 }
 
 // TestSlowWatcherIsCutOff, and can go on. The connection takes no more when its buffers are full.
-func TestSlowWatcherIsCutOff(t *testing.T) {
-	c := sharedCluster(t)
+// In real time the writes may take so long that the write timeout ends the connection first.
+func TestSlowWatcherIsCutOff(t *testing.T) { memnet.Test(t, testSlowWatcherIsCutOff) }
+
+func testSlowWatcherIsCutOff(t *testing.T) {
+	c := memoryCluster(t, 1, 1)
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.front()+"/v1/watch?prefix=slow:", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := http.DefaultClient.Do(request)
+	transport, release := transportTo(fakeHost)
+	defer release()
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	value := []byte(strings.Repeat("x", 200<<10))
-	for range 120 {
-		if _, err := connect(t, c.front()).Put(t.Context(), "slow:a", value); err != nil {
-			t.Fatal(err)
-		}
+	value := strings.Repeat("x", 200<<10)
+	for range 40 {
+		c.put(t, c.front(), "slow:a", value)
+		time.Sleep(10 * time.Millisecond) // the change has gone as far as it can
 	}
 	text, err := io.ReadAll(response.Body)
 	if err != nil {

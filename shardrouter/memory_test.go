@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
@@ -20,13 +20,15 @@ import (
 
 // TestAnnouncedBodiesCostNothing: clients that announce large bodies and do not send them use no
 // memory.
-func TestAnnouncedBodiesCostNothing(t *testing.T) {
+func TestAnnouncedBodiesCostNothing(t *testing.T) { memnet.Test(t, testAnnouncedBodiesCostNothing) }
+
+func testAnnouncedBodiesCostNothing(t *testing.T) {
 	memory := budget.New(4 << 20)
 	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.Budget = memory })
 	f.lead(0)
 	f.nodes[0].set(func() { f.nodes[0].key = f.nodes[0].accept })
 	for range 100 {
-		conn, err := net.Dial("tcp", strings.TrimPrefix(f.server.URL, "http://"))
+		conn, err := fakeNetwork.Dial(t.Context(), strings.TrimPrefix(f.server.URL, "http://"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +50,9 @@ func TestAnnouncedBodiesCostNothing(t *testing.T) {
 }
 
 // TestBudgetIsFreeAfterRequests: requests of all kinds give back their memory.
-func TestBudgetIsFreeAfterRequests(t *testing.T) {
+func TestBudgetIsFreeAfterRequests(t *testing.T) { memnet.Test(t, testBudgetIsFreeAfterRequests) }
+
+func testBudgetIsFreeAfterRequests(t *testing.T) {
 	memory := budget.New(8 << 20)
 	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.Budget = memory })
 	f.lead(0)
@@ -66,12 +70,11 @@ func TestBudgetIsFreeAfterRequests(t *testing.T) {
 	f.do(t, "PUT", "/v1/kv/x", nil)
 	wantStatus(t, f.do(t, "GET", "/metrics", nil), 200, wire.Applied)
 	wantStatus(t, f.do(t, "GET", "/v1/openapi.yaml", nil), 200, wire.Applied)
-	response, err := http.Get(f.server.URL + "/v1/kv")
+	response, err := (&cluster{}).try(request{method: "GET", base: f.server.URL, path: "/v1/kv"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer response.Body.Close()
-	lines := bufio.NewReader(response.Body)
+	lines := bufio.NewReader(bytes.NewReader(response.body))
 	count := 0
 	var last []byte
 	for {
@@ -98,7 +101,9 @@ func TestBudgetIsFreeAfterRequests(t *testing.T) {
 
 // TestMetricsCountInBudget: replies with metrics that nobody reads cannot use more memory than the
 // budget has.
-func TestMetricsCountInBudget(t *testing.T) {
+func TestMetricsCountInBudget(t *testing.T) { memnet.Test(t, testMetricsCountInBudget) }
+
+func testMetricsCountInBudget(t *testing.T) {
 	memory := budget.New(4 << 20)
 	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.Budget = memory })
 	for held := memory.Holder(); held.Take(64 << 10); held = memory.Holder() {

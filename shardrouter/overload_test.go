@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
@@ -19,7 +20,11 @@ import (
 // TestWriteEndsWhenLeaderKeepsRefusing: the local leader refuses at once, again and again, as with
 // a stalled disk.
 func TestWriteEndsWhenLeaderKeepsRefusing(t *testing.T) {
-	c := ownCluster(t, 1, 1)
+	memnet.Test(t, testWriteEndsWhenLeaderKeepsRefusing)
+}
+
+func testWriteEndsWhenLeaderKeepsRefusing(t *testing.T) {
+	c := memoryCluster(t, 1, 1)
 	leader := c.leader(t, 0).Controller()
 	const wait = 600 * time.Millisecond
 	router := shardrouter.New(shardrouter.Config{
@@ -44,90 +49,97 @@ func TestWriteEndsWhenLeaderKeepsRefusing(t *testing.T) {
 	}
 }
 
-// shortDeadlineListener makes all write deadlines short: the real ones are too long for a test.
-type shortDeadlineListener struct{ net.Listener }
-
-type shortDeadlineConn struct{ net.Conn }
-
-func (l shortDeadlineListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	_ = conn.(*net.TCPConn).SetWriteBuffer(64 << 10)
-	return shortDeadlineConn{conn}, nil
-}
-
-func (c shortDeadlineConn) SetWriteDeadline(at time.Time) error {
-	if !at.IsZero() {
-		at = time.Now().Add(300 * time.Millisecond)
-	}
-	return c.Conn.SetWriteDeadline(at)
-}
-
 // TestClientsThatDoNotReadLoseTheirPlaces: other requests are served although clients do not read
 // their replies, from this process or from another node.
 func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
-	const places, size = 2, 16 << 20 // more than the sockets' buffers take
+	const places, size = 2, 4 << 20 // more than the connections' buffers take
 	value := make([]byte, size)
-	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.MaxRequests = places })
-	f.nodes[0].set(func() {
-		f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
-			f.nodes[0].accept(w, &http.Request{Method: "HEAD"})
-			w.Header().Set("Content-Length", fmt.Sprint(size))
-			_, _ = w.Write(value)
-		}
-	})
-	local := httpapi.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: value}
-	limiter := httpapi.NewLimiter(places)
-	for name, handler := range map[string]http.Handler{"forwarded": f.router.Handler(), "local": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if err := limiter.Enter(); err != nil {
-			httpapi.Fail(w, err)
-			return
-		}
-		defer limiter.Leave()
-		local.Write(w, &httpapi.Request{Operation: httpapi.Get})
-	})} {
-		t.Run(name, func(t *testing.T) {
-			server := httptest.NewUnstartedServer(handler)
-			server.Listener = shortDeadlineListener{server.Listener}
-			server.Start()
-			defer server.Close()
-			for range places {
-				conn, err := net.Dial("tcp", server.Listener.Addr().String())
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer conn.Close()
-				_ = conn.(*net.TCPConn).SetReadBuffer(64 << 10)
-				if _, err := io.WriteString(conn, "GET /v1/kv/x HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
-					t.Fatal(err)
-				}
-				if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil { // it has its place
-					t.Fatal(err)
-				}
-			}
-			client := http.Client{Timeout: 5 * time.Second}
-			refusals := 0
-			eventually(t, "a reader gets its value", func() error {
-				response, err := client.Get(server.URL + "/v1/kv/x")
-				if err != nil {
-					return err
-				}
-				defer response.Body.Close()
-				n, err := io.Copy(io.Discard, response.Body)
-				if response.StatusCode != http.StatusOK {
-					refusals++
-					return fmt.Errorf("%d", response.StatusCode)
-				}
-				if err != nil || n != size {
-					t.Fatalf("read %d bytes: %v", n, err)
-				}
-				return nil
-			})
-			if refusals == 0 {
-				t.Error("the places were not taken")
+	memnet.Run(t, "forwarded", func(t *testing.T) {
+		f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.MaxRequests = places })
+		f.nodes[0].set(func() {
+			f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
+				f.nodes[0].accept(w, &http.Request{Method: "HEAD"})
+				w.Header().Set("Content-Length", fmt.Sprint(size))
+				_, _ = w.Write(value)
 			}
 		})
+		wantPlacesFreed(t, f.server, places, size)
+	})
+	memnet.Run(t, "local", func(t *testing.T) {
+		local := httpapi.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: value}
+		limiter := httpapi.NewLimiter(places)
+		server := fakeNetwork.Serve(t, fakeHost, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if err := limiter.Enter(); err != nil {
+				httpapi.Fail(w, err)
+				return
+			}
+			defer limiter.Leave()
+			local.Write(w, &httpapi.Request{Operation: httpapi.Get})
+		}))
+		wantPlacesFreed(t, server, places, size)
+	})
+}
+
+// wantPlacesFreed takes all places with clients that do not read. Another client must be refused
+// at first, and get its value of size bytes later.
+func wantPlacesFreed(t *testing.T, server *httptest.Server, places, size int) {
+	for range places {
+		conn, err := fakeNetwork.Dial(t.Context(), server.Listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := io.WriteString(conn, "GET /v1/kv/x HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil { // it has its place
+			t.Fatal(err)
+		}
 	}
+	get := request{method: "GET", base: server.URL, path: "/v1/kv/x"}
+	if r, err := (&cluster{}).try(get); err != nil || r.status != http.StatusTooManyRequests {
+		t.Fatalf("the places were not taken: status %d, %v", r.status, err)
+	}
+	time.Sleep(time.Minute)
+	if r, err := (&cluster{}).try(get); err != nil || r.status != http.StatusOK || len(r.body) != size {
+		t.Errorf("status %d, %d bytes, %v", r.status, len(r.body), err)
+	}
+}
+
+func TestRequestsBeyondTheLimitsAreRefused(t *testing.T) {
+	memnet.Test(t, testRequestsBeyondTheLimitsAreRefused)
+}
+
+func testRequestsBeyondTheLimitsAreRefused(t *testing.T) {
+	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.MaxRequests = 2; c.Budget = budget.New(64 << 10) })
+	f.lead(0)
+	arrived, release := make(chan struct{}, 2), make(chan struct{})
+	f.nodes[0].set(func() {
+		f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
+			arrived <- struct{}{}
+			<-release
+			f.nodes[0].accept(w, r)
+		}
+	})
+	done := make(chan reply, 2)
+	for range 2 {
+		go func() {
+			r, _ := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: []byte("v")})
+			done <- r
+		}()
+		<-arrived
+	}
+	r := f.do(t, "GET", "/v1/kv/x", nil)
+	wantStatus(t, r, 429, wire.NotApplied)
+	wantStatus(t, f.do(t, "GET", "/v1/health/live", nil), 200, wire.Applied)
+	close(release)
+	for range 2 {
+		wantStatus(t, <-done, 200, wire.Applied)
+	}
+	big, err := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: make([]byte, 65<<10)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantStatus(t, big, 413, wire.NotApplied) // it would not fit either if there were nobody else
+	wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), 200, wire.Applied)
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -12,7 +13,11 @@ import (
 // linearizable read at another node waits until the others have elected a leader, and is answered
 // by its term. A stale read does not wait.
 func TestReadDuringElectionWaitsForNewLeader(t *testing.T) {
-	c := ownCluster(t, 1, 3)
+	memnet.Test(t, testReadDuringElectionWaitsForNewLeader)
+}
+
+func testReadDuringElectionWaitsForNewLeader(t *testing.T) {
+	c := memoryCluster(t, 1, 3)
 	leader, survivor := c.leader(t, 0), c.follower(t, 0)
 	written := c.put(t, c.base(survivor), "k", "v")
 	c.get(t, c.base(survivor), "k") // the survivor has applied the write

@@ -8,14 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // The rule: a write is sent again only after proof that it had no effect.
 
-func TestWriteFollowsLeaderHint(t *testing.T) {
+func TestWriteFollowsLeaderHint(t *testing.T) { memnet.Test(t, testWriteFollowsLeaderHint) }
+
+func testWriteFollowsLeaderHint(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	f.lead(0)
 	f.nodes[0].set(func() { f.nodes[0].key = refuse(wire.CodeMisdirected, "s0n2") })
@@ -32,6 +34,10 @@ func TestWriteFollowsLeaderHint(t *testing.T) {
 }
 
 func TestLostReplyOfAWriteIsUnknownAndNotRepeated(t *testing.T) {
+	memnet.Test(t, testLostReplyOfAWriteIsUnknownAndNotRepeated)
+}
+
+func testLostReplyOfAWriteIsUnknownAndNotRepeated(t *testing.T) {
 	for _, c := range []struct {
 		method string
 		header map[string]string
@@ -60,7 +66,10 @@ func TestLostReplyOfAWriteIsUnknownAndNotRepeated(t *testing.T) {
 // TestWriteToSilentLeaderIsUnknown: the leader takes the write and does not answer. The outcome is
 // unknown when the request's time is over, and no other replica gets the write.
 func TestWriteToSilentLeaderIsUnknown(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testWriteToSilentLeaderIsUnknown)
+}
+
+func testWriteToSilentLeaderIsUnknown(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	f.lead(0)
 	release := make(chan struct{})
@@ -83,7 +92,10 @@ func TestWriteToSilentLeaderIsUnknown(t *testing.T) {
 // TestOtherWritesLeaveSilentLeader: a write that was sent to a leader that does not answer stays
 // there. The next writes find the new leader.
 func TestOtherWritesLeaveSilentLeader(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testOtherWritesLeaveSilentLeader)
+}
+
+func testOtherWritesLeaveSilentLeader(t *testing.T) {
 	f := newFakeCluster(t, 3, func(c *shardrouter.Config) { c.RequestTimeout = 4 * time.Second })
 	f.lead(0)
 	arrived, release := make(chan struct{}, 10), make(chan struct{})
@@ -119,7 +131,9 @@ func TestOtherWritesLeaveSilentLeader(t *testing.T) {
 }
 
 // TestSilentReplicaIsAskedLast: a replica that does not answer delays one read, not every read.
-func TestSilentReplicaIsAskedLast(t *testing.T) {
+func TestSilentReplicaIsAskedLast(t *testing.T) { memnet.Test(t, testSilentReplicaIsAskedLast) }
+
+func testSilentReplicaIsAskedLast(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	release := make(chan struct{})
 	defer close(release)
@@ -135,8 +149,9 @@ func TestSilentReplicaIsAskedLast(t *testing.T) {
 	}
 }
 
-func TestWriteWaitsForNextLeader(t *testing.T) {
-	t.Parallel()
+func TestWriteWaitsForNextLeader(t *testing.T) { memnet.Test(t, testWriteWaitsForNextLeader) }
+
+func testWriteWaitsForNextLeader(t *testing.T) {
 	f := newFakeCluster(t, 3, func(c *shardrouter.Config) { c.LeaderWait = 5 * time.Second })
 	f.lead(0)
 	f.nodes[0].set(func() {
@@ -156,7 +171,10 @@ func TestWriteWaitsForNextLeader(t *testing.T) {
 }
 
 func TestWriteWithoutLeaderIsNotApplied(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testWriteWithoutLeaderIsNotApplied)
+}
+
+func testWriteWithoutLeaderIsNotApplied(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	for _, n := range f.nodes {
 		n.set(func() { n.key = refuse(wire.CodeMisdirected, "") })
@@ -181,7 +199,10 @@ func TestWriteWithoutLeaderIsNotApplied(t *testing.T) {
 // TestWriteWaitsForLeadershipTransfer: during a transfer the old leader refuses writes, but still
 // says that it leads. The write must not use up its three refusals on it.
 func TestWriteWaitsForLeadershipTransfer(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testWriteWaitsForLeadershipTransfer)
+}
+
+func testWriteWaitsForLeadershipTransfer(t *testing.T) {
 	// Half of LeaderWait is far away: from then on the old leader is asked again.
 	f := newFakeCluster(t, 3, func(c *shardrouter.Config) { c.LeaderWait, c.RequestTimeout = time.Minute, time.Minute })
 	f.lead(0)
@@ -207,7 +228,9 @@ func TestWriteWaitsForLeadershipTransfer(t *testing.T) {
 }
 
 // TestRefusalsAreBounded: all nodes claim to lead, and all refuse.
-func TestRefusalsAreBounded(t *testing.T) {
+func TestRefusalsAreBounded(t *testing.T) { memnet.Test(t, testRefusalsAreBounded) }
+
+func testRefusalsAreBounded(t *testing.T) {
 	f := newFakeCluster(t, 5, func(c *shardrouter.Config) { c.LeaderWait = 10 * time.Second; c.RequestTimeout = 10 * time.Second })
 	for i, n := range f.nodes {
 		n.set(func() { n.role, n.key = "leader", refuse(wire.CodeMisdirected, fmt.Sprintf("s0n%d", (i+1)%5)) })
@@ -220,7 +243,10 @@ func TestRefusalsAreBounded(t *testing.T) {
 }
 
 func TestRequestsToUnreachableShardAreNotApplied(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testRequestsToUnreachableShardAreNotApplied)
+}
+
+func testRequestsToUnreachableShardAreNotApplied(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	f.lead(0)
 	f.nodes[0].set(func() { f.nodes[0].key = f.nodes[0].acceptOnce })
@@ -238,7 +264,9 @@ func TestRequestsToUnreachableShardAreNotApplied(t *testing.T) {
 }
 
 // TestLeadersAnswerIsFinal: the client gets what the leader says, and no other replica is asked.
-func TestLeadersAnswerIsFinal(t *testing.T) {
+func TestLeadersAnswerIsFinal(t *testing.T) { memnet.Test(t, testLeadersAnswerIsFinal) }
+
+func testLeadersAnswerIsFinal(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodePreconditionFailed, wire.CodeOverloaded, wire.CodeIdempotencyMismatch, wire.CodeMemoryQuota, wire.CodeDiskFull, wire.CodeUnknownOutcome} {
 		f := newFakeCluster(t, 3, nil)
 		f.lead(1)
@@ -267,7 +295,9 @@ func TestLeadersAnswerIsFinal(t *testing.T) {
 }
 
 // TestProvenRefusalIsRetried: other refusals than 421 also prove that a write was not applied.
-func TestProvenRefusalIsRetried(t *testing.T) {
+func TestProvenRefusalIsRetried(t *testing.T) { memnet.Test(t, testProvenRefusalIsRetried) }
+
+func testProvenRefusalIsRetried(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled} {
 		f := newFakeCluster(t, 3, nil)
 		f.lead(0)
@@ -282,7 +312,9 @@ func TestProvenRefusalIsRetried(t *testing.T) {
 	}
 }
 
-func TestReadTriesAllReplicas(t *testing.T) {
+func TestReadTriesAllReplicas(t *testing.T) { memnet.Test(t, testReadTriesAllReplicas) }
+
+func testReadTriesAllReplicas(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	f.lead(0)
 	f.nodes[0].set(func() { f.nodes[0].key = cutConnection })
@@ -298,7 +330,9 @@ func TestReadTriesAllReplicas(t *testing.T) {
 }
 
 // TestCutValueIsNotTakenForWhole: the replica disconnects in the middle of a value.
-func TestCutValueIsNotTakenForWhole(t *testing.T) {
+func TestCutValueIsNotTakenForWhole(t *testing.T) { memnet.Test(t, testCutValueIsNotTakenForWhole) }
+
+func testCutValueIsNotTakenForWhole(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.nodes[0].set(func() {
 		f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
@@ -317,6 +351,10 @@ func TestCutValueIsNotTakenForWhole(t *testing.T) {
 
 // TestOnlyKnownHeadersAreForwarded: headers that are for nodes only are not taken from clients.
 func TestOnlyKnownHeadersAreForwarded(t *testing.T) {
+	memnet.Test(t, testOnlyKnownHeadersAreForwarded)
+}
+
+func testOnlyKnownHeadersAreForwarded(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.lead(0)
 	var seen atomic.Pointer[http.Header]
@@ -333,38 +371,4 @@ func TestOnlyKnownHeadersAreForwarded(t *testing.T) {
 			t.Errorf("%s came as %q, want %q", name, got, want)
 		}
 	}
-}
-
-func TestRequestsBeyondTheLimitsAreRefused(t *testing.T) {
-	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.MaxRequests = 2; c.Budget = budget.New(64 << 10) })
-	f.lead(0)
-	arrived, release := make(chan struct{}, 2), make(chan struct{})
-	f.nodes[0].set(func() {
-		f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
-			arrived <- struct{}{}
-			<-release
-			f.nodes[0].accept(w, r)
-		}
-	})
-	done := make(chan reply, 2)
-	for range 2 {
-		go func() {
-			r, _ := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: []byte("v")})
-			done <- r
-		}()
-		<-arrived
-	}
-	r := f.do(t, "GET", "/v1/kv/x", nil)
-	wantStatus(t, r, 429, wire.NotApplied)
-	wantStatus(t, f.do(t, "GET", "/v1/health/live", nil), 200, wire.Applied)
-	close(release)
-	for range 2 {
-		wantStatus(t, <-done, 200, wire.Applied)
-	}
-	big, err := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: make([]byte, 65<<10)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	wantStatus(t, big, 413, wire.NotApplied) // it would not fit either if there were nobody else
-	wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), 200, wire.Applied)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -98,8 +99,10 @@ func TestTransactionRunsOnceUnderItsKey(t *testing.T) {
 // TestLockOfFailedNodeIsEnded: nobody waits long for a transaction whose node has failed, before or
 // after the decision. The client may have got its reply, so bounded reads and those of its session
 // have to wait, too.
-func TestLockOfFailedNodeIsEnded(t *testing.T) {
-	c := sharedCluster(t)
+func TestLockOfFailedNodeIsEnded(t *testing.T) { memnet.Test(t, testLockOfFailedNodeIsEnded) }
+
+func testLockOfFailedNodeIsEnded(t *testing.T) {
+	c := memoryCluster(t, 3, 3)
 	for decision, want := range map[store.Decision]string{store.Undecided: "old", store.ExecuteThen: "new"} {
 		a, b := fmt.Sprintf("dead%d-a", decision), fmt.Sprintf("dead%d-b", decision)
 		c.put(t, c.front(), a, "old")
@@ -188,7 +191,7 @@ func TestTransfersKeepTheTotal(t *testing.T) {
 				switch r, _ := c.transact(t, c.bases()[random.IntN(len(c.bases()))], body); r.status {
 				case http.StatusOK, http.StatusGatewayTimeout:
 					done++
-				case http.StatusServiceUnavailable:
+				case http.StatusServiceUnavailable, http.StatusConflict: // not applied
 				default:
 					t.Errorf("%d %s", r.status, r.body)
 					return

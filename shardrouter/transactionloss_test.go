@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
@@ -121,7 +122,7 @@ func TestTransactionRunsOnceWhateverOthersDo(t *testing.T) {
 		"decided, finished":      {store.CommandDecide, false, true, false, 200},
 		"decided, forgotten":     {store.CommandDecide, false, true, true, 504}, // nobody knows any more what was decided
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			shards, base := runMachineShards(t)
 			var once, onceLocked sync.Once
 			locked := make(chan struct{}) // closed when the other shard has locked its key
@@ -167,6 +168,10 @@ func TestTransactionRunsOnceWhateverOthersDo(t *testing.T) {
 // TestDecisionIsKeptWhileKeysAreLocked: one shard does not finish its key. Whoever meets the lock
 // must be able to ask what was decided.
 func TestDecisionIsKeptWhileKeysAreLocked(t *testing.T) {
+	memnet.Test(t, testDecisionIsKeptWhileKeysAreLocked)
+}
+
+func testDecisionIsKeptWhileKeysAreLocked(t *testing.T) {
 	shards, base := runMachineShards(t)
 	var once sync.Once
 	unfinished, forgotten := make(chan store.TransactionID, 1), make(chan store.TransactionID, 10)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -13,9 +14,13 @@ import (
 // transactions, and the shard that decides about them is down. Another transaction, whose home
 // shard is up, has many keys. They are unlocked soon, and together.
 func TestUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
+	memnet.Test(t, testUnreachableShardDelaysNoOtherTransactions)
+}
+
+func testUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
 	// one round of attempts to end the blocked ones takes longer than eventually waits
 	const blocked, keys = 600, 100
-	c := ownCluster(t, 3, 3)
+	c := memoryCluster(t, 3, 3)
 	for _, n := range c.shard('a' % 3) {
 		if err := n.Close(t.Context()); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
@@ -15,6 +16,10 @@ import (
 // TestUnansweredManagementRequestIsUnknown: a snapshot or transfer that was sent and not answered
 // may have been carried out.
 func TestUnansweredManagementRequestIsUnknown(t *testing.T) {
+	memnet.Test(t, testUnansweredManagementRequestIsUnknown)
+}
+
+func testUnansweredManagementRequestIsUnknown(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s0n1", 0)
 	shards := map[uint32][]wire.Member{0: {member(zero), member(one)}}
 	for _, n := range []*fakeNode{zero, one} {
@@ -42,7 +47,10 @@ func TestUnansweredManagementRequestIsUnknown(t *testing.T) {
 // TestOperationLookUpNeedsAllShards: one shard knows the key, and another one, which cannot be
 // asked, may know it, too.
 func TestOperationLookUpNeedsAllShards(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testOperationLookUpNeedsAllShards)
+}
+
+func testOperationLookUpNeedsAllShards(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
 	shards := map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}}
 	for _, n := range []*fakeNode{zero, one} {
