@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -104,7 +105,7 @@ func TestResetCancelsTheRequest(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := c.SetLinger(0); err != nil {
+		if err := c.halfCloser.(*net.TCPConn).SetLinger(0); err != nil {
 			t.Fatal(err)
 		}
 		c.Close()

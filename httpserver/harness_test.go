@@ -21,12 +21,17 @@ const patience = 20 * time.Second
 // serve starts a server on loopback and returns its address. Zero times are a minute.
 func serve(t testing.TB, o Options) string {
 	t.Helper()
+	return serveOn(t, network.Listen, o)
+}
+
+func serveOn(t testing.TB, listen func(context.Context, string) (net.Listener, error), o Options) string {
+	t.Helper()
 	for _, d := range []*time.Duration{&o.HeaderTimeout, &o.BodyTimeout, &o.IdleTimeout} {
 		if *d == 0 {
 			*d = time.Minute
 		}
 	}
-	l, err := network.Listen(t.Context(), "127.0.0.1:0")
+	l, err := listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,14 +51,24 @@ func serve(t testing.TB, o Options) string {
 
 // client is the other end of a connection, used by hand.
 type testClient struct {
-	*net.TCPConn
+	halfCloser
 	t       testing.TB
 	replies *bufio.Reader
 }
 
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
+
 func dial(t testing.TB, address string) *testClient {
 	t.Helper()
-	c, err := network.Dial(context.Background(), address)
+	return dialOn(t, network.Dial, address)
+}
+
+func dialOn(t testing.TB, open func(context.Context, string) (net.Conn, error), address string) *testClient {
+	t.Helper()
+	c, err := open(context.Background(), address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +76,7 @@ func dial(t testing.TB, address string) *testClient {
 	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
-	return &testClient{c.(*net.TCPConn), t, bufio.NewReader(c)}
+	return &testClient{c.(halfCloser), t, bufio.NewReader(c)}
 }
 
 func (c *testClient) send(text string) {

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -241,6 +243,11 @@ func count(p *ConnectionLimiter, holds func(*conn) bool) (n int) {
 	return n
 }
 
+func detectsRaces() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
 // TestMemoryOfConnection measures what an idle connection costs, both ends of it.
 func TestMemoryOfConnection(t *testing.T) {
 	certificate := loadCertificate(t, t.TempDir())
@@ -249,8 +256,15 @@ func TestMemoryOfConnection(t *testing.T) {
 			address := serve(t, Options{Handler: echo, Certificate: secured, Limiter: NewConnectionLimiter(1000, nil, nil)})
 			used := func() int64 {
 				var m runtime.MemStats
-				runtime.GC()
+				// One collection only halves a stack, and leaves what is in pools. The result must not
+				// depend on how many others have run by chance.
+				for range 4 {
+					runtime.GC()
+				}
 				runtime.ReadMemStats(&m)
+				if detectsRaces() { // which makes stacks larger than in the program
+					return int64(m.HeapAlloc)
+				}
 				return int64(m.HeapAlloc + m.StackInuse)
 			}
 			const connections = 400

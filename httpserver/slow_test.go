@@ -8,22 +8,27 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // TestSlowButSteadyBodyIsTaken: a client that continues to send gets more time; one that stops does
 // not.
-func TestSlowButSteadyBodyIsTaken(t *testing.T) {
-	address := serve(t, Options{Handler: echo, BodyTimeout: 50 * time.Millisecond})
-	steady := dial(t, address)
+func TestSlowButSteadyBodyIsTaken(t *testing.T) { memnet.Test(t, testSlowButSteadyBodyIsTaken) }
+
+func testSlowButSteadyBodyIsTaken(t *testing.T) {
+	var memory memnet.Network
+	address := serveOn(t, memory.Listen, Options{Handler: echo, BodyTimeout: 50 * time.Millisecond})
+	steady := dialOn(t, memory.Dial, address)
 	whole := put(200 << 10)
 	steady.send(whole[:100<<10])
-	silent := dial(t, address)
+	silent := dialOn(t, memory.Dial, address)
 	silent.send(strings.TrimSuffix(put(10), "xxxxxxxxx"))
 	if status, _ := silent.reply(); status != http.StatusBadRequest {
-		// by now the other's time would be up, too
 		t.Errorf("silent: status %d", status)
 	}
 	silent.ended()
+	time.Sleep(time.Second) // the time of the other would be up, too
 	steady.send(whole[100<<10:])
 	if status, _ := steady.reply(); status != http.StatusOK {
 		t.Errorf("steady: status %d", status)
@@ -31,9 +36,12 @@ func TestSlowButSteadyBodyIsTaken(t *testing.T) {
 }
 
 // TestHeadHasOneTimeLimit: it does not begin anew with each byte.
-func TestHeadHasOneTimeLimit(t *testing.T) {
-	address := serve(t, Options{Handler: echo, HeaderTimeout: 50 * time.Millisecond})
-	c := dial(t, address)
+func TestHeadHasOneTimeLimit(t *testing.T) { memnet.Test(t, testHeadHasOneTimeLimit) }
+
+func testHeadHasOneTimeLimit(t *testing.T) {
+	var memory memnet.Network
+	address := serveOn(t, memory.Listen, Options{Handler: echo, HeaderTimeout: 50 * time.Millisecond})
+	c := dialOn(t, memory.Dial, address)
 	c.send("GET / HTTP/1.1\r\nHost: h\r\nX: ")
 	ended := make(chan error, 1)
 	go func() {
