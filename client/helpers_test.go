@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -48,6 +49,18 @@ func serve(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Clie
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	return connect(t, change, server.URL), s
+}
+
+// serveInMemory is serve for a test under memnet.Test.
+func serveInMemory(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Client, *script) {
+	t.Helper()
+	s, memory := &script{steps: steps}, new(memnet.Network)
+	return connect(t, func(c *Config) {
+		c.Dial = memory.Dial
+		if change != nil {
+			change(c)
+		}
+	}, memory.Serve(t, "127.0.0.1", s).URL), s
 }
 
 func connect(t *testing.T, change func(*Config), endpoints ...string) *Client {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -118,7 +119,7 @@ func TestUnknownStaysUnknown(t *testing.T) {
 // TestUnconnectedWriteIsRetried: without a connection nothing was sent. So the write is sent to the
 // other endpoint, and its outcome is never unknown.
 func TestUnconnectedWriteIsRetried(t *testing.T) {
-	nobody := closedAddress(t)
+	const nobody = "127.0.0.1:1" // a port that the system gives to no other listener
 	c, s := serve(t, nil, done(201))
 	both := connect(t, nil, "http://"+nobody, c.endpoints[0].String())
 	if err := put(testContext(t), both); err != nil || len(s.requests()) != 1 {
@@ -132,32 +133,25 @@ func TestUnconnectedWriteIsRetried(t *testing.T) {
 	}
 }
 
-func closedAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // TestUnansweredWriteIsUnknown: the server takes a write and never answers. The operation ends at
 // the deadline of the context or of the attempt.
-func TestUnansweredWriteIsUnknown(t *testing.T) {
+func TestUnansweredWriteIsUnknown(t *testing.T) { memnet.Test(t, testUnansweredWriteIsUnknown) }
+
+func testUnansweredWriteIsUnknown(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
 	silent := func(http.ResponseWriter, *http.Request) { <-release }
-	c, s := serve(t, func(c *Config) { c.AttemptTimeout = 50 * time.Millisecond }, silent)
+	c, s := serveInMemory(t, func(c *Config) { c.AttemptTimeout = 50 * time.Millisecond }, silent)
 	if err := put(testContext(t), c); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) || len(s.requests()) != 1 {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	c, _ = serve(t, nil, silent)
+	c, _ = serveInMemory(t, nil, silent)
 	if err := put(ctx, c); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
-	c, _ = serve(t, func(c *Config) { c.AttemptTimeout = 50 * time.Millisecond }, silent, value("v"))
+	c, _ = serveInMemory(t, func(c *Config) { c.AttemptTimeout = 50 * time.Millisecond }, silent, value("v"))
 	if err := get(testContext(t), c); err != nil {
 		t.Fatal("a read is tried again:", err)
 	}

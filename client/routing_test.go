@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -161,13 +162,17 @@ func TestSleepEndsBeforeTheDeadline(t *testing.T) {
 
 // TestRetryAfterBeyondDeadlineEndsOperation: the operation ends at once as not applied.
 func TestRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
-	c, s := serve(t, func(c *Config) { c.Timeout = 900 * time.Millisecond }, problem(wire.CodeIdempotencyFull), done(200))
+	memnet.Test(t, testRetryAfterBeyondDeadlineEndsOperation)
+}
+
+func testRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
+	c, s := serveInMemory(t, func(c *Config) { c.Timeout = 900 * time.Millisecond }, problem(wire.CodeIdempotencyFull), done(200))
 	start := time.Now()
 	err := put(testContext(t), c)
 	if OutcomeOf(err) != wire.NotApplied || len(s.requests()) != 1 || time.Since(start) > 800*time.Millisecond {
 		t.Fatalf("%d requests in %s: %v", len(s.requests()), time.Since(start), err)
 	}
-	c, s = serve(t, nil, problem(wire.CodeNoLeader), done(200))
+	c, s = serveInMemory(t, nil, problem(wire.CodeNoLeader), done(200))
 	start = time.Now()
 	if err := put(testContext(t), c); err != nil || len(s.requests()) != 2 || time.Since(start) < time.Second {
 		t.Fatalf("%d requests in %s: %v", len(s.requests()), time.Since(start), err)

@@ -7,15 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/election"
 	"github.com/kvorum/kvorum/client/lock"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/internal/testcluster"
 )
 
 // TestLeadersFollowEachOther: an observer sees each leader once, whatever renewals come between.
-func TestLeadersFollowEachOther(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
+func TestLeadersFollowEachOther(t *testing.T) { memnet.Test(t, testLeadersFollowEachOther) }
+
+func testLeadersFollowEachOther(t *testing.T) {
+	c := testcluster.Connect(t, testcluster.StartInMemory(t))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	next, stop := iter.Pull2(election.Observe(ctx, c, "e"))

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/internal/testcluster"
 	"github.com/kvorum/kvorum/wire"
 )
 
 func connect(t *testing.T) *client.Client {
 	t.Helper()
-	return testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
+	return testcluster.Connect(t, testcluster.StartInMemory(t))
 }
 
 func grant(t *testing.T, c *client.Client) *Lease {
@@ -26,7 +27,9 @@ func grant(t *testing.T, c *client.Client) *Lease {
 }
 
 // TestKeysGoTogether: while the lease lives, all its keys do. Then a watcher sees all of them go.
-func TestKeysGoTogether(t *testing.T) {
+func TestKeysGoTogether(t *testing.T) { memnet.Test(t, testKeysGoTogether) }
+
+func testKeysGoTogether(t *testing.T) {
 	c, ctx := connect(t), t.Context()
 	for _, way := range []string{"end", "expire"} {
 		l, err := Grant(ctx, c, time.Second)
@@ -77,7 +80,9 @@ func TestKeysGoTogether(t *testing.T) {
 }
 
 // TestLeaseIsBounded: a full lease can be renewed and ended.
-func TestLeaseIsBounded(t *testing.T) {
+func TestLeaseIsBounded(t *testing.T) { memnet.Test(t, testLeaseIsBounded) }
+
+func testLeaseIsBounded(t *testing.T) {
 	c, ctx := connect(t), t.Context()
 	l := grant(t, c)
 	for i := range MaxKeys {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/internal/testcluster"
-	"github.com/kvorum/kvorum/network"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -43,17 +43,19 @@ func (f fenced) increment(ctx context.Context, token uint64) error {
 // TestWorkersCountUnderLock: many workers read a number and write the next one. One of them is cut
 // off while it has the lock, so that it can't renew it. The others go on, and it can't write any
 // more.
-func TestWorkersCountUnderLock(t *testing.T) {
-	url := testcluster.Start(t)
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{url}, AutoIdempotency: true})
+func TestWorkersCountUnderLock(t *testing.T) { memnet.Test(t, testWorkersCountUnderLock) }
+
+func testWorkersCountUnderLock(t *testing.T) {
+	cluster := testcluster.StartInMemory(t)
+	c := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: cluster.Dial, AutoIdempotency: true})
 	if _, err := c.Put(t.Context(), "counter", []byte("0 0")); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	line := &cutLine{}
-	alone, err := client.New(client.Config{Endpoints: []string{url}, Dial: line.dial})
+	line := &cutLine{open: cluster.Dial}
+	alone, err := client.New(client.Config{Endpoints: cluster.Endpoints, Dial: line.dial})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,13 +107,14 @@ func TestWorkersCountUnderLock(t *testing.T) {
 
 // cutLine is a network that can be cut.
 type cutLine struct {
+	open  func(context.Context, string) (net.Conn, error)
 	mu    sync.Mutex
 	gone  bool
 	conns []net.Conn
 }
 
 func (l *cutLine) dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := network.Dial(ctx, address)
+	conn, err := l.open(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -136,8 +139,10 @@ func (l *cutLine) cut() {
 
 // TestLockOfAnotherIsLeftAlone: who has lost a lock neither renews nor frees that of the next
 // holder.
-func TestLockOfAnotherIsLeftAlone(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
+func TestLockOfAnotherIsLeftAlone(t *testing.T) { memnet.Test(t, testLockOfAnotherIsLeftAlone) }
+
+func testLockOfAnotherIsLeftAlone(t *testing.T) {
+	c := testcluster.Connect(t, testcluster.StartInMemory(t))
 	first, err := lock.Acquire(t.Context(), c, "a", lock.Options{TTL: time.Second})
 	if err != nil {
 		t.Fatal(err)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/queue"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/internal/testcluster"
-	"github.com/kvorum/kvorum/network"
 )
 
 func open(t *testing.T, c *client.Client, name string) *queue.Queue {
@@ -28,8 +28,10 @@ func open(t *testing.T, c *client.Client, name string) *queue.Queue {
 
 // TestEachJobIsDoneByOneWorker: workers wait before there are jobs, and are woken up. One of ten
 // jobs is returned the first time.
-func TestEachJobIsDoneByOneWorker(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
+func TestEachJobIsDoneByOneWorker(t *testing.T) { memnet.Test(t, testEachJobIsDoneByOneWorker) }
+
+func testEachJobIsDoneByOneWorker(t *testing.T) {
+	c := testcluster.Connect(t, testcluster.StartInMemory(t))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	const jobs, workers = 60, 5
@@ -94,19 +96,21 @@ func TestEachJobIsDoneByOneWorker(t *testing.T) {
 }
 
 // TestJobOfDeadWorkerComesBack after the visibility time, and not before its worker knows.
-func TestJobOfDeadWorkerComesBack(t *testing.T) {
-	url := testcluster.Start(t)
+func TestJobOfDeadWorkerComesBack(t *testing.T) { memnet.Test(t, testJobOfDeadWorkerComesBack) }
+
+func testJobOfDeadWorkerComesBack(t *testing.T) {
+	cluster := testcluster.StartInMemory(t)
 	var dead atomic.Bool
 	var conns sync.Map
-	dying := testcluster.Connect(t, client.Config{Endpoints: []string{url}, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+	dying := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 		if dead.Load() {
 			return nil, errors.New("the worker is dead")
 		}
-		conn, err := network.Dial(ctx, address)
+		conn, err := cluster.Dial(ctx, address)
 		conns.Store(conn, nil)
 		return conn, err
 	}})
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{url}})
+	c := testcluster.Connect(t, cluster)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for i := range 3 {

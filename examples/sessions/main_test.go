@@ -8,12 +8,15 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/internal/testcluster"
 	"github.com/kvorum/kvorum/wire"
 )
 
-func TestSessionEndsAfterLastUse(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
+func TestSessionEndsAfterLastUse(t *testing.T) { memnet.Test(t, testSessionEndsAfterLastUse) }
+
+func testSessionEndsAfterLastUse(t *testing.T) {
+	c := testcluster.Connect(t, testcluster.StartInMemory(t))
 	call := func(args ...string) (string, error) {
 		var out bytes.Buffer
 		err := run(t.Context(), c, args, &out)
