@@ -22,7 +22,7 @@ func TestWritesWaitForTheElection(t *testing.T) {
 	ctx := within(t, 2*time.Minute)
 	// A follower starts an election after 2.2 to 4.4 s without a leader. Requests wait up to 8 s
 	// for a leader.
-	p := startHAProxyCluster(ctx, t, "--heartbeat-timeout=2200ms", "--election-timeout=2200ms", "--leader-lease-timeout=500ms")
+	p := startHAProxyCluster(ctx, t, "--heartbeat-timeout=2200ms", "--election-timeout=2200ms", "--leader-lease-timeout=2200ms")
 	for shard := range p.Shards() {
 		leader, err := p.Leader(ctx, shard)
 		check(t, err)

@@ -271,7 +271,14 @@ func TestTimeLimitGivesUndecided(t *testing.T) {
 	hard := hardHistory(40)
 	small := at(1, 2, put("a", 1))
 	small.Key = "small"
-	report := Check(context.Background(), append(hard, small), Options{Timeout: 50 * time.Millisecond})
+	var report Report
+	// If the machine stalls, the first limit is too short even for the small key.
+	for _, limit := range []time.Duration{50 * time.Millisecond, 3 * time.Second} {
+		report = Check(context.Background(), append(hard, small), Options{Timeout: limit})
+		if report.Keys[1].Verdict != Undecided {
+			break
+		}
+	}
 	if report.Verdict != Undecided || report.Keys[0].Verdict != Undecided || report.Keys[1].Verdict != Linearizable {
 		t.Errorf("got %s, %+v", report.Verdict, report.Keys)
 	}

@@ -22,9 +22,11 @@ func (c *growingCluster) leaders() map[string]int {
 // leadership of all its shards. Those without writes would otherwise notice nothing, and the next
 // write to each would wait in vain.
 func TestIdleLeadersLeaveAStalledDisk(t *testing.T) {
+	t.Parallel()
 	c := newGrowingCluster(t, 3)
+	next := time.Tick(10 * time.Millisecond)
 	stalled := c.nodes["n1"]
-	for deadline := time.Now().Add(time.Minute); c.leaders()["n1"] < 2; {
+	for deadline := time.Now().Add(time.Minute); c.leaders()["n1"] < 2; <-next {
 		for _, name := range []string{"n2", "n3"} {
 			for _, r := range c.nodes[name].Replicas().All() {
 				if r.Controller().Leading() {
@@ -38,7 +40,7 @@ func TestIdleLeadersLeaveAStalledDisk(t *testing.T) {
 	}
 	release, ended := make(chan struct{}), make(chan error, 1)
 	go func() { ended <- stalled.disk.Watch(func() error { <-release; return nil }) }()
-	for deadline := time.Now().Add(time.Minute); c.leaders()["n2"]+c.leaders()["n3"] < 2; {
+	for deadline := time.Now().Add(time.Minute); c.leaders()["n2"]+c.leaders()["n3"] < 2; <-next {
 		if time.Now().After(deadline) {
 			t.Errorf("nobody took over from the node with the stalled disk: %v", c.leaders())
 			break

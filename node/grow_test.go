@@ -112,7 +112,8 @@ func (c *growingCluster) stop(name string) {
 func (c *growingCluster) eventually(what string, holds func(wire.PlacementPlan) bool) {
 	c.t.Helper()
 	var last wire.PlacementPlan
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+	next := time.Tick(10 * time.Millisecond)
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-next {
 		plan, err := c.client.Plan(c.t.Context())
 		if err == nil && holds(plan) {
 			return

@@ -57,6 +57,7 @@ func TestFirstNodeThatLostItsDiskJoinsAgain(t *testing.T) {
 // TestAddressInJoinIsRegistered: a node that began alone on one address gets another one, which the
 // others have in --join. They must learn it, though the cluster was created with the first.
 func TestAddressInJoinIsRegistered(t *testing.T) {
+	t.Parallel()
 	c := newGrowingCluster(t, 0)
 	c.start("n1")
 	c.stop("n1")
@@ -135,6 +136,7 @@ func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
 
 // TestCopyOfRunningNodeIsRefused: two processes with the same data would vote twice.
 func TestCopyOfRunningNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newGrowingCluster(t, 1)
 	c.replicasOn("n1", 2)
 	c.stop("n1")
@@ -200,6 +202,7 @@ func TestDataFolderHasOneProcess(t *testing.T) {
 // TestPlanCountsShardsWithoutLeader: a node whose shards have no leader at the moment still has
 // their replicas. Otherwise a drain would seem to have ended.
 func TestPlanCountsShardsWithoutLeader(t *testing.T) {
+	t.Parallel()
 	c := newGrowingCluster(t, 3)
 	c.replicasOn("n1", 2)
 	c.stop("n2")

@@ -40,28 +40,29 @@ func TestTimingDefaults(t *testing.T) {
 // TestTimingReachesTheNode: with short timeouts a node gives up soon.
 func TestTimingReachesTheNode(t *testing.T) {
 	const short = 50 * time.Millisecond
-	n, err := Open(t.Context(), Config{
-		Cluster: "alone", Node: "n0", ShardCount: 1, SlotFunction: store.LastByte, DataDir: t.TempDir(), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", Tuning: devTuning(),
-		Join:   []string{"127.0.0.1:1", "127.0.0.1:2"}, // nobody is there
-		Timing: Timing{LeaderWait: short, ReadHeaderTimeout: short, IdleTimeout: short},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.closeNow(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
 	for _, test := range []struct {
 		name, send, want string
 		limit            time.Duration
+		timing           Timing // only one is short, so that no other can expire first
 	}{
-		{"leader-wait", "PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv", "HTTP/1.1 503 ", DefaultTiming().LeaderWait},
-		{"http-read-header-timeout", "GET /v1/health/live HTTP/1.1\r\nHost:", "", DefaultTiming().ReadHeaderTimeout},
-		{"http-idle-timeout", "GET /v1/health/live HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 200 ", DefaultTiming().IdleTimeout},
+		{"leader-wait", "PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv", "HTTP/1.1 503 ", DefaultTiming().LeaderWait, Timing{LeaderWait: short}},
+		{"http-read-header-timeout", "GET /v1/health/live HTTP/1.1\r\nHost:", "", DefaultTiming().ReadHeaderTimeout, Timing{ReadHeaderTimeout: short}},
+		{"http-idle-timeout", "GET /v1/health/live HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 200 ", DefaultTiming().IdleTimeout, Timing{IdleTimeout: short}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			n, err := Open(t.Context(), Config{
+				Cluster: "alone", Node: "n0", ShardCount: 1, SlotFunction: store.LastByte, DataDir: t.TempDir(), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", Tuning: devTuning(),
+				Join:   []string{"127.0.0.1:1", "127.0.0.1:2"}, // nobody is there
+				Timing: test.timing,
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() {
+				if err := n.closeNow(context.Background()); err != nil {
+					t.Error(err)
+				}
+			})
 			reply, err := untilClosed(t.Context(), n.APIAddress(), test.send, test.limit)
 			if err != nil || !strings.HasPrefix(reply, test.want) {
 				t.Errorf("%q, %v", reply, err)

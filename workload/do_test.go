@@ -50,7 +50,10 @@ func TestShortAttemptTimeoutRepeatsTheWrite(t *testing.T) {
 		}))
 		endpoints := []string{quick.URL, quick.URL}
 		endpoints[number%2] = silent.URL // each client begins with the endpoint of its number
-		c := Config{Endpoints: endpoints, AttemptTimeout: time.Hour, OperationTimeout: time.Second, ShortAttemptTimeout: 20 * time.Millisecond, EndpointsOnly: true}
+		c := Config{Endpoints: endpoints, AttemptTimeout: time.Hour, OperationTimeout: time.Second, ShortAttemptTimeout: 200 * time.Millisecond, EndpointsOnly: true}
+		if hasty {
+			c.OperationTimeout = time.Minute // only the other client is meant to reach it
+		}
 		w, err := newWorker(c, number, false, unheard{})
 		if err != nil {
 			t.Fatal(err)

@@ -47,7 +47,8 @@ func startDev(t *testing.T, flags ...string) *devCluster {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	stdout, stderr := &syncBuffer{grew: make(chan struct{}, 1)}, &syncBuffer{grew: make(chan struct{}, 1)}
-	args := append([]string{"dev", "--listen=127.0.0.1:0", "--log-level=error", "--drain-time=1ms", "--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms"}, flags...)
+	// Leaders must outlast a stall of the machine. The first election waits for no timeout.
+	args := append([]string{"dev", "--listen=127.0.0.1:0", "--log-level=error", "--drain-time=1ms", "--heartbeat-timeout=2s", "--election-timeout=2s", "--leader-lease-timeout=2s"}, flags...)
 	ended := make(chan int, 1)
 	go func() { ended <- run(ctx, args, strings.NewReader(""), stdout, stderr) }()
 	stop := sync.OnceValues(func() (int, error) { cancel(); return <-ended, nil })

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -77,14 +76,7 @@ func TestEndpointsAreCompleted(t *testing.T) {
 // TestUnreachableClusterIsReportedSoon checks that the command gives up after few attempts, unless
 // the user asks for more.
 func TestUnreachableClusterIsReportedSoon(t *testing.T) {
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := closed.Addr().String()
-	if err := closed.Close(); err != nil {
-		t.Fatal(err)
-	}
+	const address = "127.0.0.1:1" // a port that the system gives to no other listener
 	_, stderr, code := kvorum(t, "", "put", "k", "v", "--endpoint", address)
 	if code != exitFailed || !strings.Contains(stderr, "connection refused") || !strings.Contains(stderr, "is a node running there?") || strings.Contains(stderr, "(after 8 attempts)") {
 		t.Error(code, stderr)

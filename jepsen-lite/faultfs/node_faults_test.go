@@ -61,8 +61,12 @@ func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
 		check(t, err)
 		check(t, l.disk.Set(c.faults))
 		outcomes := map[string]int{}
-		for start := time.Now(); time.Since(start) < time.Second; {
-			number, reply, err := l.put(ctx, time.Second)
+		limit := time.Second
+		if c.serves {
+			limit = time.Minute // it is not meant to be reached
+		}
+		for start := time.Now(); len(outcomes) == 0 || time.Since(start) < time.Second; {
+			number, reply, err := l.put(ctx, limit)
 			switch {
 			case err != nil:
 				outcomes["no reply"]++

@@ -231,16 +231,16 @@ func TestCutWithoutEffectIsNotProved(t *testing.T) {
 
 // TestCutThatStaysIsNotHealed checks that packets must pass after healing. One may be lost.
 func TestCutThatStaysIsNotHealed(t *testing.T) {
-	for stuck, healed := range map[int]bool{1: true, 1 << 30: false} {
+	for stuck, limit := range map[int]time.Duration{1: time.Minute, 1 << 30: 200 * time.Millisecond} {
 		target, _ := fakeCluster(false)
 		target.Network = &fakeNetwork{stuck: stuck}
 		heal, err := cutLinks(t.Context(), target, []netns.Link{{From: "n1", To: "n2"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
-		if proof, err := heal(ctx); (err == nil) != healed || errors.Is(err, ErrNoProof) {
+		if proof, err := heal(ctx); (err == nil) != (stuck == 1) || errors.Is(err, ErrNoProof) {
 			t.Errorf("%d probes lost: %q, %v", stuck, proof, err)
 		}
 	}

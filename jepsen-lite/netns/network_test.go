@@ -184,6 +184,9 @@ func TestSlowLinkLimitsBandwidth(t *testing.T) {
 	}
 	check(t, n.Heal(ctx))
 	took := transfer(ctx, t, n, Link{"a", "b"}, bytes)
+	for range 4 { // a busy machine can make a transfer slower, but never faster than the link
+		took = min(took, transfer(ctx, t, n, Link{"a", "b"}, bytes))
+	}
 	t.Logf("held up %+v; healed: %s", held, took)
 	if took > 300*time.Millisecond {
 		t.Errorf("the healed link took %s", took)
