@@ -319,7 +319,9 @@ func (c *Controller) close(ctx context.Context) error {
 	c.closing.Store(true)
 	close(c.closed)
 	c.unobserve()
+	c.peers.Lock() // so that controlPeer does not add to joined once the wait below has begun
 	c.cancel()
+	c.peers.Unlock()
 	c.endpoint.Close()
 	var errs []error
 	ended := make(chan struct{})
