@@ -10,11 +10,14 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 )
 
 // TestReplyCannotUseUpTheTerms: raft takes over the term of a reply to a vote or pre-vote.
-func TestReplyCannotUseUpTheTerms(t *testing.T) {
+func TestReplyCannotUseUpTheTerms(t *testing.T) { memnet.Test(t, testReplyCannotUseUpTheTerms) }
+
+func testReplyCannotUseUpTheTerms(t *testing.T) {
 	v := newVictim(t)
 	l := v.listen("127.0.0.1:0")
 	port := servePeers(Config{Cluster: "test", Node: "n1"}, l)
