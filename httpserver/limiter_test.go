@@ -256,8 +256,8 @@ func TestMemoryOfConnection(t *testing.T) {
 			address := serve(t, Options{Handler: echo, Certificate: secured, Limiter: NewConnectionLimiter(1000, nil, nil)})
 			used := func() int64 {
 				var m runtime.MemStats
-				// One collection only halves a stack, and leaves what is in pools. The result must not
-				// depend on how many others have run by chance.
+				// One collection only halves a stack, and leaves what is in pools. The result must
+				// not depend on how many others have run by chance.
 				for range 4 {
 					runtime.GC()
 				}
