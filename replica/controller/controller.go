@@ -61,6 +61,7 @@ type Config struct {
 	Turns      *Turns
 	Tuning     Tuning
 	Security   *peer.Security // of connections to other nodes
+	Dial       peer.DialFunc  // opens them; default: network.Dial
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -318,7 +319,9 @@ func (c *Controller) close(ctx context.Context) error {
 	c.closing.Store(true)
 	close(c.closed)
 	c.unobserve()
+	c.peers.Lock() // so that controlPeer does not add to joined once the wait below has begun
 	c.cancel()
+	c.peers.Unlock()
 	c.endpoint.Close()
 	var errs []error
 	ended := make(chan struct{})
