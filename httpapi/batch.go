@@ -74,6 +74,10 @@ func parseBatchLine(line []byte, maxValue int64) BatchItem {
 
 func parseBatchOperation(line []byte, maxValue int64) (Request, error) {
 	if op, ok := wire.ParseUsualOperation(line); ok {
+		// A write can stay queued after its request has ended. It must not keep the body alive.
+		if op.Op != "get" {
+			op.Key, op.Value = bytes.Clone(op.Key), bytes.Clone(op.Value)
+		}
 		return batchRequest(op, maxValue)
 	}
 	// encoding/json would silently turn what is not Unicode into U+FFFD: another key than the
