@@ -254,6 +254,11 @@ func newFakeCluster(t *testing.T, replicas int, change func(*shardrouter.Config)
 	return f
 }
 
+// patientRouter is for tests in which no time limit is to be reached.
+func patientRouter(cfg *shardrouter.Config) {
+	cfg.RequestTimeout, cfg.LeaderWait, cfg.ReadAttempt = time.Hour, time.Minute, time.Minute
+}
+
 func (f *fakeCluster) do(t *testing.T, method, path string, header map[string]string) reply {
 	t.Helper()
 	q := request{method: method, base: f.server.URL, path: path, header: header}

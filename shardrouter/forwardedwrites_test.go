@@ -1,9 +1,12 @@
 package shardrouter_test
 
 import (
+	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
@@ -48,6 +51,34 @@ func TestForwardedWriteWaitsForTransaction(t *testing.T) {
 	wantStatus(t, c.put(t, c.front(), string(key), "v"), http.StatusCreated, wire.Applied)
 }
 
+// A client that disconnects gives back its place and its memory. If its request to the leader went
+// on, nothing would bound the number of such requests.
+func TestForwardedWriteEndsWithItsClient(t *testing.T) {
+	f := newFakeCluster(t, 1, patientRouter)
+	f.lead(0)
+	ctx, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
+	n, ended := f.nodes[0], make(chan struct{})
+	n.set(func() {
+		n.other = map[string]http.HandlerFunc{replica.PathWrites: func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			disconnect()
+			<-r.Context().Done()
+			close(ended)
+		}}
+	})
+	put, _ := http.NewRequestWithContext(ctx, "PUT", f.server.URL+"/v1/kv/x", nil)
+	if response, err := f.server.Client().Do(put); err == nil {
+		response.Body.Close()
+		t.Fatal("answered with", response.Status)
+	}
+	select {
+	case <-ended:
+	case <-time.After(20 * time.Second):
+		t.Error("the request to the leader goes on")
+	}
+}
+
 func TestWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt(t *testing.T) {
 	answer := func(text string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(text)) }
@@ -66,7 +97,7 @@ func TestWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt(t *testing.T) {
 		"unknown error":       {answer(`[{"error":{"Code":"new"}}]`), false, 0, wire.Unknown},
 		"unknown result":      {answer(`[{"c":250}]`), false, 0, wire.Unknown},
 	} {
-		f := newFakeCluster(t, 1, nil)
+		f := newFakeCluster(t, 1, patientRouter)
 		f.lead(0)
 		n := f.nodes[0]
 		n.set(func() {

@@ -27,7 +27,7 @@ const (
 // replica is under way. The rules are in ARCHITECTURE.md, "A write".
 type forwardGroups struct {
 	// send makes one request. It returns one result for each write, or an error for all of them.
-	send func(target, []replica.ForwardedWrite) ([]replica.ForwardedResult, error)
+	send func(context.Context, target, []replica.ForwardedWrite) ([]replica.ForwardedResult, error)
 
 	mu     sync.Mutex
 	queues map[target]*forwardQueue // of the replicas to which a request is under way
@@ -45,6 +45,9 @@ type writeGroup struct {
 	bytes  int
 	timer  *time.Timer // sends it after groupWait; nil if it did not wait
 
+	abandoned int                // writes whose clients wait no more; guarded by forwardGroups.mu
+	cancel    context.CancelFunc // ends the request; nil until it is sent
+
 	done    chan struct{} // closed when results or err is set
 	results []replica.ForwardedResult
 	err     error
@@ -58,8 +61,8 @@ func (f *forwardGroups) forward(ctx context.Context, to target, write replica.Fo
 	group, position := f.join(to, write)
 	select {
 	case <-group.done:
-	case <-ctx.Done(): // the write stays in its group
-		return nil, &transportError{to: to, sent: true, err: ctx.Err()}
+	case <-ctx.Done():
+		return nil, &transportError{to: to, sent: f.abandon(to, group), err: ctx.Err()}
 	}
 	if group.err != nil {
 		return nil, group.err
@@ -69,6 +72,23 @@ func (f *forwardGroups) forward(ctx context.Context, to target, write replica.Fo
 		return nil, result.Err
 	}
 	return result, nil
+}
+
+// abandon notes that a client waits no more, and reports whether its write may reach the replica.
+// A group ends with its last client: only clients count against the limits of the router.
+func (f *forwardGroups) abandon(to target, group *writeGroup) (mayArrive bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if group.abandoned++; group.abandoned < len(group.writes) {
+		return true
+	}
+	if group.cancel != nil {
+		group.cancel()
+		return true
+	}
+	group.timer.Stop()
+	f.queues[to].waiting = nil
+	return false
 }
 
 // join adds a write to the group that is sent next.
@@ -111,8 +131,11 @@ func (f *forwardGroups) sendWaiting(to target, queue *forwardQueue) {
 	if group.timer != nil {
 		group.timer.Stop()
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	group.cancel = cancel
 	go func() {
-		group.results, group.err = f.send(to, group.writes)
+		defer cancel()
+		group.results, group.err = f.send(ctx, to, group.writes)
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		close(group.done)
@@ -125,9 +148,9 @@ func (f *forwardGroups) sendWaiting(to target, queue *forwardQueue) {
 	}()
 }
 
-// sendWrites is forwardGroups.send. The request belongs to no client, so none of them can end it.
-func (r *Router) sendWrites(to target, writes []replica.ForwardedWrite) ([]replica.ForwardedResult, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.RequestTimeout)
+// sendWrites is forwardGroups.send.
+func (r *Router) sendWrites(ctx context.Context, to target, writes []replica.ForwardedWrite) ([]replica.ForwardedResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
 	var results []replica.ForwardedResult
 	if err := r.ask(ctx, to, http.MethodPost, replica.PathWrites, writes, &results); err != nil {

@@ -27,7 +27,7 @@ type heldGroups struct {
 func newHeldGroups(t *testing.T) *heldGroups {
 	h := &heldGroups{sizes: make(chan int, 100), end: make(chan error)}
 	h.queues = map[target]*forwardQueue{}
-	h.send = func(_ target, writes []replica.ForwardedWrite) (results []replica.ForwardedResult, err error) {
+	h.send = func(ctx context.Context, _ target, writes []replica.ForwardedWrite) (results []replica.ForwardedResult, err error) {
 		if body, _ := json.Marshal(writes); len(body) > httpapi.MaxJSONBytes {
 			t.Errorf("a request of %d bytes", len(body))
 		}
@@ -35,7 +35,12 @@ func newHeldGroups(t *testing.T) *heldGroups {
 		for _, w := range writes {
 			results = append(results, replica.ForwardedResult{Revision: w.Revision})
 		}
-		return results, <-h.end
+		select {
+		case err = <-h.end:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		return results, err
 	}
 	return h
 }
@@ -80,6 +85,28 @@ func TestWritesWaitOnlyForAnEarlierRequest(t *testing.T) {
 		if len(h.queues) > 0 {
 			t.Errorf("%d queues are left", len(h.queues))
 		}
+	})
+}
+
+func TestGroupEndsOnlyWithItsLastClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHeldGroups(t)
+		write := func(patience time.Duration, want writeStep) {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			if _, err := h.forward(ctx, target{}, replica.ForwardedWrite{}); afterWrite(err) != want || (err == nil) != (want == writeDone) {
+				t.Errorf("after %v: %v, want step %d", patience, err, want)
+			}
+		}
+		go write(time.Hour, writeDone)
+		h.wantSent(t, 1)
+		write(groupWait/2, writeRetriable) // its group is never sent
+		go write(time.Hour, writeDone)
+		go write(groupWait/2, writeUnknown)
+		write(2*groupWait, writeUnknown)
+		h.wantSent(t, 3)
+		close(h.end)
+		h.wantSent(t)
 	})
 }
 
