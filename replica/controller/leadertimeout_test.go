@@ -36,6 +36,7 @@ func TestSilentLeaderIsReplacedInTime(t *testing.T) {
 func TestShardElectsSoonAfterAllReplicasWereDown(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) {
 		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
+		cfg.Tuning.DiskStallTimeout = time.Hour // a slow disk must not spoil the only election
 	})
 	s.electFirst(0)
 	s.mustPut("k", "v")
