@@ -235,7 +235,7 @@ func (b *batchRun) setResult(i int, reply httpapi.Reply, err error) {
 	b.results[i] = reply.BatchResult(i, b.requests[i].Operation)
 }
 
-// serveBatch answers a batch whose lines are all for this shard.
+// serveBatch answers a batch or a pack whose lines are all for this shard.
 func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	held := r.opt.Budget.Holder()
 	defer held.Close()
@@ -258,7 +258,7 @@ func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	defer cancel()
 	var results *Results
 	var seen httpapi.Session
-	if req.URL.RawQuery == wire.PackQuery {
+	if req.URL.Path == PathPack {
 		results, seen, err = r.Pack(ctx, requests, session, 0)
 	} else {
 		results, seen, err = r.Batch(ctx, requests)

@@ -31,6 +31,7 @@ func (r *Replica) routes() http.Handler {
 	m.Path(PathWrites).Handler(r.writesHandler())
 	m.Path(PathRows).Handler(r.serve("rows", http.MethodGet, r.serveRows))
 	m.Path(PathBatch).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
+	m.Path(PathPack).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.PathPrefix(PathOperations).Handler(r.serve("operation", http.MethodGet, r.serveOperations))
 	m.Path(PathStatus).Handler(r.serve("status", http.MethodGet, r.serveStatus))
 	m.Path(PathTransfer).Handler(r.serve("transfer", http.MethodPost, r.serveTransfer))

@@ -12,6 +12,13 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
+// PathPack is PathBatch for a pack. It is a path of its own, so that an older release refuses it.
+const PathPack = "/v1/shard/pack"
+
+// MaxPackOperations is how many requests Pack may be given. All their writes start at once, and
+// must leave room for others in the leader's queue.
+const MaxPackOperations = batchWindow
+
 // Pack is Batch for requests of different callers. They have no order, their results have receipts,
 // and one that would make the others wait gets wire.CodeSendAlone. Any replica answers a pack
 // without writes. patience bounds the read; 0: as long as ctx.

@@ -2,11 +2,13 @@ package shardrouter
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -55,6 +57,8 @@ func (r *Router) packGroup(items []httpapi.BatchItem) *subBatch {
 			item.Err = wire.Invalid("a pack has no order, so it takes no idempotency_number: leave out %s", wire.PackQuery)
 		case len(g.items) > 0 && shard != g.shard:
 			item.Err = httpapi.SendAlone("the key is of another shard than the first one")
+		case len(g.items) == replica.MaxPackOperations:
+			item.Err = httpapi.SendAlone("the pack is too long")
 		default:
 			g.shard, g.items = shard, append(g.items, item)
 		}
@@ -84,12 +88,15 @@ func (r *Router) runPack(ctx context.Context, g *subBatch, session httpapi.Sessi
 	} else {
 		g.err = r.read(ctx, g.shard, false, try)
 	}
+	if errors.Is(g.err, &wire.Error{Code: wire.CodeNoSuchPath}) {
+		g.err = httpapi.SendAlone("the replica is of an older release")
+	}
 	return seen
 }
 
 func (r *Router) packCall(items []*httpapi.BatchItem, session httpapi.Session, hasWrites bool) call {
 	c := batchCall(items)
-	c.url.RawQuery = wire.PackQuery
+	c.url.Path = replica.PathPack
 	if len(session) > 0 {
 		c.header[wire.HeaderSession] = []string{session.String()}
 	}

@@ -10,11 +10,13 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 	"github.com/kvorum/kvorum/workload"
@@ -56,16 +58,52 @@ func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
 	}
 	const alone = wire.CodeSendAlone
 	for _, base := range []string{c.front(), c.base(leader)} {
-		got := c.packCodes(t, base, `{"op":"get","key":""}
+		lines := `{"op":"get","key":""}
 			{"op":"get","key":"locked:b"}
 			{"op":"put","key":"locked:b","value":""}
 			{"op":"delete","key":"locked:b"}
 			{"op":"put","key":"down:a","value":""}
 			{"op":"get","key":"large:b"}
 			{"op":"put","key":"free:b","value":""}
-			{"op":"get","key":"free:b"}`)
-		if want := []wire.Code{wire.CodeInvalidRequest, alone, alone, alone, alone, alone, "", ""}; !slices.Equal(got, want) {
-			t.Errorf("got %q, want %q", got, want)
+			{"op":"get","key":"free:b"}`
+		want := []wire.Code{wire.CodeInvalidRequest, alone, alone, alone, alone, alone, "", ""}
+		eventually(t, "the pack is answered", func() error { // after a slow read all gets go alone
+			if got := c.packCodes(t, base, lines); !slices.Equal(got, want) {
+				return fmt.Errorf("got %q, want %q", got, want)
+			}
+			return nil
+		})
+	}
+}
+
+func TestPackCannotFillTheQueueOfWrites(t *testing.T) {
+	c := sharedCluster(t)
+	got := map[wire.Code]int{}
+	for _, code := range c.packCodes(t, c.front(), strings.Repeat(`{"op":"put","key":"long-pack","value":""}`+"\n", wire.MaxBatchOperations)) {
+		got[code]++
+	}
+	if got[""] != replica.MaxPackOperations || got[wire.CodeSendAlone] != wire.MaxBatchOperations-got[""] {
+		t.Errorf("results by code: %v", got)
+	}
+}
+
+// An older release ignores the query of a batch. Its results lack the time to live, the receipt and
+// the mark of a replay.
+func TestOlderReplicaDoesNotTakeAPackForABatch(t *testing.T) {
+	f := newFakeCluster(t, 1, patientRouter)
+	f.lead(0)
+	n := f.nodes[0]
+	n.set(func() {
+		n.other = map[string]http.HandlerFunc{replica.PathPack: refuse(wire.CodeNoSuchPath, "")}
+		n.batch = func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(wire.HeaderSession, "0:7")
+			fmt.Fprintln(w, `{"index":0,"status":200,"outcome":"applied","revision":1,"value":"1"}`)
+		}
+	})
+	for _, line := range []string{`{"op":"get","key":"a"}`, `{"op":"increment","key":"a"}`} {
+		got := (&cluster{spec: f.spec}).packCodes(t, f.server.URL, line)
+		if !slices.Equal(got, []wire.Code{wire.CodeSendAlone}) {
+			t.Errorf("%s: %q", line, got)
 		}
 	}
 }

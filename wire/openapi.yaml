@@ -513,6 +513,7 @@ paths:
             For client libraries: the operations are calls on one shard that were made at the same time. They have no order and
             no `idempotency_number`. Each result has all that the reply to a single request has, and text may come as base64.
             An operation that would delay the others gets `send-alone` and is not applied: send it as a single request.
+            So do all after the first 1,024.
           schema: {type: boolean, default: false}
         - $ref: '#/components/parameters/RequestID'
         - $ref: '#/components/parameters/Session'
