@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
@@ -40,7 +41,7 @@ func (c *cluster) packCodes(t *testing.T, base, lines string) (codes []wire.Code
 }
 
 func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
-	c := tunedCluster(t, 2, 3, patient())
+	c := ownCluster(t, 2, 3)
 	c.put(t, c.front(), "large:b", string(make([]byte, wire.MaxPackedValueBytes+1)))
 	c.put(t, c.front(), "free:b", "")
 	leader := c.leader(t, 0)
@@ -90,6 +91,10 @@ func TestPackCannotFillTheQueueOfWrites(t *testing.T) {
 // An older release ignores the query of a batch. Its results lack the time to live, the receipt and
 // the mark of a replay.
 func TestOlderReplicaDoesNotTakeAPackForABatch(t *testing.T) {
+	memnet.Test(t, testOlderReplicaDoesNotTakeAPackForABatch)
+}
+
+func testOlderReplicaDoesNotTakeAPackForABatch(t *testing.T) {
 	f := newFakeCluster(t, 1, patientRouter)
 	f.lead(0)
 	n := f.nodes[0]

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -54,6 +55,10 @@ func TestForwardedWriteWaitsForTransaction(t *testing.T) {
 // A client that disconnects gives back its place and its memory. If its request to the leader went
 // on, nothing would bound the number of such requests.
 func TestForwardedWriteEndsWithItsClient(t *testing.T) {
+	memnet.Test(t, testForwardedWriteEndsWithItsClient)
+}
+
+func testForwardedWriteEndsWithItsClient(t *testing.T) {
 	f := newFakeCluster(t, 1, patientRouter)
 	f.lead(0)
 	ctx, disconnect := context.WithCancel(t.Context())
@@ -68,7 +73,9 @@ func TestForwardedWriteEndsWithItsClient(t *testing.T) {
 		}}
 	})
 	put, _ := http.NewRequestWithContext(ctx, "PUT", f.server.URL+"/v1/kv/x", nil)
-	if response, err := f.server.Client().Do(put); err == nil {
+	transport, release := transportTo(fakeHost)
+	defer release()
+	if response, err := transport.RoundTrip(put); err == nil {
 		response.Body.Close()
 		t.Fatal("answered with", response.Status)
 	}
@@ -80,6 +87,10 @@ func TestForwardedWriteEndsWithItsClient(t *testing.T) {
 }
 
 func TestWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt(t *testing.T) {
+	memnet.Test(t, testWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt)
+}
+
+func testWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt(t *testing.T) {
 	answer := func(text string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(text)) }
 	}

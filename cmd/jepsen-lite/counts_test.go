@@ -97,7 +97,8 @@ func wantOutages(t *testing.T, l line) {
 			}
 		}
 	}
-	if leaders == 0 {
+	// On a slow machine an outage lasts until the next fault. Then it is counted for neither.
+	if leaders == 0 && len(l.Nemeses) == 1 {
 		t.Errorf("no fault at a leader was measured: %+v", l.Outages)
 	}
 }

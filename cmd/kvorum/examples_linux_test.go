@@ -184,7 +184,7 @@ func TestExamplesOfWatchPageWork(t *testing.T) {
 // new nodes have joined by then.
 var quickerThanPerson = map[string]string{
 	"kvorum cluster status":    `until status=$(kvorum cluster status 2>/dev/null); do sleep 0.1; done; echo "$status"`,
-	"kvorum cluster rebalance": `until kvorum cluster rebalance --dry-run | grep -q replica; do sleep 0.1; done; kvorum cluster rebalance`,
+	"kvorum cluster rebalance": `for n in n2 n3; do until kvorum cluster status 2>&1 | grep -qw $n; do sleep 0.1; done; done; kvorum cluster rebalance`,
 }
 
 func TestDeploymentExampleWorks(t *testing.T) { runPage(t, "../../docs/deploy.md") }

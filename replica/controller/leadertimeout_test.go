@@ -40,6 +40,10 @@ func testSilentLeaderIsReplacedInTime(t *testing.T) {
 }
 
 func TestShardElectsSoonAfterAllReplicasWereDown(t *testing.T) {
+	memnet.Test(t, testShardElectsSoonAfterAllReplicasWereDown)
+}
+
+func testShardElectsSoonAfterAllReplicasWereDown(t *testing.T) {
 	s := newTestShard(t, 3, func(_ int, cfg *Config) {
 		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
 		cfg.Tuning.DiskStallTimeout = time.Hour // a slow disk must not spoil the only election
