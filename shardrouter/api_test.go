@@ -232,7 +232,7 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 		{request{method: "GET", path: "/v1/operations/"}, 400, "1 to 255"},
 		{request{method: "GET", path: "/v1/operations/a%20b"}, 400, "1 to 255"},
 		{request{method: "GET", path: "/v1/operations/k?slot=256"}, 400, "255"},
-		{request{method: "POST", path: "/v1/batch?x=1", body: []byte("{}")}, 400, "takes none"},
+		{request{method: "POST", path: "/v1/batch?x=1", body: []byte("{}")}, 400, "takes packed"},
 		{request{method: "POST", path: "/v1/cluster/shards/9/transfer-leader"}, 404, "shard 9"},
 		{request{method: "POST", path: "/v1/cluster/shards/x/transfer-leader"}, 400, "number"},
 		{request{method: "POST", path: "/v1/cluster/shards/0/transfer-leader", body: []byte(`{"too":"s0n1"}`)}, 400, "too"},
