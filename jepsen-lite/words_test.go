@@ -212,16 +212,9 @@ func killAll(t *testing.T, c *cluster.Cluster) {
 func readBackEverywhere(ctx context.Context, t *testing.T, c *cluster.Cluster, words []word) {
 	t.Helper()
 	start := time.Now()
-	leaders, followers := make([]*cluster.Node, c.Shards()), make([]*cluster.Node, c.Shards())
-	for shard := range c.Shards() {
-		var err error
-		leaders[shard], err = c.Leader(ctx, shard)
-		check(t, err)
-		followers[shard] = c.Others(leaders[shard])[0]
-	}
-	check(t, readBack(ctx, words, leaders, "linearizable; leader"))
+	readBackAs(ctx, t, c, words, "leader")
 	fromLeaders := time.Since(start)
-	check(t, readBack(ctx, words, followers, "linearizable; follower"))
+	readBackAs(ctx, t, c, words, "follower")
 	fromFollowers := time.Since(start) - fromLeaders
 	list, err := client.New(client.Config{Endpoints: c.Endpoints()[:1]})
 	check(t, err)
@@ -244,24 +237,44 @@ func readBackEverywhere(ctx context.Context, t *testing.T, c *cluster.Cluster, w
 		fromFollowers.Round(time.Millisecond), (time.Since(start) - fromLeaders - fromFollowers).Round(time.Millisecond))
 }
 
+// errOtherRole: the value was right, but the receipt names another node or role.
+var errOtherRole = errors.New("answered in another role")
+
+// readBackAs reads every word from a node with this role in its shard. The cluster moves leaders by
+// itself, above all after a restart. Then it begins again.
+func readBackAs(ctx context.Context, t *testing.T, c *cluster.Cluster, words []word, role string) {
+	t.Helper()
+	for tries := 1; ; tries++ {
+		nodes := make([]*cluster.Node, c.Shards())
+		for shard := range c.Shards() {
+			leader, err := c.Leader(ctx, shard)
+			check(t, err)
+			if nodes[shard] = leader; role == "follower" {
+				nodes[shard] = c.Others(leader)[0]
+			}
+		}
+		if err := readBack(ctx, words, nodes, "linearizable; "+role); !errors.Is(err, errOtherRole) || tries == 10 {
+			check(t, err)
+			return
+		}
+	}
+}
+
 // readBack reads each word from the node of its shard. The receipt must name this node and the
 // consistency.
 func readBack(ctx context.Context, words []word, nodes []*cluster.Node, consistency string) error {
 	work := make(chan word)
-	errs := make(chan error, readers)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var reading sync.WaitGroup
 	for range readers {
-		go func() {
+		reading.Go(func() {
 			for w := range work {
 				if err := readWord(ctx, w, nodes, consistency); err != nil {
-					cancel()
-					errs <- err
-					return
+					cancel(err)
 				}
 			}
-			errs <- nil
-		}()
+		})
 	}
 feed:
 	for _, w := range words {
@@ -272,11 +285,8 @@ feed:
 		}
 	}
 	close(work)
-	var all []error
-	for range readers {
-		all = append(all, <-errs)
-	}
-	return errors.Join(all...)
+	reading.Wait()
+	return context.Cause(ctx)
 }
 
 func readWord(ctx context.Context, w word, nodes []*cluster.Node, consistency string) error {
@@ -286,8 +296,11 @@ func readWord(ctx context.Context, w word, nodes []*cluster.Node, consistency st
 		return fmt.Errorf("read %q at %s: %w", w.key, node.Name, err)
 	}
 	by, how := reply.Header.Get(wire.HeaderNode), reply.Header.Get(wire.HeaderConsistency)
-	if reply.Status != 200 || string(reply.Body) != w.value || by != node.Name || how != consistency {
-		return fmt.Errorf("read %q at %s: %s, %s; want %q from that node, %s", w.key, node.Name, reply, how, w.value, consistency)
+	if reply.Status != 200 || string(reply.Body) != w.value {
+		return fmt.Errorf("read %q at %s: %s; want %q", w.key, node.Name, reply, w.value)
+	}
+	if by != node.Name || how != consistency {
+		return fmt.Errorf("read %q at %s: %w: by %s, %s; want %s", w.key, node.Name, errOtherRole, by, how, consistency)
 	}
 	return nil
 }

@@ -52,16 +52,23 @@ func (c *Controller) superviseLeaderTimeout() {
 
 // lookForLeaderAfterRestart shortens the wait for an election after all replicas were down. Raft
 // alone waits for one to two heartbeat timeouts. If the others have a leader, they refuse the
-// pre-vote. It returns after leaderTimeout at the latest.
+// pre-vote. It returns after one heartbeat timeout at the latest.
 func (c *Controller) lookForLeaderAfterRestart() {
 	r := c.raft()
 	if r == nil || r.CurrentTerm() <= 1 { // a new shard: see LeadFirst
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.leaderTimeout())
+	// In each shard another replica is the first, so that one node does not lead them all.
+	all := slices.Sorted(slices.Values(voters(c.servers())))
+	rank := slices.Index(all, c.cfg.ID)
+	if rank < 0 {
+		return
+	}
+	rank = (rank + int(c.cfg.Shard)) % len(all)
+	timeout, pause := c.cfg.Tuning.HeartbeatTimeout, c.tick()/4
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	wait := c.leaderTimeout() - c.cfg.Tuning.HeartbeatTimeout
-	for ; ; wait = c.tick() / 4 {
+	for wait := pause + time.Duration(rank)*timeout/staggerDivisor; ; wait = pause {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
