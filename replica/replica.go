@@ -49,7 +49,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Replica answers requests from one controller's machine. Besides its calls it has one goroutine
+// Replica answers requests from one controller's machine. Besides its calls it has two goroutines
 // while keys are watched.
 type Replica struct {
 	controller *controller.Controller

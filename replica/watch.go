@@ -206,6 +206,9 @@ func (w *watches) remove(gone *watch) {
 
 // run passes on changes until there are no watches.
 func (w *watches) run() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	w.joined.Go(func() { w.keepConfirmed(ctx) })
 	for {
 		changed := w.controller.Changed()
 		w.mu.Lock()
