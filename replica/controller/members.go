@@ -172,12 +172,7 @@ func (c *Controller) ChangeMember(ctx context.Context, change MemberChange, id s
 	timeout := c.cfg.Tuning.ProposalTimeout
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	if change == RemoveMember { // the log may have a split that is not applied yet
-		if err := c.awaitLogApplied(ctx); err != nil {
-			return newError(wire.CodeConflict, fmt.Sprintf("shard %s has not applied its log yet: %v", c.shardText, err))
-		}
-	}
-	if err := c.checkChange(change, id); err != nil || c.isDone(change, id) {
+	if err := c.checkChangeWithLog(ctx, change, id); err != nil || c.isDone(change, id) {
 		return err
 	}
 	var future raft.IndexFuture
@@ -212,6 +207,19 @@ func (c *Controller) isDone(change MemberChange, id string) bool {
 		return slices.Contains(committed.Voters, id)
 	}
 	return !slices.Contains(committed.Learners, id) && !slices.Contains(committed.Voters, id)
+}
+
+// checkChangeWithLog checks a removal again when the log is applied, as the log may have a split.
+// That takes a log entry. So the first check comes before it: a removal that has to wait is asked
+// for several times a second.
+func (c *Controller) checkChangeWithLog(ctx context.Context, change MemberChange, id string) error {
+	if err := c.checkChange(change, id); err != nil || change != RemoveMember {
+		return err
+	}
+	if err := c.awaitLogApplied(ctx); err != nil {
+		return newError(wire.CodeConflict, fmt.Sprintf("shard %s has not applied its log yet: %v", c.shardText, err))
+	}
+	return c.checkChange(change, id)
 }
 
 // checkChange refuses changes that could cost data.

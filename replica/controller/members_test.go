@@ -78,6 +78,27 @@ func testRemovalWaitsForSplitInTheLog(t *testing.T) {
 	}
 }
 
+// TestRemovalThatWaitsForASplitWritesNothing: it is asked for again and again, for as long as a
+// node of the new shard is down.
+func TestRemovalThatWaitsForASplitWritesNothing(t *testing.T) {
+	memnet.Test(t, testRemovalThatWaitsForASplitWritesNothing)
+}
+
+func testRemovalThatWaitsForASplitWritesNothing(t *testing.T) {
+	s := newLinkedShard(t, 3, func(int, *Config) {})
+	s.lead(0)
+	s.mustPut("a", "1")
+	leader := s.nodes[0]
+	if _, err := leader.Propose(t.Context(), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: store.SlotsOf('a'), Epoch: 2}}); err != nil {
+		t.Fatal(err)
+	}
+	before := leader.raft().LastIndex()
+	err := leader.ChangeMember(t.Context(), RemoveMember, "n2", leader.View().Configuration().Index)
+	if after := leader.raft().LastIndex(); err == nil || after != before {
+		t.Errorf("the log grew from %d to %d entries; the removal: %v", before, after, err)
+	}
+}
+
 // TestReadsGoOnAfterARefusedRemoval: a removal writes a log entry before it is checked. Reads wait
 // until the state machine has applied that entry, so it must get it.
 func TestReadsGoOnAfterARefusedRemoval(t *testing.T) {
@@ -88,8 +109,9 @@ func testReadsGoOnAfterARefusedRemoval(t *testing.T) {
 	s := newTestShard(t, 3, nil)
 	s.mustPut("a", "1")
 	leader := s.nodes[s.leader()]
-	if err := leader.ChangeMember(t.Context(), RemoveMember, leader.ID(), leader.View().Configuration().Index); err == nil {
-		t.Fatal("the leader has removed itself")
+	follower := s.nodes[(s.leader()+1)%3]
+	if err := leader.ChangeMember(t.Context(), RemoveMember, follower.ID(), leader.View().Configuration().Index+1); err == nil {
+		t.Fatal("a removal that was planned on another configuration was made")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
