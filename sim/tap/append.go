@@ -191,6 +191,9 @@ func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 		s.fail("raft-commit", "the commit index goes back from %d: %s", c.commit.index, q)
 	}
 	c.commit.term, c.commit.index = q.Term, told
+	if told > s.node(q.from).commitIndex {
+		s.advance(t) // after the removal of a voter, a majority may have more without a new reply
+	}
 	if told <= s.node(q.from).commitIndex {
 		return
 	}

@@ -52,6 +52,18 @@ func TestVotersChangeWithTheLog(t *testing.T) {
 	}
 }
 
+// TestRemovalOfAVoterCommitsWithoutAReply: two of four voters have entry 5. They are a majority as
+// soon as the leader has removed one of the others.
+func TestRemovalOfAVoterCommitsWithoutAReply(t *testing.T) {
+	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shard(0)
+	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+	s.recordConfiguration(members(t, 6, 2, "a", "b", "c"))
+	s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: 5})
+	if s.commit != 5 {
+		t.Errorf("entries up to %d are committed, want 5", s.commit)
+	}
+}
+
 // TestLostReplicaIsNotTheNewOne: after an empty disk, a node may get a new replica, but the old one
 // must not come back.
 func TestLostReplicaIsNotTheNewOne(t *testing.T) {
