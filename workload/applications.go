@@ -16,9 +16,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Applications are small programs that use transactions, watches, expiry and increments, and check
-// by themselves what they are promised. Their keys begin with applicationPrefix, and are not in the
-// history.
+// Applications are small programs that use transactions, watches, locks, expiry, increments and
+// prefix deletes, and check by themselves what they are promised. Their keys begin with
+// applicationPrefix, and are not in the history.
 type Applications struct {
 	Seed      uint64
 	Endpoints []string
@@ -28,6 +28,9 @@ type Applications struct {
 	// ClockError is how much faster than real time the clock of a node may be; 0.2 is 20 %.
 	ClockError float64
 	Pause      time.Duration // mean time between two operations of each program; default 300 ms
+	// CatchUp is how long watchers may take to see the last writes, which are made after the
+	// context has ended. Set it only if all faults end with the context. 0: this is not checked.
+	CatchUp time.Duration
 }
 
 // applicationPrefix is the first byte of all their keys.
@@ -53,7 +56,7 @@ func (a Applications) Run(ctx context.Context) error {
 	if a.Pause == 0 {
 		a.Pause = 300 * time.Millisecond
 	}
-	counts := &numberedWrites{acknowledged: map[string][]int{}, unknown: map[string]bool{}}
+	watched := newWatchedKeys(ctx)
 	registers := &registers{start: time.Now(), history: transactions.History{Model: transactions.Revisions}}
 	defer registers.check(a.Broken)
 	fencing := &fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
@@ -62,10 +65,12 @@ func (a Applications) Run(ctx context.Context) error {
 	defer running.Wait()
 	for i, program := range []func(*application){
 		(*application).transfer, (*application).transfer, (*application).audit, (*application).count, (*application).expire,
-		counts.write, counts.watch, counts.watch, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
+		watched.write, watched.watch, watched.watch, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
+		(*application).deleteByPrefix,
 	} {
 		p, err := a.program(ctx, i)
 		if err != nil {
+			watched.stopWatchers()
 			return err
 		}
 		running.Go(func() {

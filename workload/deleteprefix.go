@@ -1,0 +1,62 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// deleteByPrefix stores keys in several slots, deletes some by their prefix, and then the others.
+// Each round has new keys, because a delete of unknown outcome may take effect later.
+func (p *application) deleteByPrefix() {
+	for round := 0; p.next(); round++ {
+		all := fmt.Sprintf("%sprefix%d/", applicationPrefix, round)
+		var keys []string
+		var puts wire.TransactionRequest
+		for _, rest := range []string{"a-p", "b-p", "b-q", "b-r", "b-s", "c-q"} {
+			keys = append(keys, all+rest)
+			puts.Then = append(puts.Then, wire.BatchOperation{Op: "put", Key: []byte(all + rest), Value: []byte("x")})
+		}
+		_, err := p.client.Transact(context.Background(), puts, client.IdempotencyKey(client.NewIdempotencyKey()))
+		p.check(err)
+		if err == nil {
+			p.deleteAndCheck(all+"b", keys)
+		}
+		if p.next() {
+			_, err = p.client.DeletePrefix(context.Background(), all, nil)
+			p.check(err)
+		}
+	}
+}
+
+// deleteAndCheck deletes by prefix, and reads the keys, which all existed before.
+func (p *application) deleteAndCheck(prefix string, keys []string) {
+	count, err := p.client.DeletePrefix(context.Background(), prefix, nil)
+	p.check(err)
+	outcome := client.OutcomeOf(err)
+	var reads []wire.BatchOperation
+	for _, key := range keys {
+		reads = append(reads, wire.BatchOperation{Op: "get", Key: []byte(key)})
+	}
+	results, err := p.client.Batch(context.Background(), reads)
+	p.check(err)
+	matching := uint64(0)
+	for i, key := range keys {
+		matches := strings.HasPrefix(key, prefix)
+		if matches {
+			matching++
+		}
+		if results[i].Outcome != wire.Applied || matches && outcome == wire.Unknown {
+			continue
+		}
+		if stays := !matches || outcome == wire.NotApplied; results[i].HasValue != stays {
+			p.Broken(fmt.Errorf("after a delete of the prefix %s with the outcome %q, %s exists: %t", prefix, outcome, key, results[i].HasValue))
+		}
+	}
+	if count > matching { // it is lower if a reply was lost
+		p.Broken(fmt.Errorf("a delete of the prefix %s counted %d of %d keys", prefix, count, matching))
+	}
+}
