@@ -3,6 +3,7 @@ package machine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash"
 	"iter"
 	"math/rand/v2"
@@ -58,6 +59,7 @@ type Machine struct {
 	ran      time.Duration // CPU time used since then
 	slowness float64       // factor for the CPU time of system calls
 	late     func() time.Duration
+	busy     int   // system calls since the program last waited
 	wakeAt   int64 // value of the monotonic clock at which the wait ends
 
 	newest     bool // see Unfair
@@ -85,7 +87,12 @@ type Machine struct {
 var (
 	errKilled = errors.New("machine: killed")
 	errExit   = errors.New("machine: exit")
+	errBusy   = fmt.Errorf("busy loop: %d system calls without waiting", maxBusyCalls)
 )
+
+// maxBusyCalls ends a program that never waits. A loop that only reads the clock would otherwise
+// take hours of real time for a simulated minute.
+const maxBusyCalls = 2_000_000
 
 // slice is the CPU time that a machine can use before others get their turn.
 const slice = time.Millisecond
@@ -142,6 +149,9 @@ func (m *Machine) enter(number uint32, cost time.Duration) {
 	}
 	if m.killed {
 		panic(errKilled)
+	}
+	if m.busy++; m.busy > maxBusyCalls {
+		panic(errBusy)
 	}
 }
 

@@ -83,6 +83,7 @@ func (m *Machine) subscribe(in []byte) (timeout time.Duration, clockUser uint64)
 }
 
 func (m *Machine) wait(timeout time.Duration) {
+	m.busy = 0
 	if timeout > 0 {
 		if m.late != nil {
 			timeout += m.late()
