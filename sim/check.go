@@ -27,6 +27,8 @@ func CheckSchedule(s *schedule.Schedule) error {
 		return fmt.Errorf("schedule: drift %v is not between 0 and %v", s.Drift, maxDrift)
 	case min(s.Workload.Clients, s.Workload.Bound, s.Workload.Keys, s.Workload.Operations, s.Workload.ValueBytes) < 0 || s.Workload.Rate < 0:
 		return fmt.Errorf("schedule: workload: a number is negative")
+	case s.Workload.Applications && s.Workload.Restore:
+		return fmt.Errorf("schedule: workload: a restore needs an empty cluster, so it cannot be used with applications")
 	}
 	for i := range s.Faults {
 		if err := checkFault(s, &s.Faults[i]); err != nil {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -64,14 +65,43 @@ func growth() map[string]class {
 				return x.adminAction("remove "+inj.nodes[0].Name, x.simulation.present(), inj)
 			},
 		},
+		"lost-node": {
+			line: "a node dies for good, and after --replace-after the cluster creates its replicas again on other nodes",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				replaceSoon(d)
+				return schedule.Fault{Nodes: d.OneNode()}
+			},
+			inject: loseNode,
+		},
 	}
+}
+
+// replaceSoon lets the cluster replace a silent node within a run. This also affects nodes that are
+// only down or cut off for a while, and then come back.
+func replaceSoon(d *schedule.Drawer) {
+	const flag = "--replace-after="
+	if s := d.Schedule; !slices.ContainsFunc(s.Flags, func(f string) bool { return strings.HasPrefix(f, flag) }) {
+		s.Flags = append(s.Flags, flag+d.Of("2s", "5s", "10s"))
+	}
+}
+
+func loseNode(x *nemesis, inj *injection) func() {
+	n := x.diskToLose(inj)
+	if n == nil || !n.isOn {
+		return nil
+	}
+	x.powerOff(n)
+	n.broken, n.lost = true, true
+	x.countEffect(inj)
+	return nil
 }
 
 // GrowthClasses lists the ids of these operations.
 func GrowthClasses() []string { return slices.Sorted(maps.Keys(growth())) }
 
 // DrawGrowth draws the faults of a seed in which the cluster changes its size: splits, new nodes,
-// and often a node that leaves or loses its disk, and crashes at the steps of all this.
+// and often a node that leaves, dies or loses its disk, and crashes at the steps of all this.
 func DrawGrowth(d *schedule.Drawer) (list []schedule.Fault) {
 	length := time.Duration(d.Schedule.Duration)
 	add := func(id string, f schedule.Fault, from, to float64) {
@@ -86,9 +116,9 @@ func DrawGrowth(d *schedule.Drawer) (list []schedule.Fault) {
 		shard := d.IntN(d.Schedule.Shards + i) // also one that an earlier split has made
 		add("split", schedule.Fault{Mode: strconv.Itoa(shard), For: schedule.Duration(6 * time.Second)}, 0.05, 0.6)
 	}
-	for _, id := range []string{"drain", "remove-node"} {
-		if d.Schedule.Spares > 0 && d.IntN(3) == 0 {
-			add(id, growth()[id].draw(d), 0.4, 0.7)
+	for i, id := range []string{"drain", "remove-node", "lost-node"} {
+		if d.Schedule.Spares > 0 && d.IntN(4-i) == 0 { // each in one seed in four
+			add(id, growth()[id].draw(d), 0.3, 0.7)
 			break
 		}
 	}

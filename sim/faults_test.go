@@ -74,7 +74,7 @@ func (p *probed) drawn(id string) {
 		p.t.Errorf("no annotation of it in %+v", p.annotations)
 		return
 	}
-	moment := slices.Contains([]string{"clock-jump", "stale-connection", "new-node"}, id)
+	moment := slices.Contains([]string{"clock-jump", "stale-connection", "new-node", "lost-node"}, id)
 	if a := p.annotations[i]; !moment && a.End-a.Start < int64(p.Faults[0].For)/2 {
 		p.t.Errorf("its window is %s, it lasts for %s", time.Duration(a.End-a.Start), time.Duration(p.Faults[0].For))
 	}
@@ -321,6 +321,10 @@ func operationObservations() map[string]observation {
 		"remove-node":     {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
 		"new-node": {schedule.Fault{Nodes: []string{"n4"}}, func(t *testing.T, p *probed) {
 			want(t, len(p.starts("n4")) == 1 && len(p.before("n4", "beat")) == 0, "n4 started %d times, and said %v before", len(p.starts("n4")), p.before("n4", "beat"))
+		}},
+		"lost-node": {schedule.Fault{Nodes: []string{"n2"}}, func(t *testing.T, p *probed) {
+			beats := p.of("n2", "beat", begin, p.now())
+			want(t, len(p.starts("n2")) == 1 && len(beats) == 0, "n2 started %d times, and said %v after it was lost", len(p.starts("n2")), beats)
 		}},
 		"stop":            {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, func(t *testing.T, p *probed) { stops(t, p, "n2") }},
 		"rolling-restart": {schedule.Fault{Nodes: []string{"shard:0"}, For: 6 * second}, func(t *testing.T, p *probed) { stops(t, p, "n1", "n2", "n3") }},

@@ -15,16 +15,18 @@ import (
 // Replicas move one after the other, about one step a second, and leaders stay for 10 s.
 const finishTime = 90 * time.Second
 
-// checkChangesEnd checks that splits and moves come to an end. It needs all nodes: a split ends
-// only when each replica of the new shard has a snapshot.
+// checkChangesEnd checks that splits and moves come to an end, and that lost nodes are replaced.
 func (w *Simulation) checkChangesEnd() {
-	if !w.grows() || slices.ContainsFunc(w.present(), func(n *Node) bool { return n.broken }) {
+	if !w.grows() || !w.canFinishChanges() {
 		return
 	}
 	why := ""
 	for end := w.timeline.Now().Add(finishTime); w.timeline.Now() < end && !w.stopped; {
 		if why = w.unfinished(); why == "" {
 			w.reach("splits and moves have ended")
+			if len(w.alive()) < len(w.present()) {
+				w.reach("lost node replaced")
+			}
 			return
 		}
 		w.advance(w.timeline.Now().Add(time.Second), nil)
@@ -32,6 +34,16 @@ func (w *Simulation) checkChangesEnd() {
 	if !w.stopped {
 		w.fail("unfinished-changes", fmt.Sprintf("%s after the last fault: %s", finishTime, why))
 	}
+}
+
+// canFinishChanges reports whether each node runs or can be replaced. A split ends only when each
+// replica of the new shard has a snapshot.
+func (w *Simulation) canFinishChanges() bool {
+	if slices.ContainsFunc(w.present(), func(n *Node) bool { return n.broken && !n.lost }) {
+		return false
+	}
+	staying := slices.DeleteFunc(w.alive(), func(n *Node) bool { return n.leaves })
+	return len(w.alive()) == len(w.present()) || len(staying) >= mostReplicas
 }
 
 // unfinished says what is not finished yet, or "".
@@ -60,11 +72,11 @@ func (w *Simulation) unfinished() string {
 func (w *Simulation) misplaced(nodes []wire.Node) string {
 	var usable []string
 	for _, n := range nodes {
-		if !n.Draining {
+		if !n.Draining && !w.node(n.Name).lost {
 			usable = append(usable, n.Name)
 		}
 	}
-	for _, n := range w.present() {
+	for _, n := range w.alive() {
 		if !n.leaves && !slices.ContainsFunc(nodes, func(known wire.Node) bool { return known.Name == n.Name }) {
 			return n.Name + " is no node of the cluster"
 		}
@@ -78,7 +90,7 @@ func (w *Simulation) misplaced(nodes []wire.Node) string {
 		if want := min(mostReplicas, len(usable)); len(voters) != want || len(on) != want || slices.ContainsFunc(voters, func(id string) bool { return !on[tap.NodeOf(id)] }) {
 			return fmt.Sprintf("shard %d has the voters %q, and should have %d of the nodes %q", shard, voters, want, usable)
 		}
-		for _, n := range w.present() {
+		for _, n := range w.alive() {
 			_, missing := n.disk.Stat(dataFolder + "/" + nodedisk.ReplicaFolder(uint32(shard)))
 			has := missing == 0
 			if _, votes := on[n.Name]; has != votes {
@@ -91,7 +103,7 @@ func (w *Simulation) misplaced(nodes []wire.Node) string {
 
 // ask gets the reply to an administrator's question. It returns an error text or "".
 func (w *Simulation) ask(action string, reply any) string {
-	c := w.startClient(w.clientHost, w.endpoints(w.present()), "-action", action, "-for", "5s")
+	c := w.startClient(w.clientHost, w.endpoints(w.alive()), "-action", action, "-for", "5s")
 	w.advance(w.timeline.Now().Add(6*time.Second), func() bool { return c.done })
 	c.machine.Kill()
 	if len(c.replies) == 0 {

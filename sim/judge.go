@@ -43,6 +43,7 @@ func withoutClockStops(operations []lin.Operation, frozen []clockStop) (list []l
 // search of porcupine, and the order in the committed log.
 func (w *Simulation) checkHistory(ctx context.Context, r *Result) {
 	all := w.commitLog()
+	w.checkOwnership()
 	opt := lin.Options{Timeout: time.Minute, Workers: 1, MaxMemory: 512 << 20}
 	if w.Nodes > 1 { // a single replica sends no entries, so its log is not known
 		opt.Commits = all

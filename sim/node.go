@@ -54,6 +54,7 @@ type Node struct {
 	damage         string // kind of damage on its disk that the node must detect; "": none
 	mustRefuse     bool   // the damage is such that the program must not even start to serve
 	leaves         bool   // it was asked to leave the cluster for good
+	lost           bool   // it has died for good, and the cluster must replace it
 	beyondRaft     bool   // its disk has damage that Raft does not tolerate
 }
 

@@ -11,15 +11,15 @@ type Oracle struct{ ID, Line string }
 // Oracles lists all checks with their descriptions, which kvsim oracles prints.
 func Oracles() []Oracle {
 	list := []Oracle{
-		{"exit", "no process ends unless a fault is the reason or it was asked to stop, and none panics, not even in the handler of a request"},
+		{"exit", "no process ends unless a fault is the reason or it was asked to stop, none panics, not even in the handler of a request, and none is in a busy loop"},
 		{"graceful stop", "a node that gets SIGTERM stops in time with exit code 0"},
 		{"operations end", "every operation of a client ends within 12 s, which is a little more than the longest timeout"},
 		{"client", "the client program works, and no node refuses its valid requests as invalid or with an internal error"},
-		{"applications", "transfers keep the total of all accounts, in every transaction that reads them; a watcher misses and repeats no acknowledged write; an increment counts once; no key expires earlier than the fastest clock allows; a later holder of a lock has a higher token, and an earlier one can no longer write; transactions are strictly serializable. One run in four has such clients"},
+		{"applications", "transfers keep the total of all accounts, in every transaction that reads them; a watcher misses and repeats no put, delete or expiry, and sees the last writes within 30 s; a prefix delete removes all keys with the prefix and no others; an increment counts once; no key expires earlier than the fastest clock allows; a later holder of a lock has a higher token, and an earlier one can no longer write; transactions are strictly serializable. One seed in four has such clients; with --applications each one"},
 		{"transactions end", "after the last fault, no shard keeps a key that a transaction holds, or a decision whose keys are not finished"},
 		{"history", "the clients record their history in the correct format"},
 		{"convergence", "within 30 s after the last fault, without new writes, every running replica has applied all committed entries, and replicas with the same applied index have the same state"},
-		{"unfinished-changes", "within 90 s after the last fault, every split and every move of a replica has ended, each shard has as many replicas as it should, and no node has a folder of a replica that was removed. Checked in runs in which shards split, or nodes come or go"},
+		{"unfinished-changes", "within 90 s after the last fault, every split and every move of a replica has ended, each shard has as many replicas as it should, none of them on a node that was lost, and no node has a folder of a replica that was removed. Checked in runs in which shards split, or nodes come or go"},
 		{"final reads", "within 30 s after the last fault, every running replica can read every key"},
 		{"final writes", "within 30 s after the last fault, every key can be written"},
 		{"step down", "a leader that cannot exchange messages with a majority steps down within 4 s"},
@@ -28,6 +28,8 @@ func Oracles() []Oracle {
 		{"replay", "the same check with the order in the committed log: no acknowledged write is missing, no write is executed twice, and the order respects real time"},
 		{"methods agree", "the two methods of checking linearizability have the same result"},
 		{"commit log", "a correct store outside the simulation can execute the committed log"},
+		{"slot-one-owner", "no slot ever has two owners, or none: a split hands over only slots that its shard owns, to a shard that did not exist, and after each log entry a shard claims exactly the slots that follow from this"},
+		{"slot-owned", "each command that took effect, and each reply to a client, is about keys whose slots the shard owned at that log index"},
 		{"elapsed time", "the clock in a shard's replicated state, and the timer of its leader, count no more time than has passed by the fastest clock of a node"},
 		{"digest", "each node's state equals the state that a correct store outside the simulation has after the same log entries. Checked every ten seconds, at the end, and for snapshots that were sent or were on a disk that lost its power"},
 		{"stale reads", "a stale or bounded read returns the value at the log index that the replica reports for it"},

@@ -6,7 +6,7 @@ import "github.com/kvorum/kvorum/sim/tap"
 // test enough.
 type Probe struct {
 	ID, Line string
-	Rare     bool // it needs a detectable fault, which few seeds have
+	Rare     bool // it needs a fault that few seeds have
 }
 
 // Probes that campaigns are judged by.
@@ -23,6 +23,7 @@ func Probes() []Probe {
 		{ID: ProbeLoss, Line: "a node lost its power and data that was not synced"},
 		{ID: "write torn", Line: "a power loss left a write half done"},
 		{ID: "splits and moves have ended", Line: "shards had split, or nodes had come or gone, and after the last fault nothing was left to do"},
+		{ID: "lost node replaced", Line: "a node died for good, and at the end all shards had their replicas on other nodes", Rare: true},
 		{ID: "a node stays broken for good", Line: "a node was cut off, stopped or had a full disk until the end, so the others had to continue without it"},
 		{ID: "crash in recovery", Line: "a node lost its power while it was starting after a crash"},
 		{ID: "damage refused", Line: "a node found that its disk was damaged and refused to serve", Rare: true},

@@ -17,12 +17,7 @@ const convergenceTime = 30 * time.Second
 // applies all committed entries. Then every replica answers reads of every key, and every key can
 // be written.
 func (w *Simulation) recover() {
-	var alive []*Node
-	for _, n := range w.present() {
-		if !n.broken {
-			alive = append(alive, n)
-		}
-	}
+	alive := w.alive()
 	end := w.timeline.Now().Add(convergenceTime)
 	why := "nobody was asked"
 	for w.timeline.Now() < end && !w.stopped { // after a stop, the simulated time stands still

@@ -141,9 +141,6 @@ func Run(ctx context.Context, s *schedule.Schedule, o Options) *Result {
 	return r
 }
 
-// restoreIn: one run in this many begins with the restore of a backup.
-const restoreIn = 2
-
 // runFaults is the part of the run with clients and faults.
 func (w *Simulation) runFaults() {
 	draw := w.stream("start", 0)
@@ -160,11 +157,12 @@ func (w *Simulation) runFaults() {
 	clients := w.startClient(w.clientHost, w.endpoints(w.founders()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-seed", fmt.Sprint(w.Seed),
 		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes", fmt.Sprint(c.ValueBytes),
 		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(), "-for", time.Duration(w.Duration-c.Begin).String(),
-		"-backups", fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-restore=%v", w.Seed%restoreIn == 0))
+		"-backups", fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-restore=%v", c.Restore))
 	clients.machine.MemoryHash = w.memoryHash
 	var applications *client
-	if w.Seed%applicationsIn == 1 {
-		applications = w.startClient(w.clientHost, w.endpoints(w.founders()), "-action", "applications", "-seed", fmt.Sprint(w.Seed), "-for", time.Duration(w.Duration-c.Begin).String())
+	if c.Applications {
+		applications = w.startClient(w.clientHost, w.endpoints(w.founders()), "-action", "applications", "-seed", fmt.Sprint(w.Seed), "-for", time.Duration(w.Duration-c.Begin).String(),
+			"-catch-up", convergenceTime.String())
 	}
 	w.advance(end, nil)
 	w.nemesis.heal(w.coreOf())
@@ -187,17 +185,14 @@ func (w *Simulation) runFaults() {
 	clients.machine.Kill()
 }
 
-// applicationsIn: in one run in this many, there are also clients that use transactions, watches,
-// expiry and increments. None of them begins with a restore, which needs an empty cluster.
-const applicationsIn = 4
-
 // endApplications waits for the last requests of the applications, and reports what they found
-// wrong.
+// wrong. The last writes must succeed within convergenceTime, and watchers get as long to see them.
 func (w *Simulation) endApplications(a *client) {
-	w.advance(w.timeline.Now().Add(maxOperationTime), func() bool { return a.done })
+	const limit = 2 * (convergenceTime + maxOperationTime)
+	w.advance(w.timeline.Now().Add(limit), func() bool { return a.done })
 	switch {
 	case !a.done && !w.stopped:
-		w.fail("operations end", fmt.Sprintf("applications still wait %s after the last fault", maxOperationTime))
+		w.fail("operations end", fmt.Sprintf("applications still wait %s after the last fault", limit))
 	case a.code != 0:
 		w.fail("applications", a.lastOutput())
 	}

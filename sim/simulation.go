@@ -146,6 +146,11 @@ func (w *Simulation) present() (list []*Node) {
 	return list
 }
 
+// alive lists the nodes that were switched on and are not broken for good.
+func (w *Simulation) alive() []*Node {
+	return slices.DeleteFunc(w.present(), func(n *Node) bool { return n.broken })
+}
+
 // now is the simulated time since the start of the run.
 func (w *Simulation) now() time.Duration { return time.Duration(w.timeline.Now()) }
 

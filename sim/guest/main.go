@@ -22,7 +22,7 @@ func main() {
 	var c workload.Config
 	var endpoints, action string
 	var keys int
-	var life time.Duration
+	var life, catchUp time.Duration
 	flag.Uint64Var(&c.Seed, "seed", 0, "seed of the operations")
 	flag.IntVar(&c.Clients, "clients", 8, "number of clients")
 	flag.IntVar(&c.Bound, "bound", 0, "number of further clients that use only one endpoint each")
@@ -39,6 +39,7 @@ func main() {
 	flag.BoolVar(&c.Restore, "restore", false, "begin with a restore of some keys")
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&life, "for", time.Minute, "duration")
+	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
 	flag.StringVar(&action, "action", "", "run one action instead of operations: applications, read-all, write-all, transfer SHARD, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
@@ -48,13 +49,13 @@ func main() {
 	c.Endpoints, c.Keys = strings.Split(endpoints, ","), workload.DefaultKeys(keys)
 	ctx, cancel := context.WithTimeout(context.Background(), life)
 	defer cancel()
-	if err := run(ctx, c, action); err != nil {
+	if err := run(ctx, c, action, catchUp); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, c workload.Config, action string) error {
+func run(ctx context.Context, c workload.Config, action string, catchUp time.Duration) error {
 	r := &printer{}
 	name, rest, _ := strings.Cut(action, " ")
 	switch name {
@@ -63,7 +64,7 @@ func run(ctx context.Context, c workload.Config, action string) error {
 		err := workload.Run(ctx, c, r)
 		return errors.Join(err, r.wrong)
 	case "applications":
-		err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25}.Run(ctx)
+		err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25, CatchUp: catchUp}.Run(ctx)
 		return errors.Join(err, r.wrong)
 	case "read-all":
 		return workload.ReadAll(ctx, c, r)

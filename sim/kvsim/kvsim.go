@@ -133,6 +133,9 @@ type runFlags struct {
 	Nodes    *int          `help:"Number of nodes (default: the seed decides, usually 3)."`
 	Clients  int           `default:"8" help:"Number of clients (default ${default}). In two of three seeds, each node also has a client that uses only this node."`
 	Faults   string        `default:"swarm" help:"Faults, separated by commas (names: kvsim faults). swarm: each seed selects some; all: every fault that kvorum must tolerate; none (default ${default})."`
+
+	Grow         bool `help:"In every seed shards split, a node joins and replicas move, with crashes at the steps of this (default: in one seed in four of swarm)."`
+	Applications bool `help:"In every seed further clients use transactions, watches, locks and expiry, and none begins with a restore (default: in one seed in four)."`
 }
 
 // options returns the flags that were given, for commands that the user can copy.
@@ -153,14 +156,22 @@ func (w runFlags) options() string {
 	if w.Faults != "swarm" {
 		text += fmt.Sprintf(" --faults %q", w.Faults)
 	}
+	if w.Grow {
+		text += " --grow"
+	}
+	if w.Applications {
+		text += " --applications"
+	}
 	return text
 }
 
 func (w runFlags) defaults() (schedule.Defaults, error) {
-	d := schedule.Defaults{Duration: w.Duration, Clients: w.Clients}
+	d := schedule.Defaults{Duration: w.Duration, Clients: w.Clients, AlwaysGrow: w.Grow, Applications: w.Applications}
 	switch {
 	case w.Shards != nil && *w.Shards < 1 || w.Nodes != nil && *w.Nodes < 1 || w.Clients < 1:
 		return d, cli.Usagef("--shards, --nodes and --clients must be at least 1")
+	case w.Grow && w.Nodes != nil && *w.Nodes < 2:
+		return d, cli.Usagef("--grow needs at least 2 nodes: the log of a single node is not known")
 	case w.Duration < 5*time.Second:
 		return d, cli.Usagef("--duration %s is too short to elect a leader and do something: give at least 5s", w.Duration)
 	}

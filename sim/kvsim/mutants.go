@@ -24,20 +24,18 @@ type mutantsCmd struct {
 	AST      int    `name:"ast" placeholder:"N" help:"Instead of the patches, plant N bugs by rules, such as a changed comparison."`
 	ASTSeed  uint64 `name:"ast-seed" default:"1" help:"Seed that selects the bugs of --ast (default ${default})."`
 	Seeds    string `default:"1-1000" placeholder:"A-B" help:"Seeds to run for each patch (default ${default})."`
-	Shards   *int   `help:"Number of shards (default: chosen by the seed, mostly 1)."`
-	Faults   string `default:"swarm" help:"Faults, as for run (default ${default})."`
 	Quick    bool   `help:"Compile all patches into one program, and end each run at its first failure. A seed then gives another run than with --patch."`
 	Workers  int    `help:"Number of parallel runs (default: one per core)."`
 	Out      string `placeholder:"DIR" help:"Folder for the schedules that found a bug (default: they are not written). A folder that kvsim wrote before is replaced."`
 
 	Shrink time.Duration `help:"Time to spend on making each of these schedules shorter (default: do not try)."`
+
+	runFlags `embed:""`
 }
 
 // Run looks for the bug of each patch with the same settings and prints a table of the results.
 func (c *mutantsCmd) Run(p *program) error {
-	flags := defaultFlags()
-	flags.Shards, flags.Faults = c.Shards, c.Faults
-	campaign, err := many{c.Seeds, c.Workers, flags}.campaign()
+	campaign, err := many{c.Seeds, c.Workers, c.runFlags}.campaign()
 	if err != nil {
 		return err
 	}
@@ -167,11 +165,6 @@ func seedOf(k lab.HuntResult) string {
 		return "none"
 	}
 	return fmt.Sprintf("seed %d", *k.Seed)
-}
-
-// defaultFlags has the default values of the flags, which all patches are tested with.
-func defaultFlags() runFlags {
-	return runFlags{Duration: defaultDuration, Clients: 8, Faults: "swarm"}
 }
 
 func (c *mutantsCmd) list(p *program, root string) (list []mutants.Mutant, err error) {

@@ -88,6 +88,9 @@ func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 		d.Common, d.Creation = sim.CommonClasses(), sim.CreationClasses()
 		d.Rare, d.Grow = sim.ClassesOf(sim.Detectable), sim.DrawGrowth
 	}
+	if d.AlwaysGrow {
+		d.Grow = sim.DrawGrowth
+	}
 	d.Lasting = sim.LastingClasses()
 	return schedule.Draw(seed, d, sim.DrawFault)
 }

@@ -26,6 +26,10 @@ type Defaults struct {
 	// Grow, if not nil, returns the faults of a seed in which shards split, or nodes come and go.
 	// It also sets Schedule.Spares. One seed in growsIn has them.
 	Grow func(d *Drawer) []Fault
+	// every seed has the faults of Grow, and a spare node, so that replicas move
+	AlwaysGrow bool
+	// every seed has Workload.Applications; otherwise one in applicationsIn
+	Applications bool
 	// use all Classes in every seed; otherwise each seed has some of them
 	All bool
 }
@@ -44,20 +48,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	if s.Duration == 0 {
 		s.Duration = Duration(time.Minute)
 	}
-	s.Workload = Workload{Clients: cmp.Or(d.Clients, defaultClients), Keys: fewKeys(draw), Rate: float64(minRate + draw.IntN(maxRate-minRate+1)), ValueBytes: 64}
-	if draw.IntN(3) > 0 {
-		s.Workload.Bound = s.Nodes
-	}
-	if draw.IntN(4) == 0 {
-		s.Workload.ValueBytes = 4096
-	}
-	if draw.IntN(2) == 0 {
-		s.Workload.Tick = Duration([]time.Duration{30, 60, 90}[draw.IntN(3)] * time.Millisecond)
-	}
-	if seed%sharedIn == 0 {
-		// a pack needs several calls at the same time
-		s.Workload.Shared, s.Workload.Tick = true, Duration(200*time.Millisecond)
-	}
+	s.Workload = drawWorkload(draw, s, d)
 	if draw.IntN(3) == 0 {
 		s.Skew = (&Drawer{draw, s}).Between(100*time.Millisecond, time.Hour)
 	} else if wall := rand.New(rand.NewPCG(seed, 0x3a11)); wall.IntN(2) == 0 {
@@ -80,13 +71,42 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	if slices.Contains(d.Classes, newNode) {
 		s.Spares = 2
 	}
+	if d.AlwaysGrow {
+		s.Spares = max(s.Spares, 1)
+	}
 	s.Faults = faults(draw, s, d, fault)
-	if grows := rand.New(rand.NewPCG(seed, 0x96073)); d.Grow != nil && s.Nodes > 1 && grows.IntN(growsIn) == 0 {
+	if grows := rand.New(rand.NewPCG(seed, 0x96073)); d.Grow != nil && s.Nodes > 1 && (grows.IntN(growsIn) == 0 || d.AlwaysGrow) {
 		s.Faults = append(s.Faults, d.Grow(&Drawer{grows, s})...)
 		sortFaults(s.Faults)
 	}
 	return s
 }
+
+func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
+	w := Workload{Clients: cmp.Or(d.Clients, defaultClients), Keys: fewKeys(draw), Rate: float64(minRate + draw.IntN(maxRate-minRate+1)), ValueBytes: 64}
+	if draw.IntN(3) > 0 {
+		w.Bound = s.Nodes
+	}
+	if draw.IntN(4) == 0 {
+		w.ValueBytes = 4096
+	}
+	if draw.IntN(2) == 0 {
+		w.Tick = Duration([]time.Duration{30, 60, 90}[draw.IntN(3)] * time.Millisecond)
+	}
+	if s.Seed%sharedIn == 0 {
+		// a pack needs several calls at the same time
+		w.Shared, w.Tick = true, Duration(200*time.Millisecond)
+	}
+	w.Applications = d.Applications || s.Seed%applicationsIn == 1
+	w.Restore = !w.Applications && s.Seed%restoreIn == 0
+	return w
+}
+
+// One seed in this many has Workload.Applications, or Workload.Restore.
+const (
+	applicationsIn = 4
+	restoreIn      = 2
+)
 
 // sharedIn: in one seed in this many, the clients share one Go client.
 const sharedIn = 9
@@ -116,9 +136,8 @@ type clusterSize struct{ shards, nodes int }
 func fewKeys(draw *rand.Rand) int { return []int{1, 2, 2, 3, 3, 4, 6, 15}[draw.IntN(8)] }
 
 // drawClusterSize usually returns the smallest cluster that tolerates a failure. Larger ones take
-// more time, but are needed to test nodes with several replicas. Clusters of five nodes must be
-// asked for: when they move replicas, a node can read its clock without end, and the run stands
-// still.
+// more time, but are needed to test nodes with several replicas. Clusters that begin with five
+// nodes take still more time, so they must be asked for.
 func drawClusterSize(draw *rand.Rand) clusterSize {
 	switch draw.IntN(32) {
 	case 0, 1:

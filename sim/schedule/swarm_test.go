@@ -114,6 +114,28 @@ func TestScheduleIsReadAsWritten(t *testing.T) {
 	}
 }
 
+func TestSeedDecidesTheWorkloadOnlyInVersion2(t *testing.T) {
+	for text, want := range map[string][2]bool{
+		`{"version":2,"seed":5}`: {true, false}, `{"version":2,"seed":6}`: {false, true}, `{"version":2,"seed":7}`: {false, false},
+		`{"version":3,"seed":5}`: {false, false}, `{"version":3,"seed":6,"workload":{"applications":true}}`: {true, false},
+	} {
+		s, err := Read(bytes.NewBufferString(text))
+		if err != nil || s.Version != Version || [2]bool{s.Workload.Applications, s.Workload.Restore} != want {
+			t.Errorf("%s: %+v, %v; want applications and restore %v", text, s, err, want)
+		}
+	}
+}
+
+func TestEverySeedGrowsAndHasApplicationsIfAsked(t *testing.T) {
+	grow := func(*Drawer) []Fault { return []Fault{{ID: "split"}} }
+	for seed := range uint64(50) {
+		s := Draw(seed, Defaults{Grow: grow, AlwaysGrow: true, Applications: true}, someFault)
+		if len(s.Faults) != 1 || s.Spares == 0 || !s.Workload.Applications || s.Workload.Restore {
+			t.Errorf("seed %d: %+v", seed, s)
+		}
+	}
+}
+
 func TestDrawnNodesExist(t *testing.T) {
 	for seed := range uint64(200) {
 		s := Draw(seed, Defaults{Shards: 1 + int(seed%3), Nodes: 1 + 2*int(seed%3)}, someFault)
