@@ -49,7 +49,7 @@ func (r *Replica) routes() http.Handler {
 	m.Path(PathRegister).Handler(r.serve("register", http.MethodPost, r.serveRegister))
 	m.Path(PathLeader).Handler(r.serve("leader", http.MethodGet, r.serveLeader))
 	m.Path(PathTransaction).Handler(r.serve("transaction", http.MethodPost, r.serveTransaction))
-	m.Path(PathWatch).Handler(r.serve("watch", http.MethodPost, r.serveWatch))
+	m.Path(PathWatch).HandlerFunc(r.serveWatch)
 	m.Path(PathDeletePrefix).Handler(r.deletePrefixHandler())
 	r.backupRoutes(m)
 	r.splitRoutes(m)

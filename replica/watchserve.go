@@ -16,32 +16,41 @@ const PathWatch = "/v1/shard/watch"
 // positionInterval is how often a quiet stream gets a position, which shows that it is alive.
 const positionInterval = 5 * time.Second
 
-func (r *Replica) serveWatch(w http.ResponseWriter, req *http.Request) error {
-	var query WatchQuery
-	if err := httpapi.ReadJSON(w, req, r.opt.Budget, &query); err != nil {
-		return err
-	}
-	held := r.opt.Budget.Holder()
+// serveWatch holds a place among the requests in flight only until the watch has begun.
+func (r *Replica) serveWatch(w http.ResponseWriter, req *http.Request) {
+	start, held, queue := time.Now(), r.opt.Budget.Holder(), NewWatchQueue()
 	defer held.Close()
-	if err := httpapi.TakeMemory(held, httpapi.StreamBytes); err != nil {
+	var watching *Watching
+	err := httpapi.Serve(w, req, r.ids, r.limiter, http.MethodPost, func(w http.ResponseWriter, req *http.Request) (err error) {
+		var query WatchQuery
+		if err := httpapi.ReadJSON(w, req, r.opt.Budget, &query); err != nil {
+			return err
+		}
+		if err := httpapi.TakeMemory(held, httpapi.StreamBytes); err != nil {
+			return err
+		}
+		ctx, cancel := r.bounded(req)
+		defer cancel()
+		watching, err = r.Watch(ctx, query, queue.Push)
 		return err
+	})
+	r.finish(w, "watch", start, err)
+	if err == nil {
+		defer watching.Stop()
+		sendNews(w, req, watching, queue)
 	}
-	queue := NewWatchQueue()
-	ctx, cancel := r.bounded(req)
-	defer cancel()
-	watching, err := r.Watch(ctx, query, queue.Push)
-	if err != nil {
-		return err
-	}
-	defer watching.Stop()
+}
+
+// sendNews returns when the watch has ended, or the other node has disconnected.
+func sendNews(w http.ResponseWriter, req *http.Request, watching *Watching, queue *WatchQueue) {
 	stream := httpapi.NewStream(w)
 	for {
 		if stream.Flush() != nil {
-			return nil // the other node has disconnected
+			return
 		}
 		news, ok := queue.Wait(req.Context().Done(), positionInterval)
 		if !ok {
-			return nil
+			return
 		}
 		if len(news) == 0 {
 			watching.TellPosition()
@@ -50,7 +59,7 @@ func (r *Replica) serveWatch(w http.ResponseWriter, req *http.Request) error {
 		for i := range news {
 			if stream.Line(&news[i]) != nil || news[i].Err != nil {
 				_ = stream.Flush()
-				return nil
+				return
 			}
 		}
 	}

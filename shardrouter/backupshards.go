@@ -108,7 +108,7 @@ func (r *Router) openPart(ctx context.Context, shard uint32) (backupPart, error)
 }
 
 func (p *backupPart) openRemote(ctx context.Context, r *Router, to target) error {
-	stream, _, err := r.openLines(ctx, to, call{method: http.MethodGet, header: http.Header{}, url: url.URL{Path: replica.PathBackup}})
+	stream, _, err := r.openLines(ctx, to, call{pool: poolOfRows, method: http.MethodGet, header: http.Header{}, url: url.URL{Path: replica.PathBackup}})
 	if err != nil {
 		return err
 	}

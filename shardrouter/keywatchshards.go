@@ -3,6 +3,7 @@ package shardrouter
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 
@@ -37,11 +38,18 @@ func (k *keyWatch) open(ctx context.Context) error {
 func (k *keyWatch) openShard(ctx context.Context, shard uint32, query replica.WatchQuery) error {
 	var gap error
 	gaps, replicas := 0, len(k.router.targets(shard))
+	full := map[string]bool{} // nodes to which no connection is left
 	err := k.router.read(ctx, shard, false, func(ctx context.Context, to target) error {
 		watching, err := k.openAt(ctx, to, query)
 		if err == nil {
 			k.shards = append(k.shards, watching)
 			return nil
+		}
+		if errors.Is(err, errWatchesFull) {
+			if full[to.node] = true; len(full) < replicas {
+				return wire.Errorf(wire.CodeNotReady, "%v: %v", to, err)
+			}
+			return wire.Errorf(wire.CodeOverloaded, "this node has no replica of shard %d, and no connection left for one more watch there: watch at a node that has a replica, or try again later", shard)
 		}
 		if wire.AsError(err).Code != wire.CodeWatchGap {
 			return err
@@ -68,8 +76,13 @@ func (k *keyWatch) openAt(ctx context.Context, to target, query replica.WatchQue
 	if err != nil {
 		return shardWatch{}, err
 	}
-	stream, _, err := k.router.openLines(ctx, to, call{method: http.MethodPost, header: http.Header{}, body: body, headerTimeout: k.router.cfg.ReadAttempt, url: url.URL{Path: replica.PathWatch}})
+	if !k.router.watches.enter(to.node) {
+		return shardWatch{}, errWatchesFull
+	}
+	stream, _, err := k.router.openLines(ctx, to, call{pool: poolOfWatches, method: http.MethodPost, header: http.Header{}, body: body,
+		headerTimeout: k.router.cfg.ReadAttempt, url: url.URL{Path: replica.PathWatch}})
 	if err != nil {
+		k.router.watches.leave(to.node)
 		return shardWatch{}, err
 	}
 	k.reading.Go(func() { passOnNews(stream, push) })
@@ -118,6 +131,7 @@ func (k *keyWatch) close() {
 	for _, shard := range k.shards {
 		if shard.remote != nil {
 			shard.remote.close()
+			k.router.watches.leave(shard.remote.from.node)
 		}
 	}
 	k.shards = nil

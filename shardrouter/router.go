@@ -120,13 +120,14 @@ func setDefault[T int64 | time.Duration](field *T, value T) {
 // Router is the public API of a node, or of a standalone router. Its handlers join all goroutines
 // that they start, except those of forwardGroups. What goes on between requests runs in Run.
 type Router struct {
-	cfg       Config
-	log       *slog.Logger
-	limiter   *httpapi.Limiter
-	ids       *httpapi.RequestIDs
-	metrics   *metrics
-	transport *http.Transport
-	groups    forwardGroups
+	cfg        Config
+	log        *slog.Logger
+	limiter    *httpapi.Limiter
+	ids        *httpapi.RequestIDs
+	metrics    *metrics
+	transports [poolCount]*http.Transport
+	watches    remoteWatches
+	groups     forwardGroups
 	directory
 	auth         authentication
 	clusterID    atomic.Pointer[string] // see SetCluster
@@ -164,7 +165,10 @@ func New(cfg Config) *Router {
 	r.leaders.init()
 	r.unresponsive.init()
 	r.groups.send, r.groups.queues = r.sendWrites, map[target]*forwardQueue{}
-	r.transport = newTransport(r.identity, cfg.Security, cfg.Dial)
+	first := newTransport(r.identity, cfg.Security, cfg.Dial)
+	for pool := range r.transports {
+		r.transports[pool] = first.Clone() // all share its limit of handshakes
+	}
 	r.metrics = newMetrics(cfg.Registerer, r)
 	r.hosts = newHostRule(cfg.AllowedHosts, cfg.OwnHosts)
 	r.hosts.everywhere = r.hosts.everywhere || cfg.HostsEverywhere

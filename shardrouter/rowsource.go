@@ -75,7 +75,7 @@ func (r *Router) openRemoteRows(ctx context.Context, to target, query replica.Ro
 	if len(query.Session) > 0 {
 		header[wire.HeaderSession] = []string{query.Session.String()}
 	}
-	stream, seen, err := r.openLines(ctx, to, call{method: http.MethodGet, header: header, headerTimeout: r.cfg.ReadAttempt,
+	stream, seen, err := r.openLines(ctx, to, call{pool: poolOfRows, method: http.MethodGet, header: header, headerTimeout: r.cfg.ReadAttempt,
 		url: url.URL{Path: replica.PathRows, RawQuery: values.Encode()}})
 	if err != nil {
 		return nil, nil, err

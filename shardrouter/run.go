@@ -40,7 +40,9 @@ func (r *Router) Run(ctx context.Context) error {
 		running.Go(func() { r.keepTimingFindings(ctx) })
 	}
 	running.Wait()
-	r.transport.CloseIdleConnections()
+	for _, transport := range r.transports {
+		transport.CloseIdleConnections()
+	}
 	return nil
 }
 

@@ -31,7 +31,7 @@ type target struct {
 	isNode  bool             // the node itself is meant, not its replica of the shard
 }
 
-// Bounds of the connections to one node. Beyond them requests wait, unsent.
+// Bounds of the connections to one node, in each pool. Beyond them requests wait, unsent.
 const (
 	maxConnections     = 1024
 	maxIdleConnections = 256
@@ -136,6 +136,7 @@ type call struct {
 	body          []byte
 	lines         [][]byte      // in place of body, each without its newline
 	headerTimeout time.Duration // for the reply to begin; 0: as long as the context
+	pool          pool
 }
 
 // send sends a call to a node. ctx bounds the wait for the reply's headers. The body may then take
@@ -147,7 +148,7 @@ func (r *Router) send(ctx context.Context, to target, c call) (*http.Response, e
 	stopFollowing := context.AfterFunc(ctx, func() { cancel(ctx.Err()) })
 	silence := watchdog.New(c.headerTimeout, cancel)
 	silence.Start()
-	response, err := r.transport.RoundTrip(c.request(work, to))
+	response, err := r.transports[c.pool].RoundTrip(c.request(work, to))
 	silence.Stop()
 	ctxEnded := !stopFollowing()
 	if err == nil && !ctxEnded {
