@@ -3,7 +3,9 @@ package raftstore
 import (
 	"bytes"
 	"errors"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -195,4 +197,22 @@ func TestDamagedEntryIsRefused(t *testing.T) {
 	f.mustRefuse("log entry 10 is damaged", "not found")
 	change(func(logs *bolt.Bucket) error { return logs.Put(key, whole) })
 	f.mustOpen()
+}
+
+// TestLogCacheKeepsNoMoreThanItCounts: the entry of a leader is a field of raft's future.
+func TestLogCacheKeepsNoMoreThanItCounts(t *testing.T) {
+	type future struct {
+		entry   raft.Log
+		results [1 << 10]byte
+	}
+	c, f := newLogCache(1<<20), &future{entry: raft.Log{Index: 1, Data: make([]byte, 10, 1000)}}
+	c.add([]*raft.Log{&f.entry})
+	results := weak.Make(&f.results)
+	runtime.GC()
+	if results.Value() != nil {
+		t.Error("the cache keeps the results of the entry")
+	}
+	if c.size() != 1000+EntryOverhead {
+		t.Errorf("%d bytes are counted for a buffer of 1000", c.size())
+	}
 }

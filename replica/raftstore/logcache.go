@@ -33,7 +33,9 @@ func (c *logCache) add(logs []*raft.Log) {
 		if n := len(c.mu.entries); n > c.mu.head && c.mu.entries[n-1].Index+1 != l.Index {
 			c.reset()
 		}
-		c.mu.entries = append(c.mu.entries, l)
+		// On a leader l is a field of raft's future, which also has the results of all writes.
+		own := *l
+		c.mu.entries = append(c.mu.entries, &own)
 		c.bytes.Add(cost(l))
 	}
 	for c.bytes.Load() > c.limit && c.mu.head < len(c.mu.entries) {
@@ -69,4 +71,5 @@ func (c *logCache) reset() { c.mu.entries, c.mu.head = nil, 0; c.bytes.Store(0) 
 
 func (c *logCache) size() uint64 { return c.bytes.Load() }
 
-func cost(l *raft.Log) uint64 { return uint64(len(l.Data)+len(l.Extensions)) + EntryOverhead }
+// cost counts capacity: a leader encodes an entry into a buffer that may be twice as large.
+func cost(l *raft.Log) uint64 { return uint64(cap(l.Data)+cap(l.Extensions)) + EntryOverhead }
