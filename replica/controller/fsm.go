@@ -112,7 +112,7 @@ type fsmSnapshot struct {
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.view.WriteSnapshot(sink); err != nil {
+	if err := s.view.WriteSnapshot(&pacedWriter{to: sink, isBusy: s.c.fsm.isBusy, began: time.Now()}); err != nil {
 		_ = sink.Cancel() // the first error is the one to tell
 		return err
 	}

@@ -51,7 +51,7 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	if err := syncFolder(folder); err != nil {
 		return nil, errors.Join(fmt.Errorf("make the snapshot's files durable: %w", err), sink.Cancel())
 	}
-	return sink, nil
+	return &syncingSink{SnapshotSink: sink, path: filepath.Join(folder, "state.bin")}, nil
 }
 
 // checkOrder refuses a snapshot with more entries but an earlier term than the newest one, and the
