@@ -91,7 +91,7 @@ func (t *transaction) run(ctx context.Context) (wire.TransactionReply, error) {
 	retry := newTransactionRetry(t.router)
 	for {
 		news := t.router.tableChanged() // before routing: a change in between is not missed
-		parts := t.parts()
+		parts := t.participants()
 		var reply wire.TransactionReply
 		var err error
 		if len(parts) == 1 {
@@ -115,7 +115,7 @@ func (t *transaction) command(kind store.CommandKind, with store.Transaction) st
 	return c
 }
 
-func (t *transaction) inOneShard(ctx context.Context, in *transactionPart) (wire.TransactionReply, error) {
+func (t *transaction) inOneShard(ctx context.Context, in *participant) (wire.TransactionReply, error) {
 	step, err := t.router.step(ctx, in.shard, t.command(store.CommandTransact, t.whole))
 	if err != nil {
 		return wire.TransactionReply{}, err

@@ -140,7 +140,9 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 			})
 		}
 		reading.Wait()
-		t.Logf("decision %d: read after %v", decision, time.Since(start))
+		if waited := time.Since(start); waited > 2*time.Second { // virtual time
+			t.Errorf("decision %d: reads waited for %v", decision, waited)
+		}
 	}
 }
 

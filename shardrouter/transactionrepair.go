@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// transactionAge is how old a lock or decision is before others than the node that carries out
-	// the transaction look after it.
+	// transactionAge is the age at which a shard's leader takes over a lock or decision.
 	transactionAge      = time.Second
 	transactionInterval = 500 * time.Millisecond
 	// repairTimeout bounds one attempt to end a transaction. The next one may find another leader.
@@ -137,6 +136,10 @@ type finishedTransaction struct {
 // removed later, by keepTransactions.
 const maxFinished = 1024
 
+// forgetDelay lets the removals of many decisions share a log entry. It is far below
+// transactionAge.
+const forgetDelay = 50 * time.Millisecond
+
 // forgetLater has a decision removed, without keeping the client waiting.
 func (r *Router) forgetLater(id store.TransactionID, home []byte) {
 	select {
@@ -150,6 +153,9 @@ func (r *Router) forgetFinished(ctx context.Context) {
 	for {
 		select {
 		case first := <-r.finished:
+			if len(r.finished) < maxFinished/8 { // else they come fast enough
+				sleep(ctx, forgetDelay)
+			}
 			var forgetting sync.WaitGroup
 			forgetting.Go(func() { r.forget(ctx, first.id, first.home) })
 			for range len(r.finished) { // nobody else receives

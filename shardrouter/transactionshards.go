@@ -17,8 +17,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// transactionPart is what one shard has of a transaction.
-type transactionPart struct {
+// participant is a shard that has keys of a transaction, with their comparisons and operations.
+type participant struct {
 	shard uint32
 	store.Transaction
 	all [][]byte // keys of the transaction in this shard
@@ -28,13 +28,13 @@ type transactionPart struct {
 	err            error
 }
 
-// parts divides the transaction by shards; the first one has the home key.
-func (t *transaction) parts() (parts []*transactionPart) {
-	routing, at := t.router.routing(), map[uint32]*transactionPart{}
-	of := func(key []byte) *transactionPart {
+// participants divides the transaction by shards; the first one has the home key.
+func (t *transaction) participants() (parts []*participant) {
+	routing, at := t.router.routing(), map[uint32]*participant{}
+	of := func(key []byte) *participant {
 		shard, _ := routing.shardOf(key) // the table is known
 		if at[shard] == nil {
-			at[shard] = &transactionPart{shard: shard}
+			at[shard] = &participant{shard: shard}
 			parts = append(parts, at[shard])
 		}
 		return at[shard]
@@ -60,7 +60,7 @@ func (t *transaction) parts() (parts []*transactionPart) {
 }
 
 // acrossShards makes one attempt: it locks all keys, decides, and finishes.
-func (t *transaction) acrossShards(ctx context.Context, parts []*transactionPart) (wire.TransactionReply, error) {
+func (t *transaction) acrossShards(ctx context.Context, parts []*participant) (wire.TransactionReply, error) {
 	var id store.TransactionID
 	_, _ = rand.Read(id[:]) // never fails
 	for _, p := range parts {
@@ -74,7 +74,7 @@ func (t *transaction) acrossShards(ctx context.Context, parts []*transactionPart
 	}
 	decision, refused := decide(asked)
 	if refused == nil {
-		refused = t.settle(ctx, parts[0].shard, id, decision)
+		refused = t.storeDecision(ctx, parts[0].shard, id, decision)
 	}
 	if refused != nil {
 		var unknown *undecidedError
@@ -101,7 +101,7 @@ func (t *transaction) acrossShards(ctx context.Context, parts []*transactionPart
 
 // lockAtOnce locks the keys in all shards at the same time. It does not wait for those that others
 // hold.
-func (t *transaction) lockAtOnce(ctx context.Context, parts []*transactionPart) {
+func (t *transaction) lockAtOnce(ctx context.Context, parts []*participant) {
 	var running sync.WaitGroup
 	for _, p := range parts {
 		running.Go(func() { p.step, p.err = t.router.step(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction)) })
@@ -111,11 +111,11 @@ func (t *transaction) lockAtOnce(ctx context.Context, parts []*transactionPart) 
 
 // lockInOrder locks the keys in one shard after the other, by number, and waits for those that
 // others hold. As all have the same order, no two wait for each other. It ends at the first shard
-// that refuses, and returns the parts of the shards that it has asked.
-func (t *transaction) lockInOrder(ctx context.Context, parts []*transactionPart) (asked []*transactionPart) {
-	byShard := slices.SortedFunc(slices.Values(parts), func(a, b *transactionPart) int { return cmp.Compare(a.shard, b.shard) })
+// that refuses, and returns those that it has asked.
+func (t *transaction) lockInOrder(ctx context.Context, parts []*participant) (asked []*participant) {
+	byShard := slices.SortedFunc(slices.Values(parts), func(a, b *participant) int { return cmp.Compare(a.shard, b.shard) })
 	for i, p := range byShard {
-		p.step, p.err = t.router.patientStep(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), true)
+		p.step, p.err = t.router.stepWaiting(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), true)
 		if p.err != nil || p.step.Result.Transaction == nil {
 			return byShard[:i+1]
 		}
@@ -124,7 +124,7 @@ func (t *transaction) lockInOrder(ctx context.Context, parts []*transactionPart)
 }
 
 // mayBeLocked are the keys that the transaction may hold after its first step.
-func mayBeLocked(parts []*transactionPart) (keys [][]byte) {
+func mayBeLocked(parts []*participant) (keys [][]byte) {
 	for _, p := range parts {
 		refused := p.err != nil && wire.AsError(finalError(p.err)).Outcome() == wire.NotApplied
 		if !refused && (p.err != nil || p.step.Result.Transaction != nil) {
@@ -143,8 +143,8 @@ func (*replayedTransaction) Error() string { return "the transaction was execute
 // undecidedError means that nobody knows yet whether the transaction is executed.
 type undecidedError struct{ error }
 
-// decide says what the shards' answers come to, or why the transaction can't be executed.
-func decide(parts []*transactionPart) (store.Decision, error) {
+// decide returns the decision that follows from the shards' answers, or why there can be none.
+func decide(parts []*participant) (store.Decision, error) {
 	decision := store.ExecuteThen
 	for _, p := range parts {
 		result := p.step.Result
@@ -198,8 +198,8 @@ func errTransactionConflict() error {
 	return replica.Refusal(store.Result{Code: store.Aborted})
 }
 
-// settle has the shard of the home key decide. A nil error means that this decision counts.
-func (t *transaction) settle(ctx context.Context, home uint32, id store.TransactionID, d store.Decision) error {
+// storeDecision has the shard of the home key decide. A nil error means that this decision counts.
+func (t *transaction) storeDecision(ctx context.Context, home uint32, id store.TransactionID, d store.Decision) error {
 	step, err := t.router.step(ctx, home, t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}))
 	if err != nil {
 		if wire.AsError(finalError(err)).Outcome() == wire.NotApplied {
@@ -225,11 +225,11 @@ func (t *transaction) settle(ctx context.Context, home uint32, id store.Transact
 
 // step has the leader of a shard carry out one command of a transaction.
 func (r *Router) step(ctx context.Context, shard uint32, c store.Command) (replica.TransactionStep, error) {
-	return r.patientStep(ctx, shard, c, false)
+	return r.stepWaiting(ctx, shard, c, false)
 }
 
-// patientStep is step; waits says whether it waits for keys that others hold.
-func (r *Router) patientStep(ctx context.Context, shard uint32, c store.Command, waits bool) (step replica.TransactionStep, err error) {
+// stepWaiting is step; waits says whether it waits for keys that others hold.
+func (r *Router) stepWaiting(ctx context.Context, shard uint32, c store.Command, waits bool) (step replica.TransactionStep, err error) {
 	path := replica.PathTransaction
 	if waits {
 		path += "?waits"
@@ -335,7 +335,7 @@ func (r *Router) finishTransaction(ctx context.Context, id store.TransactionID, 
 
 // merge puts the results of all shards into the order of the request. What was read is from the
 // time when the keys were locked; revisions are from when they were finished.
-func (t *transaction) merge(parts []*transactionPart, d store.Decision, finished finishedKeys) *store.TransactionResult {
+func (t *transaction) merge(parts []*participant, d store.Decision, finished finishedKeys) *store.TransactionResult {
 	done := &store.TransactionResult{Decision: d, Then: make([]store.OperationResult, len(t.whole.Then)), Else: make([]store.OperationResult, len(t.whole.Else))}
 	operations := done.Then
 	if d == store.ExecuteElse {

@@ -81,7 +81,7 @@ func (m *Machine) write(c *Command) Result {
 	}
 	switch {
 	case c.Kind == CommandDecide:
-		return m.settle(c, r)
+		return m.decideOnce(c, r)
 	case c.Kind == CommandForget:
 		return m.forgetDecision(c, r)
 	case c.Kind == CommandTransact && !m.mayLock(c.Transaction, &r):

@@ -154,9 +154,9 @@ func writeOf(list []Command, key []byte) *Command {
 	return nil
 }
 
-// settle executes CommandDecide. Only the first decision of a transaction counts, and only while
-// its home key is locked. Without that lock nothing more of it can be executed.
-func (m *Machine) settle(c *Command, r Result) Result {
+// decideOnce executes CommandDecide. Only the first decision of a transaction counts, and only
+// while its home key is locked. Without that lock nothing more of it can be executed.
+func (m *Machine) decideOnce(c *Command, r Result) Result {
 	t, s := c.Transaction, &m.state.slots[r.Slot]
 	if decided := s.decisions.get(t.ID[:]); decided != nil {
 		d, keys, _ := decodeDecision(decided.value())

@@ -4,8 +4,8 @@ package store
 // keys may be in several shards (minitransactions: Aguilera et al., Sinfonia, SOSP 2007):
 //   - CommandTransact does all of it in one entry, if one shard owns all keys.
 //   - CommandPrepare compares in one shard, and locks all keys that the transaction names there.
-//   - CommandDecide, at the shard of the home key, settles what is done. The home key is the first
-//     one of the transaction. The first decision counts. Whoever meets an old lock may settle that
+//   - CommandDecide, at the shard of the home key, decides what is done. The home key is the first
+//     one of the transaction. The first decision counts. Whoever meets an old lock may decide that
 //     nothing is done.
 //   - CommandFinish in each shard executes the operations for the locked keys, and unlocks them.
 //   - CommandForget removes the decision when all keys are finished.
