@@ -72,6 +72,11 @@ func (d side) throughLibrary() side {
 	return d
 }
 
+func (d side) atAnyNode() side {
+	d.anyNode = true
+	return d
+}
+
 func (d side) while(beside disturbance) side {
 	d.beside = beside
 	return d
@@ -80,15 +85,15 @@ func (d side) while(beside disturbance) side {
 func (o *options) scenarios() []scenario {
 	reads, large := o.side(load.Get, 16), o.side(load.Put, 64).withKeys(o.sizes.ManyKeys)
 	return []scenario{
-		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "wal", "log")},
-		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "bare")},
-		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "bare")},
+		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
+		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
+		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
 		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare")},
 		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare")},
 		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal")},
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
 		{"batch", inShortRounds, slices.Concat(
-			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log"))},
+			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log"))},
 		o.shardScenario(64), o.shardScenario(256),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum"), reads.while(writersSaturate).on("kvorum", "etcd"))},
@@ -105,19 +110,19 @@ func (o *options) shardScenario(clients int) scenario {
 	one := o.side(load.Put, clients)
 	three := one.as("3-shards")
 	three.shards = 3
-	forwarded := three.as("forwarded")
-	forwarded.anyNode = true
+	forwarded := three.atAnyNode().as("forwarded")
 	return scenario{fmt.Sprint("shards-", clients), inShortRounds,
 		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"))}
 }
 
-// overloadScenario looks for the peak with a twelfth and a third of the clients.
+// overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all
+// nodes, as behind a load balancer: with 20,000 open files a node takes 6,480 from one address.
 func (o *options) overloadScenario() scenario {
 	var sides []side
 	for _, clients := range []int{o.sizes.ManyClients / 12, o.sizes.ManyClients / 3} {
-		sides = append(sides, o.side(load.Put, clients).as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
+		sides = append(sides, o.side(load.Put, clients).atAnyNode().as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
 	}
-	return scenario{"overload", inLongRounds, append(sides, o.side(load.Put, o.sizes.ManyClients).on("kvorum", "etcd")...)}
+	return scenario{"overload", inLongRounds, append(sides, o.side(load.Put, o.sizes.ManyClients).atAnyNode().on("kvorum", "etcd")...)}
 }
 
 func (o *options) keyScenario(exponent int) scenario {

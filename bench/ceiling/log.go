@@ -23,8 +23,11 @@ const (
 	entriesInFlight = 2
 )
 
+// frontEnd serves clients, and passes their records on.
+type frontEnd func(clients net.Listener, waiting chan<- *record) error
+
 // serveLogs runs this node's member of each Raft group. Node n leads group n.
-func serveLogs(folder string, node int, groups []string) error {
+func serveLogs(folder string, node int, groups []string, serve frontEnd) error {
 	failed := make(chan error)
 	for group, list := range groups {
 		addresses := strings.Split(list, ",")
@@ -33,7 +36,7 @@ func serveLogs(folder string, node int, groups []string) error {
 			return err
 		}
 		if group == node {
-			go func() { failed <- lead(member, addresses[0]) }()
+			go func() { failed <- lead(member, addresses[0], serve) }()
 		}
 	}
 	return <-failed
@@ -78,7 +81,7 @@ type record struct {
 }
 
 // lead listens only once the member is elected: that tells bench that the group is ready.
-func lead(member *raft.Raft, address string) error {
+func lead(member *raft.Raft, address string, serve frontEnd) error {
 	for !<-member.LeaderCh() {
 	}
 	listener, err := net.Listen("tcp", address)
@@ -87,6 +90,10 @@ func lead(member *raft.Raft, address string) error {
 	}
 	waiting := make(chan *record, 1<<14)
 	go commitInGroups(member, waiting)
+	return serve(listener, waiting)
+}
+
+func serveSockets(listener net.Listener, waiting chan<- *record) error {
 	for {
 		c, err := listener.Accept()
 		if err != nil {

@@ -3,6 +3,7 @@
 //
 //	ceiling http ADDRESS
 //	ceiling log FOLDER NODE GROUP...
+//	ceiling http-log FOLDER NODE GROUP...
 //
 // NODE is 0, 1 or 2. A GROUP is four addresses with commas between: one for clients, then those of
 // the three nodes.
@@ -21,12 +22,16 @@ func run(args []string) error {
 	switch {
 	case len(args) == 2 && args[0] == "http":
 		return serveMap(args[1])
-	case len(args) >= 4 && args[0] == "log":
+	case len(args) >= 4 && (args[0] == "log" || args[0] == "http-log"):
 		node, err := strconv.Atoi(args[2])
 		if err != nil {
 			return err
 		}
-		return serveLogs(args[1], node, args[3:])
+		serve := serveSockets
+		if args[0] == "http-log" {
+			serve = serveLogByHTTP
+		}
+		return serveLogs(args[1], node, args[3:], serve)
 	}
-	return errors.New("usage: ceiling http ADDRESS, or ceiling log FOLDER NODE GROUP [GROUP GROUP]")
+	return errors.New("usage: ceiling http ADDRESS, or ceiling log|http-log FOLDER NODE GROUP [GROUP GROUP]")
 }

@@ -83,7 +83,12 @@ func BareHTTP(program string) System {
 }
 
 // BareLog is three processes of the program ceiling, with 1 to 3 Raft groups.
-func BareLog(program string, groups int) System {
+func BareLog(program string, groups int) System { return bareLog(program, "log", groups, driver.Log) }
+
+// BareHTTPLog is BareLog with one group, behind gorilla/mux.
+func BareHTTPLog(program string) System { return bareLog(program, "http-log", 1, driver.HTTPLog) }
+
+func bareLog(program, command string, groups int, open driver.Open) System {
 	return func(_ context.Context, c *Cluster) error {
 		addresses := freeAddresses(replicas)
 		var lists []string
@@ -95,9 +100,9 @@ func BareLog(program string, groups int) System {
 			if err := os.Mkdir(folder, 0o700); err != nil {
 				return err
 			}
-			c.add(address, append([]string{program, "log", folder, strconv.Itoa(i)}, lists...)...)
+			c.add(address, append([]string{program, command, folder, strconv.Itoa(i)}, lists...)...)
 		}
-		c.servesAt(driver.Log, addresses[:groups]...)
+		c.servesAt(open, addresses[:groups]...)
 		return nil
 	}
 }

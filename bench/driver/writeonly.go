@@ -23,6 +23,15 @@ func appendRecord(to []byte, pairs []load.Pair) []byte {
 	return to
 }
 
+// HTTPLog sends puts as HTTP does, to a server that keeps no values.
+func HTTPLog(target Target, clients int) (*Pool, error) {
+	return socketPool(target, clients, func(s *sockets) load.Client { return httpWriteOnly{&httpClient{sockets: s}} }), nil
+}
+
+type httpWriteOnly struct{ *httpClient }
+
+func (httpWriteOnly) Get(context.Context, []byte) ([]byte, error) { return nil, errors.ErrUnsupported }
+
 // Redis sends puts as MSET.
 func Redis(target Target, clients int) (*Pool, error) {
 	return socketPool(target, clients, func(s *sockets) load.Client { return writeOnly{s, appendMSET} }), nil

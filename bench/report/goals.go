@@ -33,18 +33,19 @@ var (
 	etcd     = reference{"etcd", "etcd"}
 	bareHTTP = reference{"bare", "bare server"}
 	bareLog  = reference{"log", "bare log"}
+	httpLog  = reference{"http-log", "bare server on bare log"}
 )
 
 func speedRows() []row {
 	rows := []row{
 		{"put, 1 client: median", "put-1", "", Median, etcd, atMost(1)},
-		{"put, 1 client: median", "put-1", "", Median, bareLog, goal{}},
+		{"put, 1 client: median", "put-1", "", Median, httpLog, goal{}},
 	}
 	for _, n := range []string{"64", "256"} {
 		title, scenario := "put, "+n+" clients", "put-"+n
 		rows = append(rows,
 			row{title, scenario, "", Rate, etcd, atLeast(2)},
-			row{title, scenario, "", Rate, bareLog, goal{}},
+			row{title, scenario, "", Rate, httpLog, goal{}},
 			row{title + ": p99", scenario, "", P99, etcd, atMost(0.5)},
 			row{title + ": servers' CPU for one", scenario, "", ServerCPU, etcd, atMost(0.4)})
 	}

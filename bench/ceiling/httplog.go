@@ -1,0 +1,38 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/gorilla/mux"
+)
+
+// serveLogByHTTP answers puts like kvorum, when their bodies are committed. It keeps no values.
+func serveLogByHTTP(listener net.Listener, waiting chan<- *record) error {
+	commit := func(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
+		body = make([]byte, max(0, r.ContentLength))
+		_, err := io.ReadFull(r.Body, body)
+		if err == nil {
+			committed := make(chan error, 1)
+			waiting <- &record{content: body, committed: committed}
+			err = <-committed
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return nil, false
+		}
+		w.Header().Set("Kvorum-Outcome", "applied")
+		return body, true
+	}
+	router := mux.NewRouter()
+	router.HandleFunc("/v1/kv/{key}", func(w http.ResponseWriter, r *http.Request) { commit(w, r) }).Methods(http.MethodPut)
+	router.HandleFunc("/v1/batch", func(w http.ResponseWriter, r *http.Request) {
+		if body, ok := commit(w, r); ok {
+			_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", bytes.Count(body, []byte("\n"))))
+		}
+	}).Methods(http.MethodPost)
+	return http.Serve(listener, router)
+}
