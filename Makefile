@@ -21,7 +21,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
+.PHONY: audit grow probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -131,6 +131,10 @@ bench-keys: ## latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and 
 
 bench-security: ## what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
 	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./node
+
+bench-applications: ## transactions against puts, a million keys that expire at once, 10,000 watchers (2 minutes)
+	$(GO) test -run '^$$' -bench '^Benchmark(TransactionLatency|Watchers)$$' -benchtime 30x ./node
+	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./node
 
 microbench: ## the benchmarks of all packages; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
