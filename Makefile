@@ -1,5 +1,4 @@
 # make check is what to run before a commit; .ci/run is what must pass.
-# Word for word the same commands work without make: each target is one or two lines.
 
 GO       ?= go
 FUZZTIME ?= 10s
@@ -32,7 +31,7 @@ build: ## all programs, into bin/
 
 check: fmt vet staticcheck test ## all but the slow ones: fmt, vet, staticcheck, test
 
-fmt: ## fail if a file is not as gofmt would write it (gofmt -w . mends that)
+fmt: ## fail if a file is not as gofmt would write it (gofmt -w . fixes that)
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not formatted:"; echo "$$unformatted"; exit 1; fi
 
 vet:
@@ -64,7 +63,7 @@ test-wasmtime: ## both engines must give the same runs, bit for bit (needs a C c
 	$(wasmtime) vet ./...
 	$(wasmtime) test ./... -skip '^TestEveryProbeIsReached$$' $(TESTFLAGS)
 
-probes-reached: ## does every rare situation still occur? Up to an hour, until make probes has run for nodes that hold all shards
+probes-reached: ## does every rare situation still occur? (up to an hour)
 	$(wasmtime) test . -run '^TestEveryProbeIsReached$$' -v -timeout 2h
 
 probes: ## save again which seeds reach which rare situation, for a test: make probes SEEDS=1-100
@@ -89,12 +88,12 @@ grow: ## what clients notice while a cluster grows, shrinks, heals and restarts,
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --kvorum bin/kvorum --keys 1000000 --clients 64 --many-clients 1024 --baseline 20s --runs 10 $(GROW)
 
-jepsen-again: ## jepsen-lite must find out a router and a HAProxy that send writes again (minutes, and luck: up to three seeds)
+jepsen-again: ## jepsen-lite must detect a router and an HAProxy that repeat writes (minutes; tries up to three seeds)
 	$(GO) test -tags again -count 1 -v -timeout 20m -run RepeatedWrites ./cmd/jepsen-lite
 
-# Six fresh clusters: both methods judge each run whole, and none needs more memory than its own history. A run that is not good
-# ends nothing: sum gives the exit code, also if one left no result.
-soak: ## an hour of it: four times all families but disk, twice that one and some more; ends with one table. SOAK=1m for six minutes, JEPSEN= for flags
+# Six new clusters, so that both methods can check each run completely. A failed run does not stop
+# the others: sum sets the exit code, also if a run left no result.
+soak: ## an hour of jepsen-lite: four runs with all faults but disk and grow, two with disk faults; ends with one table. SOAK=1m for six minutes, JEPSEN= for flags
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-soak; mkdir jepsen-lite-soak; for n in 1 2 3 4 5 6; do \
 		case $$n in 3|6) nemesis=$(DISKS);; *) nemesis=$(NODISKS);; esac; \
@@ -105,15 +104,16 @@ jepsen-compose: ## break the containers of docker-compose.yml and judge what cli
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	bin/jepsen-lite run --target compose --time $(TIME) --seed $(SEED) $(JEPSEN)
 
-# Three fresh deployments of 5 minutes: after some 20,000 entries in a shard snapshots have cut off all its logs, and the search judges alone.
-soak-compose: ## a quarter of an hour of it in containers, in three runs; ends with one table (docker)
+# Three new deployments of 5 minutes. After about 20,000 entries snapshots shorten the logs of a
+# shard, and only the search can check the history.
+soak-compose: ## a quarter of an hour of jepsen-lite in containers, in three runs; ends with one table (docker)
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-soak-compose; mkdir jepsen-lite-soak-compose; for n in 1 2 3; do \
 		bin/jepsen-lite run --target compose --time $(SOAK_COMPOSE) --seed $$(($(SEED) + n - 1)) --out jepsen-lite-soak-compose/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
 	done; bin/jepsen-lite sum jepsen-lite-soak-compose/1 jepsen-lite-soak-compose/2 jepsen-lite-soak-compose/3
 
-# Four fresh clusters of five rounds and a bit; few operations, so that the probes wait for the cluster and not for a busy machine.
-outages: ## how long each single fault leaves a shard without service, at leaders and followers: 20 strikes of each in 72 minutes
+# Four new clusters. Few operations, so that a busy machine does not change the times.
+outages: ## how long each single fault leaves a shard without service, at leaders and followers: each fault 20 times, in 72 minutes
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-outages; mkdir jepsen-lite-outages; for n in 1 2 3 4; do \
 		bin/jepsen-lite run --nemesis single --time $(OUTAGES) --seed $$(($(SEED) + n - 1)) --rate 60 --clients 12 --kvorum bin/kvorum --out jepsen-lite-outages/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
