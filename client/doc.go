@@ -10,4 +10,7 @@
 // The client repeats only what is safe to repeat: reads; writes that were refused with a proof (a
 // reply 429 or 503 that says not-applied) or that never left this machine; and any write under an
 // idempotency key.
+//
+// Calls that are made at the same time share a request, a pack, unless Config.DisablePacking is
+// set. Each call keeps its own outcome.
 package client

@@ -43,8 +43,8 @@ type Event struct {
 }
 
 // Watch yields the present keys, then EventReady, and then each change of a key once and in order.
-// It connects again after a break and goes on where it was. It ends with an error that it can't
-// mend: ErrWatchGap, a refusal, or the end of ctx.
+// It connects again after a break and goes on where it was. It ends with an error that a new
+// connection cannot fix: ErrWatchGap, a refusal, or the end of ctx.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := watcher{yield: yield, after: o.After}
@@ -99,7 +99,7 @@ type watcher struct {
 	after   string // the last id
 	told    bool   // events were yielded
 	stopped bool
-	failed  *Error // that a new connection does not mend
+	failed  *Error // that a new connection does not fix
 }
 
 // read yields the events of one connection until it ends. It returns an error if it brought no

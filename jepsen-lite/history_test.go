@@ -108,16 +108,16 @@ func startWorkers(ctx context.Context, t *testing.T, c *cluster.Cluster, rec *re
 func (w *worker) step(ctx context.Context) {
 	key := keys[w.random.IntN(len(keys))]
 	o := lin.Operation{Key: key, Client: w.id, Kind: lin.Get}
-	switch dice := w.random.IntN(20); {
-	case dice < 8:
+	switch draw := w.random.IntN(20); {
+	case draw < 8:
 		o.Kind, o.Input.Revision = lin.CAS, w.known[key]
-	case dice < 10:
+	case draw < 10:
 		o.Kind = lin.Put
-	case dice == 10:
+	case draw == 10:
 		o.Kind = lin.Update
-	case dice == 11:
+	case draw == 11:
 		o.Kind = lin.Delete
-	case dice == 12:
+	case draw == 12:
 		o.Kind, o.Input.Revision = lin.Delete, w.known[key]
 	}
 	if o.Kind == lin.CAS && o.Input.Revision == 0 {

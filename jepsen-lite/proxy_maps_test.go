@@ -59,7 +59,7 @@ func repliesAreRightWithWrongMaps(ctx context.Context, t *testing.T, p *haproxyC
 	}
 	onlyReadsReuseConnections(ctx, t, p.h)
 	check(t, p.r.Start())
-	check(t, cluster.WaitFor(ctx, "the router to mend the map", func(ctx context.Context) error { return checkMap(ctx, p.h) }))
+	check(t, cluster.WaitFor(ctx, "the router to repair the map", func(ctx context.Context) error { return checkMap(ctx, p.h) }))
 }
 
 // expectedRow returns the row of a slot in a new cluster with three shards: shard and epoch.

@@ -118,21 +118,21 @@ func (s *Server) report(conn net.Conn, from Identity, err error) {
 		return
 	}
 	if errors.Is(err, errTLS) {
-		s.reportStranger(conn, err)
+		s.reportRefusal(conn, err)
 	}
 	s.log.Debug("peer handshake failed", "remote", conn.RemoteAddr().String(), "error", err)
 }
 
-// strangerInterval is how often the log tells of connections that have not proved to be from nodes.
-const strangerInterval = time.Minute
+// refusalInterval is how often connections that are not from nodes are logged.
+const refusalInterval = time.Minute
 
-func (s *Server) reportStranger(conn net.Conn, err error) {
+func (s *Server) reportRefusal(conn net.Conn, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.strangers++
-	if time.Since(s.mu.told) < strangerInterval {
+	s.mu.refused++
+	if time.Since(s.mu.told) < refusalInterval {
 		return
 	}
-	s.log.Warn("refused connections that do not come from a node of this cluster", "count", s.mu.strangers, "last", conn.RemoteAddr().String(), "error", err)
-	s.mu.told, s.mu.strangers = time.Now(), 0
+	s.log.Warn("refused connections that do not come from a node of this cluster", "count", s.mu.refused, "last", conn.RemoteAddr().String(), "error", err)
+	s.mu.told, s.mu.refused = time.Now(), 0
 }

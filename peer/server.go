@@ -11,8 +11,8 @@ import (
 )
 
 // maxHandshakes bounds how many connections may be in the handshake at once. If there are more, the
-// oldest of the host with the most is closed: a node needs a few milliseconds, and a stranger who
-// sends nothing keeps no node out.
+// oldest of the host with the most is closed: a node needs a few milliseconds, and an unknown
+// client that sends nothing cannot keep a node out.
 const maxHandshakes = 256
 
 // Server owns the peer port of a node. Its goroutines, one that accepts and about maxHandshakes at
@@ -30,8 +30,8 @@ type Server struct {
 		closed      bool
 		replicas    map[uint32]*Endpoint // by shard
 		handshaking []*pending           // the oldest first; once closed none is added
-		told        time.Time            // when the log last told of strangers
-		strangers   int                  // since then
+		told        time.Time            // when refused connections were last logged
+		refused     int                  // connections since then
 	}
 }
 

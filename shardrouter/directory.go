@@ -125,9 +125,9 @@ func (r *Router) awaitTable(ctx context.Context, has func(*routingTable) bool) b
 	}
 }
 
-// directory keeps the routing table. Where a shard's replicas are it learns from, the first that
-// knows: what a node said of its own shard since the slot table last changed for that shard, the
-// slot table, and how the cluster was created.
+// directory keeps the routingTable. It takes the addresses of a shard's replicas from the first of
+// these that has them: what a node said of its own shard since the slot table last changed for that
+// shard; the slot table; how the cluster was created.
 type directory struct {
 	addresses map[string]wire.Member // Config.Addresses
 	current   atomic.Pointer[routingTable]
@@ -184,7 +184,7 @@ func (r *Router) SetCluster(id string, shardCount uint32, function store.SlotFun
 // SetTable gives the router a slot table from an earlier run. It may be old.
 func (r *Router) SetTable(table wire.Table) { r.install(table) }
 
-// routing is the present routing table.
+// routing returns the router's present copy of the slot table, with addresses.
 func (d *directory) routing() *routingTable { return d.current.Load() }
 
 // install takes over a newer table and reports whether it was newer.

@@ -197,7 +197,7 @@ func (k *keyRequest) relay(response *http.Response) {
 	}
 }
 
-// record counts a reply, and compares its epoch with the routing table's.
+// record counts a reply, and compares its epoch with that of the slot table.
 func (k *keyRequest) record(response *http.Response) {
 	outcome := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
 	k.router.metrics.countKey(k.req.Operation, outcome, codeOfStatus(response.StatusCode), k.start)

@@ -148,7 +148,7 @@ type Router struct {
 	stop     context.CancelFunc
 }
 
-// New makes a router. Its routing table stays up to date only while Run is running.
+// New makes a router. Its slot table stays up to date only while Run is running.
 func New(cfg Config) *Router {
 	cfg = cfg.withDefaults()
 	r := &Router{

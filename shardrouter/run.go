@@ -22,8 +22,8 @@ const (
 	registerInterval = 500 * time.Millisecond
 )
 
-// Run keeps the routing table up to date and the shards of local replicas registered until ctx
-// ends. It joins its goroutines and closes the idle connections to other nodes.
+// Run keeps the slot table up to date and the shards of local replicas registered until ctx ends.
+// It joins its goroutines and closes the idle connections to other nodes.
 func (r *Router) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	running.Go(func() { r.followTable(ctx) })

@@ -122,7 +122,7 @@ func LeftOut() []Class {
 		{"other seeds for memory allocation and hash maps", "not a fault: a node gets new ones at each start", Tolerated},
 		{"other settings of a node", "not a fault: every seed draws the nodes' flags", Tolerated},
 		{"nodes of different versions", "there is only one version so far", Tolerated},
-		{"a wrong routing table", "not a fault of its own: splits make tables outdated, and every run has clients that send requests to the wrong node", Tolerated},
+		{"a wrong slot table", "not a fault of its own: splits make tables outdated, and every run has clients that send requests to the wrong node", Tolerated},
 		{"a client that dies", "for the cluster it is a connection that ends during a request, which reset and clients-cut cause. Clients also give up one operation in eight early", Tolerated},
 		{"a slow client", "ordinary tests check the time limits for connections and replies", Tolerated},
 		{"many retries with one idempotency key at the same time", "ordinary tests check it. In every run, clients repeat a write with the same idempotency key when they do not know its outcome", Tolerated},

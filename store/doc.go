@@ -1,9 +1,11 @@
 // Package store is the deterministic state machine of one shard: keys with values and revisions,
-// rows for idempotency keys, the slot table (shard 0 only), digests and snapshots. Its only input
-// is the log. The same entries give the same machine, byte for byte, on every replica and in every
-// run. So no code here reads a clock, draws a random number, opens a file or a socket, starts a
-// goroutine or depends on the order of a Go map; purity_test.go checks this. Time comes from the
-// entries.
+// their expiry, rows for idempotency keys, locks and decisions of transactions, the latest changes
+// for watches, the slot table (shard 0 only), digests and snapshots.
+//
+// Its only input is the log. The same entries give the same machine, byte for byte, on every
+// replica and in every run. So no code here reads a clock, draws a random number, opens a file or a
+// socket, starts a goroutine or depends on the order of a Go map; purity_test.go checks this. Time
+// comes from the entries.
 //
 // A shard can hand slots to a new shard; split.go has the commands, and part.go what the new shard
 // begins with.

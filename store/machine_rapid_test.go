@@ -17,7 +17,7 @@ import (
 // everything that a reader can see after each step, in the current view and in older ones.
 func TestMachineAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := &rig{machine: New(), model: newModel()}
+		r := &modelTest{machine: New(), model: newModel()}
 		r.machine.KeepChanges(rapid.SampledFrom([]uint64{0, 20_000, 1 << 20}).Draw(t, "kept changes"))
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": r.apply, "apply more": r.apply, "again": r.again, "advance": r.advance, "restart": r.restart,
@@ -26,7 +26,7 @@ func TestMachineAgainstModel(t *testing.T) {
 	})
 }
 
-type rig struct {
+type modelTest struct {
 	machine *Machine
 	model   *model
 	log     []logged
@@ -126,7 +126,7 @@ var (
 	})
 )
 
-func (r *rig) apply(t *rapid.T) {
+func (r *modelTest) apply(t *rapid.T) {
 	term := r.model.term + rapid.Uint64Range(0, 1).Draw(t, "new term")
 	e := Entry{Time: rapid.Uint64().Draw(t, "clock"), Stopwatch: Reading{Term: term - rapid.Uint64Range(0, min(1, term)).Draw(t, "old stopwatch")}}
 	e.Stopwatch.Elapsed = r.model.stopwatch + rapid.SampledFrom([]uint64{0, 1, 1000, period, IdempotencyFloor, IdempotencyLifetime - 1, IdempotencyLifetime}).Draw(t, "passed")
@@ -142,7 +142,7 @@ func (r *rig) apply(t *rapid.T) {
 }
 
 // applyEntry applies an entry to the machine and the model, and compares the results.
-func (r *rig) applyEntry(t *rapid.T, term uint64, e Entry) {
+func (r *modelTest) applyEntry(t *rapid.T, term uint64, e Entry) {
 	l := logged{r.model.index + rapid.Uint64Range(1, 3).Draw(t, "gap"), term, AppendEntry(nil, e)}
 	r.log = append(r.log, l)
 	buffer := bytes.Clone(l.encoded)
@@ -165,7 +165,7 @@ func (r *rig) applyEntry(t *rapid.T, term uint64, e Entry) {
 }
 
 // again applies entries that were applied before, as raft does after a restart.
-func (r *rig) again(t *rapid.T) {
+func (r *modelTest) again(t *rapid.T) {
 	if len(r.log) == 0 {
 		t.Skip("nothing applied")
 	}
@@ -177,7 +177,7 @@ func (r *rig) again(t *rapid.T) {
 	}
 }
 
-func (r *rig) advance(t *rapid.T) {
+func (r *modelTest) advance(t *rapid.T) {
 	index := r.model.index + uint64(rapid.IntRange(0, 2).Draw(t, "gap"))
 	r.machine.Advance(index, r.model.term+1)
 	r.machine.Publish()
@@ -187,7 +187,7 @@ func (r *rig) advance(t *rapid.T) {
 }
 
 // restart goes on with a machine made from a snapshot; an older snapshot must not undo anything.
-func (r *rig) restart(t *rapid.T) {
+func (r *modelTest) restart(t *rapid.T) {
 	snapshot := snapshotOf(t, r.machine.View())
 	m := New()
 	if rapid.Bool().Draw(t, "in place") {
@@ -209,7 +209,7 @@ func (r *rig) restart(t *rapid.T) {
 	}
 }
 
-func (r *rig) hold(t *rapid.T) {
+func (r *modelTest) hold(t *rapid.T) {
 	v := r.machine.View()
 	h := held{r.machine, v, r.model.clone(), snapshotOf(t, v)}
 	if len(r.held) == 4 {
@@ -219,7 +219,7 @@ func (r *rig) hold(t *rapid.T) {
 }
 
 // configure changes the members of the Raft group.
-func (r *rig) configure(t *rapid.T) {
+func (r *modelTest) configure(t *rapid.T) {
 	index, members := r.model.index+uint64(rapid.IntRange(0, 1).Draw(t, "gap")), []string{"n1", fmt.Sprint("n", rapid.IntRange(2, 9).Draw(t, "member"))}
 	r.machine.Configure(index, r.model.term, members, nil)
 	r.machine.Publish()
@@ -230,13 +230,13 @@ func (r *rig) configure(t *rapid.T) {
 }
 
 // split hands over some slots that the shard still owns.
-func (r *rig) split(t *rapid.T) {
+func (r *modelTest) split(t *rapid.T) {
 	s := genSplit(t, CommandSplit)
 	s.NewShard, s.Epoch = Shard(10+len(r.log)), r.model.epoch+1
 	r.applyEntry(t, r.model.term, Entry{Commands: []Command{{Kind: CommandSplit, Split: s}}})
 }
 
-func (r *rig) check(t *rapid.T) {
+func (r *modelTest) check(t *rapid.T) {
 	compare(t, r.machine.View(), r.model)
 	for _, h := range r.held {
 		compare(t, h.view, h.model)

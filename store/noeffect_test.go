@@ -11,7 +11,7 @@ import (
 // so for all puts, deletes and registrations without an idempotency key that change nothing.
 func TestNoEffect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := &rig{machine: New(), model: newModel()}
+		r := &modelTest{machine: New(), model: newModel()}
 		r.apply(t)
 		if r.model.id != nil && rapid.Bool().Draw(t, "splits") {
 			r.split(t)

@@ -97,8 +97,8 @@ func (w *worker) readCondition(key string) (c readCondition) {
 	if last.revision == 0 || w.optionsRandom == nil {
 		return c
 	}
-	dice := w.optionsRandom.IntN(readIfSameIn)
-	return readCondition{seen: last, ifChanged: dice < readIfSameIn/readIfChangedIn, ifSame: dice == readIfSameIn-1}
+	draw := w.optionsRandom.IntN(readIfSameIn)
+	return readCondition{seen: last, ifChanged: draw < readIfSameIn/readIfChangedIn, ifSame: draw == readIfSameIn-1}
 }
 
 func (c readCondition) option() []client.Option {

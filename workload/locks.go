@@ -67,7 +67,7 @@ func (f *fencing) got(token, before uint64) error {
 	return nil
 }
 
-// writeFenced writes the token of the lock on the condition that this program still has it.
+// write stores the token of the lock on the condition that this program still has it.
 func (f *fencing) write(p *application, l *lock.Lock) {
 	reply, err := p.client.Transact(context.Background(), wire.TransactionRequest{
 		Compare: []wire.Comparison{l.Condition()},

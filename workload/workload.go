@@ -269,24 +269,24 @@ func (w *worker) next() *lin.Operation { return w.nextOn(w.Keys[w.random.IntN(le
 
 func (w *worker) nextOn(key string) *lin.Operation {
 	o := &lin.Operation{Key: key, Client: w.number, Kind: lin.Get}
-	switch dice := w.random.IntN(40); {
-	case dice < 7:
+	switch draw := w.random.IntN(40); {
+	case draw < 7:
 		o.Kind, o.Input.Revision = lin.CAS, w.seen[key].latest
-	case dice < 18:
+	case draw < 18:
 		o.Kind = lin.Put
-	case dice < 20:
+	case draw < 20:
 		o.Kind = lin.Update
-	case dice < 21:
+	case draw < 21:
 		o.Kind = lin.Create
-	case dice < 23:
+	case draw < 23:
 		o.Kind = lin.Delete
-	case dice < 25:
+	case draw < 25:
 		o.Kind, o.Input.Revision = lin.Delete, w.seen[key].latest
-	case dice < 27:
+	case draw < 27:
 		o.Input.Consistency = string(wire.Stale)
-	case dice < 29:
+	case draw < 29:
 		o.Input.Consistency = string(wire.Bounded)
-	case dice < 30:
+	case draw < 30:
 		o.Kind, o.Key, o.Listing = lin.List, "", &lin.Listing{Prefix: key[:min(len(key), w.PrefixBytes)]}
 	}
 	if o.Kind == lin.CAS && o.Input.Revision == 0 {

@@ -100,7 +100,7 @@ func Run(ctx context.Context, plan Plan) (Result, error) {
 }
 
 func (r *run) repeat(ctx context.Context, c *caller) {
-	// A context of its own, or all callers would share the lock of one.
+	// Each caller has its own context: a shared one would be a shared mutex.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var own Result

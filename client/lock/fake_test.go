@@ -95,7 +95,7 @@ func (f *fakeCluster) connect(t *testing.T, name string) *client.Client {
 	return c
 }
 
-// setCut cuts the network of a client, or mends it.
+// setCut cuts the network of a client, or repairs it.
 func (f *fakeCluster) setCut(name string, cut bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

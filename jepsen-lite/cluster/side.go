@@ -88,7 +88,7 @@ func (s *FrontProcess) Kill() error {
 	if err := s.alive(); err != nil {
 		return err
 	}
-	// endWithUs has put it into its own process group.
+	// killWithParent has put it into its own process group.
 	err := syscall.Kill(-s.running.cmd.Process.Pid, syscall.SIGKILL)
 	<-s.running.ended
 	died := s.running.checkSignal(syscall.SIGKILL)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// grows are changes of a cluster that it must survive like faults. Other faults may strike while a
+// grows are changes of a cluster that it must survive like faults. Other faults may happen while a
 // shard splits.
 func grows() []Nemesis {
 	return []Nemesis{

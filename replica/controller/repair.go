@@ -149,9 +149,9 @@ func (c *Controller) deleteLog() error {
 	return c.stores.Log.DeleteRange(first, last)
 }
 
-// replaceRaft stops the raft instance, runs mend on the stores unless it is nil, and starts a new
+// replaceRaft stops the raft instance, runs fix on the stores unless it is nil, and starts a new
 // instance.
-func (c *Controller) replaceRaft(reason string, mend func() error) {
+func (c *Controller) replaceRaft(reason string, fix func() error) {
 	c.log.Warn("replacing the raft instance", "reason", reason)
 	c.metrics.repairs.Inc()
 	old := c.group.Swap(nil)
@@ -162,8 +162,8 @@ func (c *Controller) replaceRaft(reason string, mend func() error) {
 		c.group.Store(old) // closing: Close waits for it
 		return
 	}
-	if err == nil && mend != nil {
-		err = mend()
+	if err == nil && fix != nil {
+		err = fix()
 	}
 	var g *group
 	if err == nil {

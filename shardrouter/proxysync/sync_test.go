@@ -329,7 +329,7 @@ func TestFollow(t *testing.T) {
 			return nil
 		}
 	}
-	r.wait(t, "the map to be mended", row(97), "97 s1:41")
+	r.wait(t, "the map to be repaired", row(97), "97 s1:41")
 	r.cluster.change(tableAt(42, "n1", "n2", "n3"))
 	r.wait(t, "the new map", row(97), "97 s1:42")
 	eventually(t, "the metric to say that all is in step", func() bool { return inStep(t, r.registry) == 1 })

@@ -182,14 +182,14 @@ func violations() map[string]func(p *play) {
 
 func TestOraclesReportViolations(t *testing.T) {
 	fired := map[string]bool{}
-	for want, crime := range violations() {
+	for want, violate := range violations() {
 		t.Run(want, func(t *testing.T) {
 			p := newPlay(t, nil)
 			p.begin()
 			if len(p.found) > 0 {
-				t.Fatalf("before the crime: %q", p.found)
+				t.Fatalf("before the violation: %q", p.found)
 			}
-			crime(p)
+			violate(p)
 			oracle, detail, _ := strings.Cut(want, ": ")
 			if got := p.oracles(); !slices.Equal(got, []string{oracle}) || !strings.Contains(strings.Join(p.found, "\n"), detail) {
 				t.Errorf("fired %q: %q", got, p.found)
@@ -199,7 +199,7 @@ func TestOraclesReportViolations(t *testing.T) {
 	}
 	for _, o := range Oracles() {
 		if !fired[o.Name] && o.Name != "durable-promise" { // see TestBrokenPromisesAreReported
-			t.Errorf("no crime for %s", o.Name)
+			t.Errorf("no violation for %s", o.Name)
 		}
 	}
 }
