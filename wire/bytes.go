@@ -127,31 +127,8 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	given := j.Value != nil || j.ValueBase64 != ""
-	switch {
-	case j.IfRevision != nil && *j.IfRevision == 0:
-		return errors.New("if_revision 0 is no revision: use if_absent for a key that must not be there")
-	case j.IdempotencyKey != nil && *j.IdempotencyKey == "":
-		return errors.New("idempotency_key is empty: give one of your own, or leave the field out")
-	case j.Number != nil && (*j.Number == 0 || *j.Number > MaxIdempotencyNumber || j.IdempotencyKey == nil):
-		return fmt.Errorf("idempotency_number goes with an idempotency_key, from 1 to %d", uint64(MaxIdempotencyNumber))
-	case (j.Op == "put" || j.Op == "restore") && !given:
-		return errors.New(`a ` + j.Op + ` needs value or value_base64 ("value":"" for the empty value)`)
-	// whoever reads an unknown one says that it is unknown
-	case (j.Op == "get" || j.Op == "delete" || j.Op == "increment" || j.Op == "expiry") && given:
-		return errors.New("only a put takes a value")
-	case (j.Op == "get" || j.Op == "delete") && j.TTL != nil:
-		return errors.New("only a put, an increment and an expiry take ttl_ms")
-	case j.TTL != nil && (*j.TTL == 0 || *j.TTL > uint64(MaxTTL/time.Millisecond)):
-		return fmt.Errorf("ttl_ms is from 1 to %d; leave it out for a key that does not expire", MaxTTL/time.Millisecond)
-	case j.Op != "increment" && j.By != nil:
-		return errors.New("only an increment takes by")
-	case j.Op == "restore" && (j.Revision == 0 || j.SlotRevision < j.Revision):
-		return errors.New("a restore needs revision, and a slot_revision that is not below it")
-	case j.Op == "restore" && (j.IfAbsent || j.IfPresent || j.IfRevision != nil || j.IdempotencyKey != nil):
-		return errors.New("a restore takes no condition and no idempotency_key: it can be repeated without")
-	case j.Op != "restore" && j.Revision+j.SlotRevision > 0:
-		return errors.New("only a restore takes revision and slot_revision")
+	if err := j.validate(); err != nil {
+		return err
 	}
 	*o = BatchOperation{Op: j.Op, IfAbsent: j.IfAbsent, IfPresent: j.IfPresent, Revision: j.Revision, SlotRevision: j.SlotRevision}
 	if j.IdempotencyKey != nil {
@@ -177,6 +154,37 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 	}
 	o.Value, err = joinBytes("value", j.Value, j.ValueBase64)
 	return err
+}
+
+// validate refuses fields that do not fit the operation or each other.
+func (j *batchOperationJSON) validate() error {
+	given := j.Value != nil || j.ValueBase64 != ""
+	switch {
+	case j.IfRevision != nil && *j.IfRevision == 0:
+		return errors.New("if_revision 0 is no revision: use if_absent for a key that must not be there")
+	case j.IdempotencyKey != nil && *j.IdempotencyKey == "":
+		return errors.New("idempotency_key is empty: give one of your own, or leave the field out")
+	case j.Number != nil && (*j.Number == 0 || *j.Number > MaxIdempotencyNumber || j.IdempotencyKey == nil):
+		return fmt.Errorf("idempotency_number goes with an idempotency_key, from 1 to %d", uint64(MaxIdempotencyNumber))
+	case (j.Op == "put" || j.Op == "restore") && !given:
+		return errors.New(`a ` + j.Op + ` needs value or value_base64 ("value":"" for the empty value)`)
+	// An unknown op passes here: the caller reports it.
+	case (j.Op == "get" || j.Op == "delete" || j.Op == "increment" || j.Op == "expiry") && given:
+		return errors.New("only a put takes a value")
+	case (j.Op == "get" || j.Op == "delete") && j.TTL != nil:
+		return errors.New("only a put, an increment and an expiry take ttl_ms")
+	case j.TTL != nil && (*j.TTL == 0 || *j.TTL > uint64(MaxTTL/time.Millisecond)):
+		return fmt.Errorf("ttl_ms is from 1 to %d; leave it out for a key that does not expire", MaxTTL/time.Millisecond)
+	case j.Op != "increment" && j.By != nil:
+		return errors.New("only an increment takes by")
+	case j.Op == "restore" && (j.Revision == 0 || j.SlotRevision < j.Revision):
+		return errors.New("a restore needs revision, and a slot_revision that is not below it")
+	case j.Op == "restore" && (j.IfAbsent || j.IfPresent || j.IfRevision != nil || j.IdempotencyKey != nil):
+		return errors.New("a restore takes no condition and no idempotency_key: it can be repeated without")
+	case j.Op != "restore" && j.Revision+j.SlotRevision > 0:
+		return errors.New("only a restore takes revision and slot_revision")
+	}
+	return nil
 }
 
 type batchResultJSON struct {

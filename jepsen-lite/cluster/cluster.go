@@ -320,6 +320,16 @@ func (c *Cluster) LogTails(lines int) string {
 // pollInterval is the time between two checks of a condition.
 const pollInterval = 20 * time.Millisecond
 
+// Sleep waits for d. If ctx ends first, it returns the error of ctx.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // WaitFor waits until condition returns nil. If ctx ends first, the error contains what and the
 // last error of condition.
 func WaitFor(ctx context.Context, what string, condition func(context.Context) error) error {

@@ -124,18 +124,6 @@ func waitWhole(ctx context.Context, n *cluster.Node, shards int) error {
 	})
 }
 
-// pause waits, or returns early if ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
-}
-
 func worstOf(worst, now []Figure) []Figure {
 	if worst == nil {
 		return now

@@ -89,7 +89,7 @@ func (r *run) underLoad(ctx context.Context, shards int, probes bool, change fun
 	}
 	l := r.startLoad(ctx, c, probes)
 	defer l.stop()
-	if err := pause(ctx, episode+r.Baseline); err != nil {
+	if err := cluster.Sleep(ctx, episode+r.Baseline); err != nil {
 		return u, err
 	}
 	u.before = span{int64(episode), l.Now()}

@@ -87,7 +87,7 @@ func compareIdle(ctx context.Context, r *run) error {
 	}
 	defer one.Close()
 	defer many.Close()
-	if err := pause(ctx, r.Baseline); err != nil { // what belongs to the start is over
+	if err := cluster.Sleep(ctx, r.Baseline); err != nil { // what belongs to the start is over
 		return err
 	}
 	start := time.Now()
@@ -95,7 +95,7 @@ func compareIdle(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
-	if err := pause(ctx, 2*r.Baseline); err != nil {
+	if err := cluster.Sleep(ctx, 2*r.Baseline); err != nil {
 		return err
 	}
 	memory, after, err := resourcesOf(one, many)

@@ -17,7 +17,7 @@ func splitShards(ctx context.Context, r *run) error {
 			}
 			r.Say("%d shards after %.1f s", 2*shards, time.Since(start).Seconds())
 		}
-		return pause(ctx, time.Second)
+		return cluster.Sleep(ctx, time.Second)
 	})
 	if err != nil {
 		return err

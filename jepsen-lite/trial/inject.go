@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
 )
@@ -138,7 +139,7 @@ func (s *injector) inject(ctx context.Context, p nemesis.PlannedFault) InjectedF
 	result.Victims, result.Proof, result.Role = fault.Victims, fault.Proof, s.roleOf(fault.Victims, leader)
 	s.config.Say("%6.1fs %s: %s", seconds(result.from), p.Nemesis, strings.Join(fault.Victims, ", "))
 	if !fault.Over {
-		sleep(ctx, time.Duration(p.For))
+		_ = cluster.Sleep(ctx, time.Duration(p.For)) // the fault is healed in either case
 	}
 	healing := s.rec.Now()
 	s.heal(ctx, fault, err, &result)
@@ -197,16 +198,6 @@ func (s *injector) roleOf(victims []string, leader string) nemesis.Role {
 		return nemesis.Leader
 	}
 	return nemesis.Follower
-}
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }
 
 // annotate marks the fault on its victims in the history and the film, until healing began.

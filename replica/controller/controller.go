@@ -87,6 +87,26 @@ func (cfg *Config) validate() error {
 	return errors.Join(append(errs, cfg.Tuning.Validate())...)
 }
 
+// withDefaults fills in the optional fields, and sorts a copy of the members.
+func (cfg Config) withDefaults() Config {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.MemoryQuota == 0 {
+		cfg.MemoryQuota = 1 << 62
+	}
+	if cfg.Turns == nil {
+		cfg.Turns = new(Turns)
+	}
+	if cfg.MemoryElsewhere == nil {
+		cfg.MemoryElsewhere = func() uint64 { return 0 }
+	}
+	cfg.Tuning = cfg.Tuning.WithMemory(1 << 30)
+	cfg.Members = append([]wire.Member(nil), cfg.Members...)
+	sort.Slice(cfg.Members, func(i, j int) bool { return cfg.Members[i].ID < cfg.Members[j].ID })
+	return cfg
+}
+
 // Controller is one replica's member of its shard's Raft group. Its goroutines start in Open and
 // end in Close, which joins them: acceptRaft, serveControl (one per member), a controlPeer per
 // member, the proposer, and supervise.
@@ -179,21 +199,7 @@ func prepare(cfg Config, port *peer.Server) (*Controller, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.MemoryQuota == 0 {
-		cfg.MemoryQuota = 1 << 62
-	}
-	if cfg.Turns == nil {
-		cfg.Turns = new(Turns)
-	}
-	if cfg.MemoryElsewhere == nil {
-		cfg.MemoryElsewhere = func() uint64 { return 0 }
-	}
-	cfg.Tuning = cfg.Tuning.WithMemory(1 << 30)
-	cfg.Members = append([]wire.Member(nil), cfg.Members...)
-	sort.Slice(cfg.Members, func(i, j int) bool { return cfg.Members[i].ID < cfg.Members[j].ID })
+	cfg = cfg.withDefaults()
 	folder, err := raftstore.OpenFolder(cfg.DataDir, cfg.folderIdentity())
 	if err != nil {
 		return nil, err

@@ -76,7 +76,6 @@ type Machine struct {
 	killed   bool
 	exitCode int
 	detail   uint64 // additional information about the current call for the trace
-	slices   uint64
 	halt     bool
 	signal   uint32 // sent, but not yet delivered
 }
@@ -167,7 +166,6 @@ func (m *Machine) run() {
 	m.Timeline.Cancel(m.timer)
 	m.timer = nil
 	m.started, m.ran, m.parked = m.Timeline.Now(), 0, false
-	m.slices++
 	m.resume()
 }
 
@@ -240,14 +238,3 @@ func (m *Machine) HashMemory(h hash.Hash) {
 	}
 	h.Write(m.memory)
 }
-
-// MemoryBytes is the size of the machine's memory, or 0 if the program has ended.
-func (m *Machine) MemoryBytes() uint64 {
-	if m.memory == nil || m.ended {
-		return 0
-	}
-	return uint64(len(m.memory))
-}
-
-// Slices counts the time slices that the machine has had.
-func (m *Machine) Slices() uint64 { return m.slices }
