@@ -67,7 +67,7 @@ func TestDerivedBytesDifferByPurposeAndSecret(t *testing.T) {
 	}
 }
 
-func TestTokens(t *testing.T) {
+func TestTokenHasItsIDAndMatchesItsHash(t *testing.T) {
 	id, token := NewToken()
 	if TokenID(token) != id || IsOfCluster(token) || !Matches(token, HashToken(token)) || Matches(token+"x", HashToken(token)) {
 		t.Errorf("token %q with id %q", token, id)

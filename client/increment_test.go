@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-func TestIncrement(t *testing.T) {
+func TestIncrementReturnsTheSumOrItsOutcome(t *testing.T) {
 	cut := func(w http.ResponseWriter, r *http.Request) { // "12" of "123"
 		w.Header().Set("Content-Length", "3")
 		value("12")(w, r)

@@ -18,7 +18,7 @@ func open(t *testing.T, b *browsertest.Browser, r *Run) {
 	b.Open("file://" + name)
 }
 
-func TestPage(t *testing.T) {
+func TestPageWorksInABrowser(t *testing.T) {
 	browser := browsertest.Start(t)
 	for name, test := range map[string]func(*testing.T, *browsertest.Browser){
 		"opens at the violation": opensAtTheViolation, "steps": steps, "plays": plays, "filters": filters,

@@ -71,7 +71,7 @@ func dialTLS(t *testing.T, address string) *tls.Conn {
 	return c
 }
 
-func TestTLS(t *testing.T) {
+func TestRequestsAreServedOverTLS(t *testing.T) {
 	certificate := loadCertificate(t, t.TempDir())
 	address := serve(t, Options{Handler: echo, Certificate: certificate.Get, Limiter: NewConnectionLimiter(1000, nil, nil)})
 	c := dialTLS(t, address)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCreate(t *testing.T) {
+func TestNewShardsAreSpreadOverNodesAndZones(t *testing.T) {
 	tests := []struct {
 		name   string
 		nodes  []string

@@ -71,8 +71,8 @@ func (w *watched) want(events ...string) (last client.Event) {
 	return last
 }
 
-// TestWatch sees the present keys and then every change, at each node.
-func TestWatch(t *testing.T) {
+// TestWatchSeesPresentKeysThenChanges checks this at each node.
+func TestWatchSeesPresentKeysThenChanges(t *testing.T) {
 	c := sharedCluster(t)
 	for i, base := range c.bases() {
 		p := fmt.Sprintf("watch%d:", i)

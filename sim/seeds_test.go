@@ -122,10 +122,10 @@ func seedRange(t *testing.T) (from, to uint64) {
 	return from, to
 }
 
-// TestRegressions runs every schedule that once found a bug. With later versions of kvorum, such a
+// TestSchedulesOfFixedBugsPass runs every schedule that once found a bug. With later versions of kvorum, such a
 // schedule may no longer find it, so each bug also has a unit test. log-store-wal.json found
 // none: it is there because no seed draws that store.
-func TestRegressions(t *testing.T) {
+func TestSchedulesOfFixedBugsPass(t *testing.T) {
 	longtest.Skip(t)
 	names, err := filepath.Glob("testdata/regressions/*.json")
 	if err != nil || len(names) == 0 {

@@ -230,8 +230,8 @@ func (n *countingWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestAccounting compares the sizes that the machine reports with the memory on the heap.
-func TestAccounting(t *testing.T) {
+// TestSizesMatchTheHeap compares the sizes that the machine reports with the memory on the heap.
+func TestSizesMatchTheHeap(t *testing.T) {
 	if testing.Short() {
 		t.Skip("measures the heap")
 	}

@@ -39,7 +39,7 @@ func TestRepeatsAreReplayed(t *testing.T) {
 	}
 }
 
-func TestFingerprint(t *testing.T) {
+func TestIdempotencyKeyOfAnotherWriteIsRefused(t *testing.T) {
 	base := put("a", "1").when(IfRevision, 3).under("i")
 	variants := []Command{
 		put("xa", "1").when(IfRevision, 3).under("i"), put("a", "2").when(IfRevision, 3).under("i"),

@@ -8,7 +8,7 @@ import (
 )
 
 // IdempotencyRowBytes is the memory of one idempotency row, in bytes, with its share of the tree.
-// TestAccounting measures it. It is part of the format, because replicas must agree on when the
+// TestSizesMatchTheHeap measures it. It is part of the format, because replicas must agree on when the
 // memory for these rows is full.
 const IdempotencyRowBytes = 56
 

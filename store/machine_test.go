@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestConditions(t *testing.T) {
+func TestWriteIsAppliedOnlyIfItsConditionHolds(t *testing.T) {
 	// The key is absent, or present with revision 2 while its slot's revision is 3.
 	tests := []struct {
 		command  Command

@@ -54,9 +54,9 @@ func (m *model) endRestore(s Slot) {
 	}
 }
 
-// TestRestore: rows come back with their revisions, repetitions do no harm, and what is written
+// TestRestoreKeepsRevisions: rows come back with their revisions, repetitions do no harm, and what is written
 // afterwards has revisions above all of the archive.
-func TestRestore(t *testing.T) {
+func TestRestoreKeepsRevisions(t *testing.T) {
 	const at = 1 << 40
 	m := New()
 	id := identity(LastByte)

@@ -3,7 +3,7 @@ package store
 import "encoding/binary"
 
 // RowOverhead is the memory of a row, in bytes, without those of its key and value: other fields,
-// its share of the tree, and what the allocator adds. TestAccounting measures it.
+// its share of the tree, and what the allocator adds. TestSizesMatchTheHeap measures it.
 const RowOverhead = 96
 
 // ExpiryOverhead is the further memory of a row that expires, besides the bytes of its key.

@@ -6,9 +6,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// TestCounter: an increment that counted twice or not at all is noticed, one of unknown outcome may
+// TestWrongCountIsNoticed: an increment that counted twice or not at all is noticed, one of unknown outcome may
 // count later.
-func TestCounter(t *testing.T) {
+func TestWrongCountIsNoticed(t *testing.T) {
 	c := counter{key: "k"}
 	for _, step := range []struct {
 		missed wire.Outcome // "": the increment shows a number
@@ -27,9 +27,9 @@ func TestCounter(t *testing.T) {
 	}
 }
 
-// TestFencing: holders with a token that is not new, and writes after those of a later holder, are
+// TestOldFencingTokenIsNoticed: holders with a token that is not new, and writes after those of a later holder, are
 // noticed.
-func TestFencing(t *testing.T) {
+func TestOldFencingTokenIsNoticed(t *testing.T) {
 	f := fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
 	for _, step := range []struct {
 		token, before uint64

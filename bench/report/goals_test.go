@@ -21,7 +21,7 @@ func withError(s Series) Series {
 	return s
 }
 
-func TestTable(t *testing.T) {
+func TestTableSaysWhichGoalsAreReached(t *testing.T) {
 	for want, measured := range map[string][]Series{
 		"| 5,000/s | 12,300/s | 9,880/s (0.80 ×) | 2.47 × etcd | ≥ 2 × | reached |": {puts("etcd", 5000), puts("kvorum", 12345), puts("secure", 9876)},
 		// The ratio of the medians would be 2.25.

@@ -28,7 +28,7 @@ func (f failure) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-func TestBrowser(t *testing.T) {
+func TestBrowserCanBeDriven(t *testing.T) {
 	browser := Start(t)
 	t.Run("acts as a person does", func(t *testing.T) {
 		b := browser.For(t)

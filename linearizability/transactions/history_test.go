@@ -130,7 +130,7 @@ func TestUnusableHistoriesAreUndecided(t *testing.T) {
 	}
 }
 
-func TestRecognize(t *testing.T) {
+func TestHistoriesOfTransactionsAreRecognized(t *testing.T) {
 	for beginning, want := range map[string]bool{
 		exampleHeader(Lists) + "\n{": true,
 		`{"format":"kvorum-history","version":1}` + "\n{\"kvorum-transactions\"": false,

@@ -295,9 +295,9 @@ func (r running) wait(t *testing.T, what string, get func() []string, want ...st
 	eventually(t, what, func() bool { return slices.Equal(get(), want) })
 }
 
-// TestFollow: HAProxy gets the nodes, the slots and the leaders, again after a restart, and
+// TestHAProxyFollowsTheCluster: HAProxy gets the nodes, the slots and the leaders, again after a restart, and
 // whatever changes in the cluster or in HAProxy.
-func TestFollow(t *testing.T) {
+func TestHAProxyFollowsTheCluster(t *testing.T) {
 	r := startSync(t, tableAt(41, "n1", "n2", "n3"))
 	three := []string{"server1 10.0.0.1:8080 ready", "server2 10.0.0.2:8080 ready", "server3 10.0.0.3:8080 ready"}
 	replicas := func(shard string) []string {
@@ -384,7 +384,7 @@ func TestNoHAProxy(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestRefusedCommandIsAnError(t *testing.T) {
 	for refuse, want := range map[string]string{"show map": "no map", "show servers": "no servers", "prepare": "refused", "addr": "did not carry out"} {
 		f, socket := startFake(t)
 		f.refuse = refuse
