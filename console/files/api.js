@@ -1,4 +1,4 @@
-// Requests to the node, and who sends them.
+// Requests to the node, and the user who is signed in.
 
 import { fromJSON, fromText, toURL } from './bytes.js'
 import { redraw } from './dom.js'
@@ -9,7 +9,7 @@ const reconnectPause = 1000 // ms
 
 // user has the name and rights of the token. expired: the sign-in has ended without a sign-out.
 export const user = { known: false, name: '', rights: {}, expired: false }
-// The event "change" says that user is another one.
+// The event "change" says that the user has changed.
 export const userEvents = new EventTarget()
 
 const within = (key, prefixes = []) => prefixes.some(prefix => key.startsWith(fromText(prefix)))
@@ -40,7 +40,7 @@ export async function signOut() {
 }
 
 // A browser repeats a request without notice when its connection breaks. So "not applied" may be
-// about the second attempt only. These refusals would have met the first attempt, too.
+// about the second attempt only. With these errors the first attempt was refused, too.
 const finalRefusals = ['invalid-request', 'not-allowed', 'key-too-long', 'value-too-large']
 export const isFinal = error => finalRefusals.includes(error.code)
 
@@ -60,7 +60,7 @@ async function send(method, path, { body, headers, timeout = requestTimeout } = 
     if (response.ok) return await response.text()
     if (response.headers.has('Kvorum-Outcome')) problem = await response.json()
   } catch {
-    // problem says it
+    // No usable reply: problem keeps its first value.
   }
   if (problem.code === 'token-needed' && path !== signInPath) loadUser().catch(() => {})
   throw errorOf(problem, method !== 'GET' && path !== signInPath)
@@ -72,7 +72,7 @@ export async function call(method, path, body) {
 
 const lines = text => text.trimEnd().split('\n').map(line => JSON.parse(line))
 
-// rowOf reads a line of a listing, or an event of a watch. expires is by performance.now().
+// rowOf reads a line of a listing, or an event of a watch. expires is a time of performance.now().
 export function rowOf(json) {
   const expires = json.ttl_ms ? performance.now() + json.ttl_ms : null
   return { key: fromJSON(json, 'key'), value: fromJSON(json, 'value'), revision: json.revision, expires }
@@ -110,9 +110,9 @@ export async function write(key, operation) {
 export const usageOf = prefix => call('GET', '/console/api/usage?prefix=' + toURL(prefix))
 export const deletePrefix = prefix => call('DELETE', '/v1/kv?prefix=' + toURL(prefix))
 
-// subscribe passes server-sent events to the handlers of their names, and begins anew after a
-// break. With maxSilence (ms), so long without an event is a break, too. It returns a function that
-// ends the stream.
+// subscribe passes server-sent events to the handlers of their names, and connects again when the
+// stream breaks, or when no event has come for maxSilence (ms, optional). It returns a function
+// that ends the stream.
 export function subscribe(path, handlers, onBreak, maxSilence) {
   let source, timer
   function close() {

@@ -27,7 +27,7 @@ export function toText(bytes) {
   }
 }
 
-// beginning returns about so many bytes, and does not cut a character of UTF-8.
+// beginning returns about the first length bytes. It does not cut a character of UTF-8.
 export const beginning = (bytes, length) => bytes.slice(0, length) + bytes.slice(length, length + 3).match(/^[\x80-\xbf]*/)[0]
 
 // fromJSON reads the field "key" or "value" of a reply, which may be in base64.
@@ -35,7 +35,7 @@ export function fromJSON(object, name) {
   return name in object ? fromText(object[name]) : atob(object[name + '_base64'] ?? '')
 }
 
-// printable quotes bytes that could not be told from others on one line.
+// printable quotes and escapes bytes that would be invisible or ambiguous on one line.
 export function printable(bytes) {
   const text = toText(bytes)
   if (text !== null && !/\p{C}|^[\s"]|\s$/u.test(text)) return text

@@ -34,7 +34,7 @@ function newEditor(fields) {
   return {
     row: null, // as it was read or saved; null for a new key
     name: '', // of a new key
-    // text shows value in format. value stays as it is until text is edited, so that a look at
+    // text shows value in format. value stays as it is until text is edited, so that showing
     // indented JSON changes no byte.
     value: '', format: 'Text', text: '', edited: false,
     unsaved: false, ttl: '', newestRevision: 0, busy: false, error: null, result: '', ...fields,

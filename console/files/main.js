@@ -23,7 +23,7 @@ function openPage() {
   const wanted = user.expired ? '#sign-in' : location.hash
   state.page = allowed.find(page => page.hash === wanted) ?? allowed[0]
   state.stopFollowing?.()
-  // Browsers allow six connections to a host, so hidden tabs give theirs up.
+  // Browsers allow six connections to a host, so hidden tabs close theirs.
   state.stopFollowing = document.hidden ? null : state.page?.follow?.()
   document.title = [state.page?.title, 'kvorum'].filter(Boolean).join(' · ')
   redraw()

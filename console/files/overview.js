@@ -7,7 +7,7 @@ import { sentence } from './format.js'
 const maxSilence = 10_000 // ms; the node sends an overview each second
 
 export let overview = null
-export let mostSteps = 0 // of the plan, since it was empty
+export let mostSteps = 0 // the most steps that the plan has had since it was last empty
 let receivedAt = null
 let broken = false
 

@@ -1,7 +1,7 @@
 // The time axis with one lane for each node, and the overview of the whole run below it.
 
 const labelWidth = 62;
-const clientRows = {applied: [0, 1, 2, 3], 'not-applied': [4, 5], unknown: [6, 7]}; // none hides another
+const clientRows = {applied: [0, 1, 2, 3], 'not-applied': [4, 5], unknown: [6, 7]}; // separate rows: no outcome hides another
 const mostLines = 1500; // more messages cannot be told apart
 
 // scale converts between times and pixels of a picture.

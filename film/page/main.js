@@ -2,7 +2,7 @@
 
 const lastInputs = new Map();
 
-// drawIfChanged spares the slow parts in most frames.
+// drawIfChanged skips a slow part of the page if its inputs have not changed.
 function drawIfChanged(draw, player, ...inputs) {
   if (lastInputs.get(draw)?.every((input, i) => input === inputs[i])) return;
   lastInputs.set(draw, inputs);

@@ -1,7 +1,7 @@
 // The present moment, the visible part of the time axis, and all ways to change them.
 
 const shortestSpan = 1e6;
-const millisecondsToCross = 8000; // the visible part, so the zoom also sets the speed
+const millisecondsToCross = 8000; // to play the visible part, so the zoom also sets the speed
 
 class Player {
   now = 0;
@@ -94,7 +94,7 @@ class Player {
     });
   }
 
-  // playSteps gives each step the time to read it: they may be seconds or microseconds apart.
+  // playSteps shows each step for two seconds: steps may be seconds or microseconds apart.
   playSteps() {
     let total = 0;
     this.animate(passed => {

@@ -1,4 +1,4 @@
-// The words: what broke, the steps that led to it, and the other failures.
+// The text of the page: what failed, the steps that led to it, and the other failures.
 
 function drawRun(player) {
   const failed = run.stories.length > 0;
