@@ -10,12 +10,12 @@ import (
 // `router`, with name, default and help. DefaultTiming gives the same defaults to programs that do
 // not parse flags; a test compares them.
 type Timing struct {
-	LeaderWait  time.Duration `name:"leader-wait" default:"8s" group:"timing" help:"How long a request waits for its shard to have a leader; then it gets 503, not applied. Longer than an election takes, also one that is lost once; at most four fifths of --request-timeout, so that a leader found late has time for the request."`
+	LeaderWait  time.Duration `name:"leader-wait" default:"8s" group:"timing" help:"How long a request waits for its shard to have a leader; then it gets 503, not applied. It should be longer than two elections. At most four fifths of --request-timeout, so that the new leader has time for the request."`
 	ReadAttempt time.Duration `name:"read-attempt" default:"3s" group:"timing" help:"How long one replica may take for a read before another is asked."`
 
 	ReadHeaderTimeout time.Duration `name:"http-read-header-timeout" default:"10s" group:"timing" help:"Time for a client to send the headers of a request; then the connection is closed."`
-	ReadTimeout       time.Duration `name:"http-read-timeout" default:"30s" group:"timing" help:"Time for a client to send a whole request, its body included, and one second more for each KiB of the body that has come; then the connection is closed. So a slow line gets through, and a silent client is given up."`
-	IdleTimeout       time.Duration `name:"http-idle-timeout" default:"2m" group:"timing" help:"How long a connection may lie idle between requests. Longer than a proxy's, so that the proxy closes first: a request may meet a close by the server on its way, and its outcome is unknown then."`
+	ReadTimeout       time.Duration `name:"http-read-timeout" default:"30s" group:"timing" help:"Time for a client to send a whole request, its body included, and one second more for each KiB of the body that has come; then the connection is closed. So slow clients succeed, and silent ones are disconnected."`
+	IdleTimeout       time.Duration `name:"http-idle-timeout" default:"2m" group:"timing" help:"How long a connection may be idle between requests. Keep it longer than that of a proxy: if the server closes while a request is sent, its outcome is unknown."`
 }
 
 // DefaultTiming is what the flags default to.

@@ -16,7 +16,7 @@ import (
 
 type backupCmd struct {
 	Create backupCreateCmd `cmd:"" default:"withargs" help:"Write the state of all keys at one moment to a file, while the cluster is in use."`
-	Verify backupVerifyCmd `cmd:"" help:"Check that a backup is whole and undamaged."`
+	Verify backupVerifyCmd `cmd:"" help:"Check that a backup is complete and undamaged."`
 }
 
 // Help is shown by 'kvorum backup --help'.
@@ -24,8 +24,8 @@ func (*backupCmd) Help() string {
 	return `A backup holds all keys as they were at one moment.
 
     kvorum backup FILE             # write all keys to FILE, while the cluster is in use
-    kvorum backup verify FILE      # check that FILE is whole and undamaged
-    kvorum restore FILE            # bring it back into an empty cluster`
+    kvorum backup verify FILE      # check that FILE is complete and undamaged
+    kvorum restore FILE            # restore it into an empty cluster`
 }
 
 type backupCreateCmd struct {

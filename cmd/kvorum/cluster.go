@@ -11,7 +11,7 @@ type clusterCmd struct {
 	Split          splitCmd        `cmd:"" help:"Split shards in two, while the cluster is in use."`
 	Rebalance      rebalanceCmd    `cmd:"" help:"Watch how replicas and leaders move between nodes, or see what is planned."`
 	Drain          drainCmd        `cmd:"" help:"Move all replicas away from a node."`
-	Remove         removeCmd       `cmd:"" help:"Remove a node for good, also a dead one; drains it first."`
+	Remove         removeCmd       `cmd:"" help:"Remove a node permanently, also a dead one; drains it first."`
 	UpgradeCheck   upgradeCheckCmd `cmd:"" help:"Say which nodes may be stopped now, for rolling restarts."`
 	TransferLeader transferCmd     `cmd:"" help:"Hand over the leadership of a shard."`
 	Snapshot       snapshotCmd     `cmd:"" help:"Make replicas write a snapshot now."`
@@ -19,7 +19,7 @@ type clusterCmd struct {
 
 type transferCmd struct {
 	Shard      uint32 `required:"" placeholder:"N" help:"The shard."`
-	To         string `placeholder:"NODE" help:"The node that is to lead; by default the replica with the longest log."`
+	To         string `placeholder:"NODE" help:"The new leader; by default the replica with the longest log."`
 	connection `embed:""`
 }
 
@@ -43,7 +43,7 @@ func (c *transferCmd) Run(p *program) error {
 }
 
 type snapshotCmd struct {
-	Shard      *uint32 `placeholder:"N" help:"The shard; without it all."`
+	Shard      *uint32 `placeholder:"N" help:"The shard. Default: all shards."`
 	connection `embed:""`
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 type statusCmd struct {
-	JSON       bool `name:"json" help:"Print all there is, as JSON."`
+	JSON       bool `name:"json" help:"Print all details, as JSON."`
 	connection `embed:""`
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 type upgradeCheckCmd struct {
-	Node       string `arg:"" optional:"" help:"The node that is to be stopped. Without it all are listed, the one that has run for longest first."`
+	Node       string `arg:"" optional:"" help:"The node to stop. Without it all nodes are listed, the one with the longest uptime first."`
 	connection `embed:""`
 }
 

@@ -27,7 +27,7 @@ func (*completionCmd) Help() string {
     source <(kvorum completion zsh)       # after compinit
     kvorum completion fish | source
 
-For good, put that line into ~/.bashrc or ~/.zshrc, or write the file that fish reads:
+To make it permanent, put that line into ~/.bashrc or ~/.zshrc, or write the file that fish reads:
 
     kvorum completion fish > ~/.config/fish/completions/kvorum.fish`
 }

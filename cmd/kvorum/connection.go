@@ -19,8 +19,8 @@ const defaultAddress = "127.0.0.1:8080"
 type connection struct {
 	Endpoint []string      `default:"http://127.0.0.1:8080" placeholder:"URL" group:"connection" help:"A node, router or load balancer of the cluster (default ${default}). Repeat it to name more."`
 	Timeout  time.Duration `default:"10s" group:"connection" help:"Time for one operation, with all attempts (default ${default})."`
-	Attempts *int          `placeholder:"N" group:"connection" help:"How often to try what is safe to try again; 0: until the timeout. Default: 8, and less than half a second while nobody listens at any endpoint."`
-	Direct   bool          `group:"connection" help:"Fetch the slot table and talk to each shard's nodes themselves."`
+	Attempts *int          `placeholder:"N" group:"connection" help:"Number of attempts for requests that are safe to repeat; 0: until the timeout. Default: 8, and less than half a second while nobody listens at any endpoint."`
+	Direct   bool          `group:"connection" help:"Fetch the slot table and send requests directly to the nodes of each shard."`
 
 	credentials `embed:""`
 }
@@ -87,8 +87,8 @@ func (r reading) apply(c *client.Config) error {
 
 // keyArgument is a KEY on the command line.
 type keyArgument struct {
-	Key    string `arg:"" help:"The key: 1 to 1024 bytes. One that begins with a dash and a letter goes behind --."`
-	Quoted bool   `help:"A key in double quotes is one as 'kvorum list' prints it: \"line\\n\", \"a\\x00b\"."`
+	Key    string `arg:"" help:"The key: 1 to 1024 bytes. If it begins with a dash and a letter, put -- before it."`
+	Quoted bool   `help:"Read a key in double quotes as 'kvorum list' prints it: \"line\\n\", \"a\\x00b\"."`
 }
 
 func (k keyArgument) key() (string, error) { return asQuoted(k.Key, k.Quoted) }
@@ -107,8 +107,8 @@ func asQuoted(text string, quoted bool) (string, error) {
 // valueArgument is a VALUE on the command line, behind its key.
 type valueArgument struct {
 	keyArgument `embed:""`
-	Value       string `arg:"" help:"The value; @FILE: what the file holds; -: what comes on standard input."`
-	AsIs        bool   `help:"Store VALUE as it stands, also if it is - or begins with @."`
+	Value       string `arg:"" help:"The value; @FILE: the content of the file; -: standard input."`
+	AsIs        bool   `help:"Store VALUE literally, even if it is - or begins with @."`
 }
 
 func (v valueArgument) read(p *program) ([]byte, error) {
@@ -131,7 +131,7 @@ func (v valueArgument) read(p *program) ([]byte, error) {
 // writing holds the flags of all writes.
 type writing struct {
 	IfRevision     *uint64  `placeholder:"N" help:"Only if the key is at this revision."`
-	IdempotencyKey givenKey `placeholder:"TEXT" help:"Execute once, however often this is repeated within ten minutes. Without it a random one is used."`
+	IdempotencyKey givenKey `placeholder:"TEXT" help:"Execute once, however often this is repeated within ten minutes (two under heavy load). Default: a random key."`
 }
 
 // givenKey is an idempotency key from the command line. An empty one is refused, because it usually

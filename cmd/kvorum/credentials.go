@@ -18,7 +18,7 @@ import (
 // credentials prove who the user is, and who the server has to be.
 type credentials struct {
 	TokenFile  string   `placeholder:"FILE" group:"connection" help:"File with the token to send. KVORUM_TOKEN can have the token itself."`
-	SecretFile string   `placeholder:"FILE" group:"connection" help:"File with the cluster's secret, for administration: whoever has it may do everything. A token counts more."`
+	SecretFile string   `placeholder:"FILE" group:"connection" help:"File with the cluster's secret, for administration: whoever has it may do everything. A token takes precedence."`
 	CACert     string   `name:"ca-cert" placeholder:"FILE" group:"connection" help:"Authority that has signed the server's certificate. Default: those that this machine trusts."`
 	ClientCert string   `placeholder:"FILE" group:"connection" help:"Certificate to show, for a proxy that asks for one."`
 	ClientKey  string   `placeholder:"FILE" group:"connection" help:"Key of --client-cert."`

@@ -148,11 +148,11 @@ func entryOf(item client.Item) wire.Entry {
 }
 
 type listCmd struct {
-	Prefix     string `empty:"" placeholder:"KEY" help:"Only keys that begin so."`
+	Prefix     string `empty:"" placeholder:"KEY" help:"Only keys with this prefix."`
 	Quoted     bool   `help:"A prefix in double quotes is written as this command prints keys: \"a\\x00\"."`
-	Limit      int    `placeholder:"N" help:"At most so many keys."`
+	Limit      int    `placeholder:"N" help:"Maximum number of keys."`
 	KeysOnly   bool   `help:"Print no values."`
-	JSON       bool   `name:"json" help:"Print a line of JSON per key, which 'kvorum import' takes back."`
+	JSON       bool   `name:"json" help:"Print a line of JSON per key, which 'kvorum import' can read."`
 	reading    `embed:""`
 	connection `embed:""`
 }

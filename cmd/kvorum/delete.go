@@ -9,9 +9,9 @@ import (
 )
 
 type deleteCmd struct {
-	Key        string `arg:"" optional:"" help:"The key. One that begins with a dash and a letter goes behind --."`
-	Prefix     string `placeholder:"KEY" help:"Delete all keys that begin so, instead of one key. Other requests come in between."`
-	Quoted     bool   `help:"A key or prefix in double quotes is one as 'kvorum list' prints it: \"line\\n\", \"a\\x00b\"."`
+	Key        string `arg:"" optional:"" help:"The key. If it begins with a dash and a letter, put -- before it."`
+	Prefix     string `placeholder:"KEY" help:"Delete all keys with this prefix, instead of one key. This is not atomic."`
+	Quoted     bool   `help:"Read a key or prefix in double quotes as 'kvorum list' prints it: \"line\\n\", \"a\\x00b\"."`
 	writing    `embed:""`
 	connection `embed:""`
 }

@@ -18,8 +18,8 @@ import (
 
 type importCmd struct {
 	File            string        `arg:"" help:"The file; - is standard input. Each line is JSON as 'kvorum list --json' prints it: {\"key\":...,\"value\":...}, or key_base64 and value_base64 for any bytes."`
-	Lines           bool          `help:"Each line is a key as it stands, its line number (from 1) the value. A carriage return at its end is cut, empty lines are skipped."`
-	Progress        string        `placeholder:"FILE" help:"Record here up to where all is stored, so that the same command goes on there after an interruption."`
+	Lines           bool          `help:"Each line is a key, and its line number (from 1) is the value. A carriage return at its end is removed; empty lines are skipped."`
+	Progress        string        `placeholder:"FILE" help:"Record the progress in this file, so that the same command resumes after an interruption."`
 	Parallel        int           `default:"8" help:"Requests at a time (default ${default})."`
 	Batch           int           `default:"500" help:"Lines per request, 1 to 10000 (default ${default})."`
 	RetryFor        time.Duration `default:"2m" help:"Give up when nothing could be stored for this long (default ${default})."`
@@ -29,9 +29,9 @@ type importCmd struct {
 
 // Help is shown by 'kvorum import --help'.
 func (*importCmd) Help() string {
-	return `Lines of one key are stored in their order. A line that the servers refuse for good (a key that is too long, say) is
-reported and skipped, and the command ends with 1. Interrupted or given up, it ends with 1, or with 3 if lines were on
-their way whose outcome is not known; with --progress the same command goes on from there.
+	return `Lines of one key are stored in their order. An invalid line, such as one whose key is too long, is reported and
+skipped, and the exit code is 1. If the command is interrupted or gives up, the exit code is 1, or 3 if the outcome of
+some lines is unknown. With --progress the same command then resumes.
 
     kvorum list --json > all.json
     kvorum import all.json --progress all.progress

@@ -22,18 +22,18 @@ import (
 
 type lockCmd struct {
 	Name       string         `arg:"" help:"The lock. Its key is lock:NAME."`
-	Command    []string       `arg:"" type:"words" help:"What to run while this program has the lock: a command and its arguments, behind --."`
+	Command    []string       `arg:"" type:"words" help:"What to run while this program has the lock: a command and its arguments, after --."`
 	TTL        time.Duration  `name:"ttl" default:"15s" help:"How long the lock stays taken if this machine dies (default ${default})."`
-	Wait       *time.Duration `placeholder:"DURATION" help:"Give up if another one has the lock for so long; 0s: at once. Without it, wait until it is free."`
+	Wait       *time.Duration `placeholder:"DURATION" help:"Give up if somebody else holds the lock for this long; 0s: at once. Without it, wait until it is free."`
 	connection `embed:""`
 }
 
 // Help is shown by 'kvorum lock --help'.
 func (*lockCmd) Help() string {
-	return `The exit code is that of the command, or 4 if another one has the lock. If the lock is lost, because the cluster cannot
+	return `The exit code is that of the command, or 4 if somebody else has the lock. If the lock is lost, because the cluster cannot
 be reached, the command gets SIGTERM and soon after SIGKILL, and the exit code is 1. KVORUM_LOCK_TOKEN is a number that
 is higher than those of all earlier holders. KVORUM_LOCK_CONDITION is a comparison for transactions
-('kvorum txn') that holds as long as this one has the lock.
+('kvorum txn') that holds as long as this command has the lock.
 
     kvorum lock backup -- tar -cf /backup/home.tar /home
     kvorum lock backup --wait 0s -- tar -cf /backup/home.tar /home`

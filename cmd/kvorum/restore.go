@@ -27,9 +27,8 @@ type restoreCmd struct {
 
 // Help is shown by 'kvorum restore --help'.
 func (*restoreCmd) Help() string {
-	return `The cluster must be empty, and nobody else may write to it until the command has ended. It may have another number of
-shards than the one that the backup is of. Keys get the revisions that they had. Interrupted or given up, the same
-command goes on.`
+	return `The cluster must be empty, and nobody else may write to it until the command has ended. It may have any number of
+shards. Keys get the revisions that they had. If the command is interrupted or gives up, run it again to resume.`
 }
 
 // Run restores a backup. It reads the file twice, so that it writes nothing before the whole backup

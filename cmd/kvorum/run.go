@@ -47,7 +47,7 @@ Exit codes:
   1  an error, or the operation was not applied
   2  wrong usage
   3  the outcome of a write is unknown: it may or may not have taken effect
-  4  no such key, the condition did not hold, or another one has the lock`
+  4  no such key, the condition did not hold, or somebody else has the lock`
 
 // commands is the whole command line, as kong reads it.
 type commands struct {
@@ -56,28 +56,28 @@ type commands struct {
 
 	Dev    devCmd    `cmd:"" group:"server" help:"Run a whole cluster in this process, to try things out."`
 	Serve  serveCmd  `cmd:"" group:"server" help:"Run one node of a cluster."`
-	Router routerCmd `cmd:"" group:"server" help:"Run a router: any key, no data; keeps HAProxy in step with the cluster."`
+	Router routerCmd `cmd:"" group:"server" help:"Run a router: it stores no data, forwards requests, and keeps HAProxy up to date."`
 
 	Put    putCmd    `cmd:"" group:"data" help:"Store a value, whether or not the key is there."`
 	Get    getCmd    `cmd:"" group:"data" help:"Print a key's value."`
 	Update updateCmd `cmd:"" group:"data" help:"Replace the value of a key that is there."`
 	Incr   incrCmd   `cmd:"" group:"data" help:"Add to the number that is a key's value, and print the sum."`
-	Delete deleteCmd `cmd:"" group:"data" help:"Delete a key, or all keys that begin alike."`
-	Txn    txnCmd    `cmd:"" group:"data" help:"Execute several operations as a whole, on conditions."`
+	Delete deleteCmd `cmd:"" group:"data" help:"Delete a key, or all keys with a prefix."`
+	Txn    txnCmd    `cmd:"" group:"data" help:"Execute several operations atomically, with conditions."`
 	List   listCmd   `cmd:"" group:"data" help:"List keys and values in order."`
 	Import importCmd `cmd:"" group:"data" help:"Store the lines of a file."`
 	Watch  watchCmd  `cmd:"" group:"data" help:"Print changes of keys as they happen."`
 	Lock   lockCmd   `cmd:"" group:"data" help:"Run a command while no other machine runs it."`
 
 	Backup  backupCmd  `cmd:"" group:"operation" help:"Back up all keys, or check a backup."`
-	Restore restoreCmd `cmd:"" group:"operation" help:"Bring a backup back into an empty cluster."`
-	Cluster clusterCmd `cmd:"" group:"operation" help:"Look at the cluster and steer it."`
+	Restore restoreCmd `cmd:"" group:"operation" help:"Restore a backup into an empty cluster."`
+	Cluster clusterCmd `cmd:"" group:"operation" help:"Inspect and change the cluster."`
 	Secret  secretCmd  `cmd:"" group:"operation" help:"Make the secret by which the nodes of a cluster know each other."`
-	Token   tokenCmd   `cmd:"" group:"operation" help:"Say who may use the API."`
+	Token   tokenCmd   `cmd:"" group:"operation" help:"Manage the tokens of clients."`
 	Health  healthCmd  `cmd:"" group:"operation" help:"Exit with 0 if a health URL answers 200, for containers without a shell."`
 	Version versionCmd `cmd:"" group:"operation" help:"Print the version."`
 
-	Completion completionCmd `cmd:"" group:"operation" help:"Print what makes a shell complete commands and flags."`
+	Completion completionCmd `cmd:"" group:"operation" help:"Print a shell completion script."`
 	Complete   completeCmd   `cmd:"" hidden:"" help:"Print what may come next; the scripts of 'kvorum completion' call it."`
 }
 

@@ -18,13 +18,13 @@ type security struct {
 	CreateSecret bool   `group:"security" help:"Make the file of --secret-file if it is missing, readable by its group, too. For nodes that share its folder."`
 	TLSCert      string `name:"tls-cert" placeholder:"FILE" group:"security" help:"Certificate for clients, in PEM format. It is read again when it changes. Default: one that is signed by the secret, for clients on other machines."`
 	TLSKey       string `name:"tls-key" placeholder:"FILE" group:"security" help:"Key of --tls-cert."`
-	PlainHTTP    bool   `name:"plain-http" group:"security" help:"Do not use TLS with clients on other machines, because a proxy in front has it, or because the network is yours."`
+	PlainHTTP    bool   `name:"plain-http" group:"security" help:"Do not use TLS with clients on other machines, because a proxy terminates TLS, or because the network is trusted."`
 	Anonymous    string `enum:"auto,none,read,write,admin" default:"auto" group:"security" help:"What clients without a token may do: none, read or write (all keys), or admin (everything). auto is admin without --secret-file and with --insecure, else none (default ${default})."`
 	Public       string `enum:"none,health,metrics,all" default:"health" group:"security" help:"What clients without any right may see: none, health, metrics, or all for both (default ${default})."`
 	PeerCert     string `name:"peer-cert" placeholder:"FILE" group:"security" help:"Own certificate for connections between nodes, in place of one that is derived from the secret."`
 	PeerKey      string `name:"peer-key" placeholder:"FILE" group:"security" help:"Key of --peer-cert."`
 	PeerCA       string `name:"peer-ca" placeholder:"FILE" group:"security" help:"Authority that has signed the certificates of all nodes."`
-	LogPeerKeys  bool   `group:"security" help:"Write the keys of connections between nodes to standard error, so that Wireshark can decrypt them. Only to look for errors: whoever reads them can read along."`
+	LogPeerKeys  bool   `group:"security" help:"Write the keys of connections between nodes to standard error, so that Wireshark can decrypt them. Only for debugging: whoever has them can read the traffic."`
 	Insecure     bool   `group:"security" help:"Accept nodes without TLS, and clients without a token, also from other machines. With --secret-file, nodes still use TLS where both ends can."`
 }
 

@@ -23,8 +23,8 @@ type serveCmd struct {
 	AdvertiseAPI  string `name:"advertise-api" placeholder:"HOST:PORT" help:"Where clients reach this node, if not at --listen."`
 	AdvertisePeer string `name:"advertise-peer" placeholder:"HOST:PORT" help:"Where other nodes reach this node, if not at its address in --join or at --peer-listen."`
 
-	Zone         string        `group:"cluster" placeholder:"NAME" help:"What this node may fail together with, such as a rack: the replicas of a shard are spread over zones."`
-	CreateAfter  time.Duration `default:"2s" group:"cluster" help:"How long a new node listens before it creates a cluster (default ${default}). If another one still looks for this node, it has lost its data, and joins that one again."`
+	Zone         string        `group:"cluster" placeholder:"NAME" help:"Failure domain of this node, such as a rack. The replicas of a shard are spread over zones."`
+	CreateAfter  time.Duration `default:"2s" group:"cluster" help:"How long a new node listens before it creates a cluster (default ${default}). If an existing cluster calls it in this time, the node has lost its data, and joins that cluster again."`
 	ReplaceAfter time.Duration `default:"5m" group:"cluster" help:"How long a node may be silent before its replicas are created again on others (default ${default})."`
 
 	security `embed:""`
@@ -55,14 +55,14 @@ func (c newCluster) validate() (node.SlotFunction, error) {
 // limits bound what clients may ask and how long a stop may take.
 type limits struct {
 	MaxValueBytes    byteSize      `default:"1MiB" group:"limits" help:"Largest value (default ${default})."`
-	MemoryQuota      byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for data and writes under way; puts that would need more get 507. Default: by the memory that there is, for example 48MiB of 256MiB and 157MiB of 768MiB."`
-	IdempotencyBytes byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for idempotency keys, beside --memory-quota. Chosen when the cluster is created. Default: up to 64MiB, by the memory that there is."`
+	MemoryQuota      byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for data and writes under way; puts that would need more get 507. Default: depends on the available memory, for example 48MiB of 256MiB and 157MiB of 768MiB."`
+	IdempotencyBytes byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for idempotency keys, beside --memory-quota. Chosen when the cluster is created. Default: up to 64MiB, depending on the available memory."`
 	RequestTimeout   time.Duration `default:"10s" group:"limits" help:"Time for one request (default ${default})."`
 	MaxRequests      int64         `default:"8192" group:"limits" help:"Requests in flight; more get 429 (default ${default})."`
-	MaxRequestBytes  byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for what clients make this process hold: requests on their way in, replies on their way out, connections; more gets 429. Default: an eighth of what there is."`
-	AllowedHosts     []string      `name:"allowed-hosts" group:"limits" placeholder:"NAME,..." help:"Names with a dot under which clients may reach the server, such as that of a proxy in front, and whose web pages may send requests; * allows any name. Without it all names are answered, but on loopback only localhost, addresses, names without a dot and the machine's own."`
+	MaxRequestBytes  byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for requests, replies and connections of clients; more gets 429. Default: about an eighth of the memory, at most 1GiB."`
+	AllowedHosts     []string      `name:"allowed-hosts" group:"limits" placeholder:"NAME,..." help:"Host names with a dot that clients may use, such as that of a proxy. Web pages of these hosts may send requests. * allows any name. Default: any name; on loopback only localhost, addresses, names without a dot, and the machine's name."`
 	DrainTime        time.Duration `default:"1500ms" group:"limits" help:"How long a node that is being stopped still serves while it says that it is not ready (default ${default})."`
-	ShutdownGrace    time.Duration `default:"9s" group:"limits" help:"Time for a stop in good order (SIGTERM or Ctrl-C), draining included; then the node stops as it is. Nothing acknowledged is lost either way (default ${default})."`
+	ShutdownGrace    time.Duration `default:"9s" group:"limits" help:"Time for a graceful stop (SIGTERM or Ctrl-C), draining included; then the node stops at once. No acknowledged write is lost in either case (default ${default})."`
 }
 
 // leastQuota is less than any node needs: a smaller number lacks its unit.

@@ -24,9 +24,9 @@ import (
 )
 
 type healthCmd struct {
-	URL      string        `arg:"" optional:"" help:"What to ask, as a URL or host:port; without a path whether it is ready (default: the first --endpoint)."`
+	URL      string        `arg:"" optional:"" help:"A URL or host:port. Without a path, readiness is checked (default: the first --endpoint)."`
 	Timeout  time.Duration `default:"3s" help:"How long to wait for the answer (default ${default})."`
-	Endpoint []string      `default:"http://127.0.0.1:8080" placeholder:"URL" group:"connection" help:"Whom to ask if URL is not given (default ${default})."`
+	Endpoint []string      `default:"http://127.0.0.1:8080" placeholder:"URL" group:"connection" help:"The server to ask if URL is not given (default ${default})."`
 }
 
 // Run sends one health request.

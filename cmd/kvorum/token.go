@@ -12,17 +12,17 @@ import (
 
 type tokenCmd struct {
 	Create createTokenCmd `cmd:"" help:"Create a token, and print it."`
-	List   listTokensCmd  `cmd:"" help:"List the tokens that there are, and what they allow."`
-	Revoke revokeTokenCmd `cmd:"" help:"Make a token invalid, for good."`
+	List   listTokensCmd  `cmd:"" help:"List the tokens, and what they allow."`
+	Revoke revokeTokenCmd `cmd:"" help:"Make a token invalid, permanently."`
 }
 
 type createTokenCmd struct {
 	Name       string   `arg:"" help:"Whom the token is for."`
-	Read       []string `sep:"none" placeholder:"PREFIX" help:"Allow to read the keys that begin with this. Repeat it to allow more."`
-	Write      []string `sep:"none" placeholder:"PREFIX" help:"Allow to read and write the keys that begin with this. Repeat it to allow more."`
-	ReadAll    bool     `help:"Allow to read all keys."`
-	WriteAll   bool     `help:"Allow to read and write all keys."`
-	Admin      bool     `help:"Allow everything, also to administer the cluster."`
+	Read       []string `sep:"none" placeholder:"PREFIX" help:"Allow reading the keys with this prefix. Repeat it to allow more."`
+	Write      []string `sep:"none" placeholder:"PREFIX" help:"Allow reading and writing the keys with this prefix. Repeat it to allow more."`
+	ReadAll    bool     `help:"Allow reading all keys."`
+	WriteAll   bool     `help:"Allow reading and writing all keys."`
+	Admin      bool     `help:"Allow everything, including administration of the cluster."`
 	connection `embed:""`
 }
 

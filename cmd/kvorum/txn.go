@@ -19,7 +19,7 @@ type txnCmd struct {
 
 // Help is shown by 'kvorum txn --help'.
 func (*txnCmd) Help() string {
-	return `Executes several operations as a whole, in any shards. If all comparisons hold it executes "then", otherwise "else":
+	return `Executes several operations atomically, in any shards. If all comparisons hold it executes "then", otherwise "else":
 
     {"compare":[{"key":"a","value":"1"}],"then":[{"op":"put","key":"b","value":"2"},{"op":"get","key":"c"}],"else":[{"op":"get","key":"a"}]}
 

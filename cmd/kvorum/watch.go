@@ -11,10 +11,10 @@ import (
 )
 
 type watchCmd struct {
-	Key        string  `arg:"" optional:"" help:"The key. One that begins with a dash and a letter goes behind --."`
-	Prefix     *string `empty:"" placeholder:"KEY" help:"Watch all keys that begin so, instead of one key; '' for all."`
-	Quoted     bool    `help:"A key or prefix in double quotes is one as 'kvorum list' prints it: \"line\\n\", \"a\\x00b\"."`
-	FromNow    bool    `help:"Print only changes, not what is there at the beginning."`
+	Key        string  `arg:"" optional:"" help:"The key. If it begins with a dash and a letter, put -- before it."`
+	Prefix     *string `empty:"" placeholder:"KEY" help:"Watch all keys with this prefix, instead of one key; '' for all."`
+	Quoted     bool    `help:"Read a key or prefix in double quotes as 'kvorum list' prints it: \"line\\n\", \"a\\x00b\"."`
+	FromNow    bool    `help:"Print only changes, not the keys that exist at the beginning."`
 	Previous   bool    `help:"Print the value before each change, too."`
 	JSON       bool    `name:"json" help:"Print each event as one line of JSON."`
 	connection `embed:""`
@@ -22,8 +22,8 @@ type watchCmd struct {
 
 // Help is shown by 'kvorum watch --help'.
 func (*watchCmd) Help() string {
-	return `Each line is put, deleted or expired, the key, and its value. First come the keys that are there, then a line
-"ready", then each change as it happens, until Ctrl-C. After a lost connection the command goes on where it was.
+	return `Each line is put, deleted or expired, the key, and its value. The keys that exist come first, then a line
+"ready", then each change as it happens, until Ctrl-C. After a lost connection the command resumes where it was.
 
     kvorum watch user:a
     kvorum watch --prefix user: --from-now --json`

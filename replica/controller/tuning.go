@@ -11,21 +11,21 @@ import (
 // don't parse flags (a test compares them).
 type Tuning struct {
 	HeartbeatTimeout   time.Duration `name:"heartbeat-timeout" default:"1s" group:"raft" help:"A follower that hears nothing from a leader for this long starts an election."`
-	ElectionTimeout    time.Duration `name:"election-timeout" default:"1s" group:"raft" help:"A candidate that wins nothing for this long starts anew."`
+	ElectionTimeout    time.Duration `name:"election-timeout" default:"1s" group:"raft" help:"A candidate that does not win within this time tries again."`
 	LeaderLeaseTimeout time.Duration `name:"leader-lease-timeout" default:"1s" group:"raft" help:"A leader that reaches no majority for this long steps down. At most heartbeat-timeout. Reads never rely on it."`
 	CommitTimeout      time.Duration `name:"commit-timeout" default:"100ms" group:"raft" help:"How soon an idle leader tells followers the newest commit index. Linearizable reads at a follower do not wait for it."`
-	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" group:"raft" help:"I/O deadline of one Raft message; snapshots get more by their size."`
-	MaxAppendEntries   int           `name:"max-append-entries" default:"0" group:"raft" help:"Log entries in one Raft message, 1-1024. 0: 4 to 64, by the memory that there is."`
+	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" group:"raft" help:"I/O deadline of one Raft message; snapshots get more, depending on their size."`
+	MaxAppendEntries   int           `name:"max-append-entries" default:"0" group:"raft" help:"Log entries in one Raft message, 1-1024. 0: 4 to 64, depending on the available memory."`
 	MaxRPCsInFlight    int           `name:"max-rpcs-in-flight" default:"2" group:"raft" help:"Raft messages on the way to one follower. More was measured to be slower."`
 
-	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" group:"raft" help:"How often to look whether a snapshot is due (one to two times this, at random)."`
+	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" group:"raft" help:"How often to check whether a snapshot is due (one to two times this, at random)."`
 	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" group:"raft" help:"A snapshot is due after this many new log entries."`
-	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" group:"raft" help:"A snapshot is due after this many new log bytes at the latest, and as soon as there are more of them than of data."`
-	LogLeastBytes     uint64        `name:"log-least-bytes" default:"16777216" group:"raft" help:"Data smaller than this counts as this much where the log is bounded by the size of the data."`
+	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" group:"raft" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data."`
+	LogLeastBytes     uint64        `name:"log-least-bytes" default:"16777216" group:"raft" help:"The log may always grow to this size, however small the data is."`
 	SnapshotRetain    int           `name:"snapshot-retain" default:"2" group:"raft" help:"Snapshots to keep."`
-	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" group:"raft" help:"Log entries to keep behind a snapshot, so that a follower that fell a little behind needs no snapshot."`
-	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" group:"raft" help:"Bytes of log to keep behind a snapshot at most, and no more than half as many as there are of data: lowers trailing-logs."`
-	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" group:"raft" help:"Memory for the newest log entries on their way to followers. 0: up to 32 MiB, by the memory that there is."`
+	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" group:"raft" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`
+	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" group:"raft" help:"Limit of trailing-logs in bytes. Half the size of the data is a limit, too."`
+	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" group:"raft" help:"Memory for the newest log entries on their way to followers. 0: up to 32 MiB, depending on the available memory."`
 
 	BatchOperations int           `name:"batch-operations" default:"512" group:"batch" help:"Operations in one log entry."`
 	BatchBytes      int           `name:"batch-bytes" default:"262144" group:"batch" help:"Bytes of operations in one log entry (a larger single operation goes alone)."`
@@ -37,9 +37,9 @@ type Tuning struct {
 	ReadRoundsInFlight int           `name:"read-rounds-in-flight" default:"1" group:"reads" help:"ReadIndex rounds under way at once; later readers share the next. More shorten the wait where the network is slow, and cost messages."`
 	ConfirmTimeout     time.Duration `name:"confirm-timeout" default:"1s" group:"reads" help:"How long a ReadIndex round waits for a majority of voters."`
 
-	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" group:"reads" help:"Memory of each replica for the latest changes, so that those who watch keys can go on after a break."`
+	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" group:"reads" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection."`
 
-	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" group:"disk" help:"A log write that takes half of it makes a leader call another one up; one that takes longer makes the node silent until it ends."`
+	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" group:"disk" help:"Time limit for a log write. After half of it a leader hands over; after all of it the node sends nothing until the write ends."`
 	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" group:"disk" help:"How often a full disk is tried again."`
 	DiskReserveBytes  int64         `name:"disk-reserve-bytes" default:"4194304" group:"disk" help:"Kept in a file and freed when the disk is full, so that votes and terms can still be stored."`
 	LogStore          string        `name:"log-store" default:"bolt" group:"disk" help:"Where new replicas keep their log: bolt, or wal, which is faster and tested less. A replica that exists keeps its store."`
