@@ -8,8 +8,8 @@ import (
 )
 
 // IdempotencyRowBytes is the memory of one idempotency row, in bytes, with its share of the tree.
-// TestSizesMatchTheHeap measures it. It is part of the format, because replicas must agree on when the
-// memory for these rows is full.
+// TestSizesMatchTheHeap measures it. It is part of the format, because replicas must agree on when
+// the memory for these rows is full.
 const IdempotencyRowBytes = 56
 
 // idempotencyRow stores the first result of a request with an idempotency key, in

@@ -20,7 +20,8 @@ var allowedImports = map[string]bool{
 	"sync/atomic": true, "github.com/zeebo/xxh3": true,
 }
 
-// TestSourceIsDeterministic refuses source code that could make two machines with the same log differ.
+// TestSourceIsDeterministic refuses source code that could make two machines with the same log
+// differ.
 func TestSourceIsDeterministic(t *testing.T) {
 	set := token.NewFileSet()
 	files := sources(t, set)

@@ -54,8 +54,8 @@ func (m *model) endRestore(s Slot) {
 	}
 }
 
-// TestRestoreKeepsRevisions: rows come back with their revisions, repetitions do no harm, and what is written
-// afterwards has revisions above all of the archive.
+// TestRestoreKeepsRevisions: rows come back with their revisions, repetitions do no harm, and what
+// is written afterwards has revisions above all of the archive.
 func TestRestoreKeepsRevisions(t *testing.T) {
 	const at = 1 << 40
 	m := New()

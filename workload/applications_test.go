@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// TestWrongCountIsNoticed: an increment that counted twice or not at all is noticed, one of unknown outcome may
-// count later.
+// TestWrongCountIsNoticed: an increment that counted twice or not at all is noticed, one of unknown
+// outcome may count later.
 func TestWrongCountIsNoticed(t *testing.T) {
 	c := counter{key: "k"}
 	for _, step := range []struct {
@@ -27,8 +27,8 @@ func TestWrongCountIsNoticed(t *testing.T) {
 	}
 }
 
-// TestOldFencingTokenIsNoticed: holders with a token that is not new, and writes after those of a later holder, are
-// noticed.
+// TestOldFencingTokenIsNoticed: holders with a token that is not new, and writes after those of a
+// later holder, are noticed.
 func TestOldFencingTokenIsNoticed(t *testing.T) {
 	f := fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
 	for _, step := range []struct {

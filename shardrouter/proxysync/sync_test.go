@@ -295,8 +295,8 @@ func (r running) wait(t *testing.T, what string, get func() []string, want ...st
 	eventually(t, what, func() bool { return slices.Equal(get(), want) })
 }
 
-// TestHAProxyFollowsTheCluster: HAProxy gets the nodes, the slots and the leaders, again after a restart, and
-// whatever changes in the cluster or in HAProxy.
+// TestHAProxyFollowsTheCluster: HAProxy gets the nodes, the slots and the leaders, again after a
+// restart, and whatever changes in the cluster or in HAProxy.
 func TestHAProxyFollowsTheCluster(t *testing.T) {
 	r := startSync(t, tableAt(41, "n1", "n2", "n3"))
 	three := []string{"server1 10.0.0.1:8080 ready", "server2 10.0.0.2:8080 ready", "server3 10.0.0.3:8080 ready"}
