@@ -43,8 +43,8 @@ type Error struct {
 	Err       error         // the cause, such as a connection error or the context's
 
 	// IdempotencyKey is the one that a write on a key was sent under, "" without one. If the
-	// outcome is unknown, the same write with this key, within ten minutes, is executed at most
-	// once and gets the first answer again.
+	// outcome is unknown, the same write with this key is executed at most once, and gets the first
+	// answer again. The option IdempotencyKey says for how long.
 	IdempotencyKey string
 
 	endpoint     string        // host:port of the last attempt

@@ -50,8 +50,8 @@ func IfChanged(revision uint64) Option {
 	return func(o *options) { o.condition, o.revision = ifChanged, revision }
 }
 
-// IdempotencyKey makes a write run at most once, however often it is sent within ten minutes. A key
-// has 1 to 255 visible ASCII characters, and must be unique to this write.
+// IdempotencyKey makes a write run at most once, however often it is sent within ten minutes (two
+// under heavy load). A key has 1 to 255 visible ASCII characters, and must be unique to this write.
 func IdempotencyKey(key string) Option { return func(o *options) { o.idempotencyKey = key } }
 
 // TTL makes a write store a key that is deleted after d, from wire.MinTTL to wire.MaxTTL. Without

@@ -27,7 +27,7 @@ type TransactionStep struct {
 const lockPatience = 500 * time.Millisecond
 
 // Transact carries out one step of a transaction. This replica must lead. If the step is to lock
-// keys, waits says that it waits for those that others hold.
+// keys, waits says that it waits for those that others hold, for lockPatience at most.
 func (r *Replica) Transact(ctx context.Context, command store.Command, waits bool) (TransactionStep, error) {
 	applied, err := r.controller.Propose(ctx, command)
 	if waits {

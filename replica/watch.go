@@ -154,14 +154,14 @@ func (o *Watching) TellPosition() {
 	o.all.mu.Lock()
 	defer o.all.mu.Unlock()
 	o.all.passOn()
-	if _, there := o.all.group(o.w)[o.w]; there {
+	if _, there := o.all.sameTarget(o.w)[o.w]; there {
 		o.w.push(WatchNews{Position: o.all.mu.seen.Position(o.w.query.Slots)})
 	}
 }
 
-// group returns the watches with the same key or prefix. The caller holds mu, as for all methods
-// below.
-func (w *watches) group(of *watch) map[*watch]struct{} {
+// sameTarget returns the watches with the same key or prefix. The caller holds mu, as for all
+// methods below.
+func (w *watches) sameTarget(of *watch) map[*watch]struct{} {
 	if len(of.query.Key) > 0 {
 		return w.mu.byKey[string(of.query.Key)]
 	}
@@ -169,7 +169,7 @@ func (w *watches) group(of *watch) map[*watch]struct{} {
 }
 
 func (w *watches) add(added *watch) {
-	group := w.group(added)
+	group := w.sameTarget(added)
 	if group == nil {
 		group = map[*watch]struct{}{}
 		if key := added.query.Key; len(key) > 0 {
@@ -184,7 +184,7 @@ func (w *watches) add(added *watch) {
 }
 
 func (w *watches) remove(gone *watch) {
-	group := w.group(gone)
+	group := w.sameTarget(gone)
 	if _, there := group[gone]; !there {
 		return
 	}

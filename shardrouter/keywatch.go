@@ -29,18 +29,18 @@ type keyWatch struct {
 	router   *Router
 	key      []byte // empty: by prefix
 	prefix   []byte
-	previous bool // the client wants the values before, too
-	ids      positionOf
+	previous bool       // the client wants the values before, too
+	ids      positionOf // makes and reads the ids of events
 
-	out     *httpapi.EventStream
-	seen    store.Position // what the client has been told; Slots: where that is known
-	late    store.SlotSet  // whose shards have not yet sent what there was
-	ready   bool           // the event ready was sent
-	wrote   time.Time      // when something was sent last
-	queue   *replica.WatchQueue
-	shards  []shardWatch
-	reading sync.WaitGroup // for other nodes' news
-	failed  *wire.Error    // the reply has begun, and the watch can't go on
+	out        *httpapi.EventStream
+	seen       store.Position // what the client has been told; Slots: where that is known
+	catchingUp store.SlotSet  // whose shards have not yet sent what there was
+	ready      bool           // the event ready was sent
+	wrote      time.Time      // when something was sent last
+	queue      *replica.WatchQueue
+	shards     []shardWatch
+	reading    sync.WaitGroup // for other nodes' news
+	failed     *wire.Error    // the reply has begun, and the watch can't go on
 }
 
 // serveWatch streams the changes of keys: first the present rows or the changes since the last
@@ -120,7 +120,7 @@ func (k *keyWatch) parse(req *http.Request) (withState bool, err error) {
 	k.previous = values.Get("previous") == "true"
 	from := values.Get("from")
 	switch {
-	case len(k.key) > 0 == (len(k.prefix) > 0) && !values.Has("prefix"):
+	case len(k.key) == 0 && !values.Has("prefix"):
 		return false, wire.Invalid("say what to watch: key=... or prefix=... (prefix= for all keys)")
 	case len(k.key) > 0 && values.Has("prefix"):
 		return false, wire.Invalid("key and prefix exclude each other: give one")
@@ -145,7 +145,7 @@ func (k *keyWatch) parse(req *http.Request) (withState bool, err error) {
 	} else {
 		k.ids.slots = store.AllSlots()
 	}
-	k.late = k.ids.slots
+	k.catchingUp = k.ids.slots
 	if id := strings.Join(req.Header[lastEventID], ""); id != "" {
 		return false, k.ids.parse(id, &k.seen)
 	}
@@ -243,7 +243,7 @@ func (k *keyWatch) run(ctx context.Context) *wire.Error {
 func (k *keyWatch) tell(news *replica.WatchNews) error {
 	if news.Position != nil {
 		k.seen.Learn(news.Position, k.ids.slots)
-		if k.late = k.late.Without(news.Position.Slots); k.late != (store.SlotSet{}) {
+		if k.catchingUp = k.catchingUp.Without(news.Position.Slots); k.catchingUp != (store.SlotSet{}) {
 			return nil
 		}
 		if !k.ready {

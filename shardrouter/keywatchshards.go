@@ -148,7 +148,7 @@ func (k *keyWatch) reopen(ctx context.Context) *wire.Error {
 		if err := k.router.drainingError(); err != nil {
 			return err
 		}
-		news := k.router.tableChanged() // before open reads the table
+		tableChanged := k.router.tableChanged() // before open reads the table
 		err := k.open(ctx)
 		if err == nil {
 			return nil
@@ -158,7 +158,7 @@ func (k *keyWatch) reopen(ctx context.Context) *wire.Error {
 			return failed
 		}
 		k.router.requestRefresh()
-		if wait.pause(ctx, news) != nil {
+		if wait.pause(ctx, tableChanged) != nil {
 			return failed
 		}
 	}

@@ -25,8 +25,8 @@ func testReadDuringElectionWaitsForNewLeader(t *testing.T) {
 	cancel() // no time to hand over
 	_ = leader.Close(given)
 
-	if r := c.do(t, request{method: "GET", base: c.base(survivor), path: "/v1/kv/k?consistency=stale"}); r.status != 200 {
-		t.Errorf("stale read: %d %s", r.status, r.body)
+	if r := c.do(t, request{method: "GET", base: c.base(survivor), path: "/v1/kv/k?consistency=stale"}); r.status != 200 || term(t, r) != term(t, written) {
+		t.Errorf("stale read: %d %s, %v; want an answer before the election", r.status, r.body, r.header)
 	}
 	r := c.get(t, c.base(survivor), "k")
 	wantStatus(t, r, 200, wire.Applied)

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// serveTransaction carries out a transaction over any keys. store/transaction.go says how.
+// serveTransaction carries out a transaction over any keys. ARCHITECTURE.md has the protocol.
 func (r *Router) serveTransaction(w http.ResponseWriter, req *http.Request) error {
 	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a transaction"); err != nil {
 		return err
@@ -86,27 +86,27 @@ func (t *transaction) onlyReads() bool {
 }
 
 // run tries until the transaction was executed or refused. Other transactions that hold its keys,
-// and shards that split, only mean another attempt.
+// and shards that split, mean another attempt. Conflicts are tried for half of RequestTimeout.
 func (t *transaction) run(ctx context.Context) (wire.TransactionReply, error) {
 	retry := newTransactionRetry(t.router)
 	for {
-		news := t.router.tableChanged() // before routing: a change in between is not missed
-		parts := t.participants()
+		tableChanged := t.router.tableChanged() // before routing: a change in between is not missed
+		participants := t.participants()
 		var reply wire.TransactionReply
 		var err error
-		if len(parts) == 1 {
-			reply, err = t.inOneShard(ctx, parts[0])
+		if len(participants) == 1 {
+			reply, err = t.inOneShard(ctx, participants[0])
 		} else {
-			reply, err = t.acrossShards(ctx, parts)
+			reply, err = t.acrossShards(ctx, participants)
 		}
-		if err == nil || !retry.mayGoOn(ctx, news, err) {
+		if err == nil || !retry.mayGoOn(ctx, tableChanged, err) {
 			return reply, err
 		}
 		t.hadConflict = t.hadConflict || wire.AsError(finalError(err)).Code == wire.CodeTransactionConflict
 	}
 }
 
-// command is a command of this transaction for the shard of its home key.
+// command makes a command for any shard of this transaction. Its Key is the home key.
 func (t *transaction) command(kind store.CommandKind, with store.Transaction) store.Command {
 	c := store.Command{Kind: kind, Key: t.request.Keys[0], IdempotencyKey: t.request.IdempotencyKey, Transaction: &with}
 	if c.IdempotencyKey != "" {
@@ -183,11 +183,11 @@ func newTransactionRetry(r *Router) *transactionRetry {
 }
 
 // mayGoOn reports whether another attempt may follow one that ended with err, after a pause.
-func (o *transactionRetry) mayGoOn(ctx context.Context, news <-chan struct{}, err error) bool {
+func (o *transactionRetry) mayGoOn(ctx context.Context, tableChanged <-chan struct{}, err error) bool {
 	switch wire.AsError(finalError(err)).Code {
 	case wire.CodeSlotMoved:
 		o.router.requestRefresh()
-		return o.wait.pause(ctx, news) == nil
+		return o.wait.pause(ctx, tableChanged) == nil
 	case wire.CodeTransactionConflict:
 		// random, so that two transactions do not meet again and again
 		sleep(ctx, o.pause/2+time.Duration(randomUint64()%uint64(o.pause)))

@@ -29,13 +29,13 @@ type participant struct {
 }
 
 // participants divides the transaction by shards; the first one has the home key.
-func (t *transaction) participants() (parts []*participant) {
+func (t *transaction) participants() (participants []*participant) {
 	routing, at := t.router.routing(), map[uint32]*participant{}
 	of := func(key []byte) *participant {
 		shard, _ := routing.shardOf(key) // the table is known
 		if at[shard] == nil {
 			at[shard] = &participant{shard: shard}
-			parts = append(parts, at[shard])
+			participants = append(participants, at[shard])
 		}
 		return at[shard]
 	}
@@ -55,26 +55,26 @@ func (t *transaction) participants() (parts []*participant) {
 		p := of(c.Key)
 		p.Else, p.elseAt = append(p.Else, c), append(p.elseAt, i)
 	}
-	parts[0].Keys = t.request.Keys
-	return parts
+	participants[0].Keys = t.request.Keys
+	return participants
 }
 
 // acrossShards makes one attempt: it locks all keys, decides, and finishes.
-func (t *transaction) acrossShards(ctx context.Context, parts []*participant) (wire.TransactionReply, error) {
+func (t *transaction) acrossShards(ctx context.Context, participants []*participant) (wire.TransactionReply, error) {
 	var id store.TransactionID
 	_, _ = rand.Read(id[:]) // never fails
-	for _, p := range parts {
+	for _, p := range participants {
 		p.ID = id
 	}
-	asked := parts
+	asked := participants
 	if t.hadConflict {
-		asked = t.lockInOrder(ctx, parts)
+		asked = t.lockInOrder(ctx, participants)
 	} else {
-		t.lockAtOnce(ctx, parts)
+		t.lockAtOnce(ctx, participants)
 	}
 	decision, refused := decide(asked)
 	if refused == nil {
-		refused = t.storeDecision(ctx, parts[0].shard, id, decision)
+		refused = t.storeDecision(ctx, participants[0].shard, id, decision)
 	}
 	if refused != nil {
 		var unknown *undecidedError
@@ -92,18 +92,18 @@ func (t *transaction) acrossShards(ctx context.Context, parts []*participant) (w
 	if err == nil {
 		t.router.forgetLater(id, t.request.Keys[0])
 	}
-	for _, p := range parts { // where a key is not finished, a read in this session sees at least the lock
+	for _, p := range participants { // where a key is not finished, a read in this session sees at least the lock
 		t.session = t.session.With(p.step.Receipt.Shard, p.step.Receipt.Index)
 	}
 	t.session = t.session.Merge(finished.session)
-	return t.reply(decision == store.ExecuteThen, t.replies(t.merge(parts, decision, finished))), nil
+	return t.reply(decision == store.ExecuteThen, t.replies(t.merge(participants, decision, finished))), nil
 }
 
 // lockAtOnce locks the keys in all shards at the same time. It does not wait for those that others
 // hold.
-func (t *transaction) lockAtOnce(ctx context.Context, parts []*participant) {
+func (t *transaction) lockAtOnce(ctx context.Context, participants []*participant) {
 	var running sync.WaitGroup
-	for _, p := range parts {
+	for _, p := range participants {
 		running.Go(func() { p.step, p.err = t.router.step(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction)) })
 	}
 	running.Wait()
@@ -112,8 +112,8 @@ func (t *transaction) lockAtOnce(ctx context.Context, parts []*participant) {
 // lockInOrder locks the keys in one shard after the other, by number, and waits for those that
 // others hold. As all have the same order, no two wait for each other. It ends at the first shard
 // that refuses, and returns those that it has asked.
-func (t *transaction) lockInOrder(ctx context.Context, parts []*participant) (asked []*participant) {
-	byShard := slices.SortedFunc(slices.Values(parts), func(a, b *participant) int { return cmp.Compare(a.shard, b.shard) })
+func (t *transaction) lockInOrder(ctx context.Context, participants []*participant) (asked []*participant) {
+	byShard := slices.SortedFunc(slices.Values(participants), func(a, b *participant) int { return cmp.Compare(a.shard, b.shard) })
 	for i, p := range byShard {
 		p.step, p.err = t.router.stepWaiting(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), true)
 		if p.err != nil || p.step.Result.Transaction == nil {
@@ -124,8 +124,8 @@ func (t *transaction) lockInOrder(ctx context.Context, parts []*participant) (as
 }
 
 // mayBeLocked are the keys that the transaction may hold after its first step.
-func mayBeLocked(parts []*participant) (keys [][]byte) {
-	for _, p := range parts {
+func mayBeLocked(participants []*participant) (keys [][]byte) {
+	for _, p := range participants {
 		refused := p.err != nil && wire.AsError(finalError(p.err)).Outcome() == wire.NotApplied
 		if !refused && (p.err != nil || p.step.Result.Transaction != nil) {
 			keys = append(keys, p.all...)
@@ -144,9 +144,9 @@ func (*replayedTransaction) Error() string { return "the transaction was execute
 type undecidedError struct{ error }
 
 // decide returns the decision that follows from the shards' answers, or why there can be none.
-func decide(parts []*participant) (store.Decision, error) {
+func decide(participants []*participant) (store.Decision, error) {
 	decision := store.ExecuteThen
-	for _, p := range parts {
+	for _, p := range participants {
 		result := p.step.Result
 		switch {
 		case p.err != nil:
@@ -166,7 +166,7 @@ func decide(parts []*participant) (store.Decision, error) {
 		}
 	}
 	read := 0
-	for _, p := range parts {
+	for _, p := range participants {
 		list, results := p.Then, p.step.Result.Transaction.Then
 		if decision == store.ExecuteElse {
 			list, results = p.Else, p.step.Result.Transaction.Else
@@ -205,8 +205,8 @@ func (t *transaction) storeDecision(ctx context.Context, home uint32, id store.T
 		if wire.AsError(finalError(err)).Outcome() == wire.NotApplied {
 			return err
 		}
-		counts, isForgotten, asked := t.router.resolveTransaction(ctx, id, t.request.Keys[0])
-		if asked != nil || isForgotten { // others may have finished what this step decided
+		counts, isForgotten, resolveErr := t.router.resolveTransaction(ctx, id, t.request.Keys[0])
+		if resolveErr != nil || isForgotten { // others may have finished what this step decided
 			return &undecidedError{finalError(err)}
 		}
 		if counts == d {
@@ -289,7 +289,7 @@ func (r *Router) finishTransaction(ctx context.Context, id store.TransactionID, 
 	done := finishedKeys{results: map[string]store.OperationResult{}}
 	wait := r.newWaiter()
 	for {
-		news := r.tableChanged() // before routing: a change in between is not missed
+		tableChanged := r.tableChanged() // before routing: a change in between is not missed
 		byShard := map[uint32][][]byte{}
 		var shards []uint32
 		for _, key := range keys {
@@ -326,7 +326,7 @@ func (r *Router) finishTransaction(ctx context.Context, id store.TransactionID, 
 		}
 		if err != nil {
 			r.requestRefresh()
-			if wait.pause(ctx, news) != nil {
+			if wait.pause(ctx, tableChanged) != nil {
 				return done, err
 			}
 		}
@@ -335,13 +335,13 @@ func (r *Router) finishTransaction(ctx context.Context, id store.TransactionID, 
 
 // merge puts the results of all shards into the order of the request. What was read is from the
 // time when the keys were locked; revisions are from when they were finished.
-func (t *transaction) merge(parts []*participant, d store.Decision, finished finishedKeys) *store.TransactionResult {
+func (t *transaction) merge(participants []*participant, d store.Decision, finished finishedKeys) *store.TransactionResult {
 	done := &store.TransactionResult{Decision: d, Then: make([]store.OperationResult, len(t.whole.Then)), Else: make([]store.OperationResult, len(t.whole.Else))}
 	operations := done.Then
 	if d == store.ExecuteElse {
 		operations = done.Else
 	}
-	for _, p := range parts {
+	for _, p := range participants {
 		from, at, list := p.step.Result.Transaction.Then, p.thenAt, p.Then
 		if d == store.ExecuteElse {
 			from, at, list = p.step.Result.Transaction.Else, p.elseAt, p.Else

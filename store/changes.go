@@ -217,8 +217,8 @@ func (v *View) ChangesSince(p *Position, slots SlotSet) ([]*Change, bool) {
 }
 
 // changesSince returns how many changes there were in a slot after a position. It reports false if
-// they can't be counted: a restored row does not count as a revision, so that of the rows must do,
-// and the first ordinary write after a restore leaves out a revision.
+// they can't be counted: restored rows do not raise the revision, so the rows are counted instead,
+// and the first ordinary write after a restore skips a revision.
 func (s *slotContent) changesSince(p *Position, slot Slot) (n uint64, known bool) {
 	rows, wasRestoring := p.Restored[slot]
 	switch {

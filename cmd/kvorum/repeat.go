@@ -26,7 +26,7 @@ func howToRepeat(err error, line commandLine) string {
 	} else if slices.ContainsFunc(line.own, func(arg string) bool { return len(arg) > maxShownArgument }) {
 		same = ", with the same arguments in place of ..."
 	}
-	return fmt.Sprintf("To learn the outcome, and to have it done if it was not, repeat it within ten minutes%s:\n  %s\n", same, commandText(line.inWrittenOrder()))
+	return fmt.Sprintf("To learn the outcome, and to have it done if it was not, repeat it within two minutes%s:\n  %s\n", same, commandText(line.inWrittenOrder()))
 }
 
 // inWrittenOrder returns the arguments in the order in which people write them.

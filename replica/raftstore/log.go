@@ -65,8 +65,8 @@ func (s *Log) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore. When it returns nil, all entries are on disk: it has written
 // them in one bbolt transaction, with two fdatasyncs, or to a segment, with one. Raft acknowledges
-// them only after that. When it returns an error, none of them is in the log. It fails at once
-// while the disk is full.
+// them only after that. When it returns an error, none of them is in the log, but they may be
+// after a restart (see Log). It fails at once while the disk is full.
 func (s *Log) StoreLogs(logs []*raft.Log) error {
 	if err := s.disk.refusal(); err != nil {
 		return err
