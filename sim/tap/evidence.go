@@ -86,6 +86,12 @@ func storesEntry(replica string, index, term uint64) proof {
 	}
 }
 
+// hasEntry: the replica acknowledges the entry, or sends it as leader.
+func hasEntry(replica string, index, term uint64) proof {
+	stores, sends := storesEntry(replica, index, term), sendsEntry(index, term)
+	return func(m *film.Message) bool { return stores(m) || sends(m) && m.From == NodeOf(replica) }
+}
+
 // election selects the votes for a leader, and its first message as leader.
 func (s *shard) election(leader string, term uint64) (proofs []proof) {
 	for _, voter := range slices.Sorted(maps.Keys(s.nodes)) {

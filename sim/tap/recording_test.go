@@ -24,16 +24,36 @@ func TestEncryptedReplyIsNoArrivalOfARequest(t *testing.T) {
 	}
 }
 
+// collectEvidence adds the summary and the messages of each error to a list.
+func (p *play) collectEvidence(list *[]string) {
+	p.tap.config.Fail = func(string, string) {
+		e := p.tap.Evidence()
+		*list = append(*list, e.Summary)
+		for _, m := range e.Messages {
+			*list = append(*list, m.String())
+		}
+	}
+}
+
+func TestEvidenceShowsTheLogOfAVoterThatWasLeader(t *testing.T) {
+	p := newPlay(t, nil)
+	var got []string
+	p.vote("a", "b", 2, 0, 0)
+	p.send("a", "b", 2, 0, 0, 0, 2, 2)
+	p.ack("a", "b", 2)
+	p.collectEvidence(&got)
+	p.vote("c", "a", 3, 1, 2)
+	want := []string{"a voted for c, whose log is older than its own: it ends at entry 1 of term 2, not at entry 2 of term 2",
+		"a sends b log entries 1 to 2 as leader in term 2", "c votes for itself and asks a for a vote in term 3", "a votes for c in term 3"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestEvidenceOfASecondVote(t *testing.T) {
 	p := newPlay(t, nil)
 	var got []string
-	p.tap.config.Fail = func(string, string) {
-		e := p.tap.Evidence()
-		got = append(got, e.Summary)
-		for _, m := range e.Messages {
-			got = append(got, m.String())
-		}
-	}
+	p.collectEvidence(&got)
 	p.vote("a", "b", 4, 1, 1) // another term
 	p.vote("c", "d", 5, 1, 1) // another voter
 	p.vote("c", "b", 5, 1, 1)

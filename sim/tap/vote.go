@@ -18,7 +18,7 @@ func (s *shard) voteRequested(q *request) {
 		s.countCandidates(q)
 	}
 	if mine := n.certainEnd(q.Term); !(position{q.LastLogIndex, q.LastLogTerm}).upToDate(mine) {
-		s.explain([]proof{storesEntry(q.from, mine.index, mine.term), s.tap.isCurrent}, "%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
+		s.explain([]proof{hasEntry(q.from, mine.index, mine.term), s.tap.isCurrent}, "%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
 		s.fail("raft-forgot", "the candidate had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
 	}
 }
@@ -83,8 +83,9 @@ func (s *shard) voted(q *request, a *reply) {
 	s.vote(n, q.Term, q.from, q)
 	// A learner votes for every candidate (guard G9): no entry was committed with its help.
 	if mine := n.certainEnd(q.Term); !claim.upToDate(mine) && mine.index >= s.votesSince(n.name) {
-		s.explain([]proof{storesEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.tap.isCurrent},
-			"%s voted for %s, whose log is older than its own", q.to, q.from)
+		s.explain([]proof{hasEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.tap.isCurrent},
+			"%s voted for %s, whose log is older than its own: it ends at entry %d of term %d, not at entry %d of term %d",
+			q.to, q.from, claim.index, claim.term, mine.index, mine.term)
 		s.fail("raft-vote-stale", "granted by a node that had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
 	}
 	if c := s.committedConfiguration(); s.leads(q.from, q.Term) && s.votesFor(c, q.from, q.Term) > c.quorum() {
