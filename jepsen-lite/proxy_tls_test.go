@@ -19,14 +19,15 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/browsertest"
 	"github.com/kvorum/kvorum/network"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestHAProxyTerminatesTLS: clients connect by HTTPS, with a token, and the rights of the token
-// count. Administration needs a token that allows it.
+// count. Administration needs a token that allows it. The console works, too.
 func TestHAProxyTerminatesTLS(t *testing.T) {
-	ctx := within(t, time.Minute)
+	ctx := within(t, 3*time.Minute)
 	p := newHAProxyCluster(t, "--anonymous=none")
 	file, authority := certificateFor(t, "localhost")
 	address := freeAddress(ctx, t)
@@ -53,6 +54,26 @@ func TestHAProxyTerminatesTLS(t *testing.T) {
 		if err := call(); !errors.Is(err, client.ErrNotAllowed) {
 			t.Errorf("%s: got %v", name, err)
 		}
+	}
+	t.Run("console", func(t *testing.T) { useConsole(ctx, t, "https://localhost:"+port, p.Token(), app) })
+}
+
+// useConsole signs in, follows both event streams, and saves a key. HAProxy spreads these requests
+// over the nodes, so each must accept the cookie and the origin.
+func useConsole(ctx context.Context, t *testing.T, url, token string, app *client.Client) {
+	b := browsertest.Start(t)
+	b.Open(url + "/console")
+	b.Type("input[type=password]", token)
+	b.Press(browsertest.Enter)
+	b.WaitText("The cluster is healthy")
+	b.Click(`nav [href="#data"]`)
+	b.WaitText("Changes appear as they happen")
+	b.ClickText("app:a")
+	b.Type("textarea", "2")
+	b.ClickText("Save")
+	b.WaitTextIn(".changes", "put app:a")
+	if got, err := app.Get(ctx, "app:a"); err != nil || string(got.Value) != "2" {
+		t.Errorf("the key is %q (%v), want 2", got.Value, err)
 	}
 }
 
