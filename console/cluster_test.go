@@ -30,10 +30,13 @@ func TestOperatorFindsAndMendsTroubles(t *testing.T) {
 	c.fill(t, "user:", 2000, 200)
 	b.Open(c.url + "/console")
 	b.WaitText("1 node · 3 shards · 2,000 keys")
+	b.ClickText("Operations")
+	showRebalance(b, "Nothing will move")
 	for _, name := range []string{"n2", "n3", "n4"} {
 		c.start(name)
 	}
 	b.WaitTextIn(".job", "Replicas and leaders move")
+	showRebalance(b, "will be copied")
 	c.awaitPlan(hasReplicasOn(4))
 
 	mendDrainedNode(b, c)
@@ -48,6 +51,13 @@ func TestOperatorFindsAndMendsTroubles(t *testing.T) {
 	showLossOfMajority(b, c)
 }
 
+func showRebalance(b *browsertest.Browser, plan string) {
+	b.ClickText("Rebalance…")
+	b.WaitTextIn("dialog", plan)
+	b.WaitTextIn("dialog", "kvorum cluster rebalance --endpoint")
+	b.Press(browsertest.Escape)
+}
+
 func showLossOfMajority(b *browsertest.Browser, c *cluster) {
 	b.Click(`nav [href="#data"]`)
 	b.WaitText("Changes appear as they happen")
@@ -57,6 +67,8 @@ func showLossOfMajority(b *browsertest.Browser, c *cluster) {
 	b.ClickText("Cluster")
 	b.WaitText("a majority of the replicas must be up, and those on n2, n3 are not")
 	b.WaitNoText("Remove node")
+	b.ClickText("Operations")
+	showRebalance(b, "until it has a leader")
 	c.stop("n1")
 	b.WaitText("This node does not answer")
 }
@@ -85,7 +97,12 @@ func mendLostNode(b *browsertest.Browser, c *cluster) {
 	b.WaitTextIn("dialog", "will be copied")
 	b.Viewport(1000, 560)
 	b.Screenshot("console-plan")
-	confirm(b, "leaves the cluster", "Remove the node", "Node n4 is removed")
+	b.WaitTextIn("dialog", "leaves the cluster")
+	failPlan := holdRequest(b, "GET /v1/cluster/plan")
+	b.ClickText("Remove the node")
+	failPlan() // the removal must go on
+	b.WaitTextIn("dialog", "Node n4 is removed")
+	b.Press(browsertest.Escape)
 	c.awaitPlan(hasReplicasOn(3))
 	b.WaitText(healthy)
 }

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/browsertest"
@@ -20,6 +21,8 @@ func TestDataView(t *testing.T) {
 		{"keeps the write of another client", keepsOtherWrite},
 		{"creates, expires and deletes by keyboard", worksByKeyboard},
 		{"changes no byte", changesNoByte},
+		{"shows a part of long keys and values", showsPartOfLongData},
+		{"shows a failure after the dialog was closed", showsLateFailure},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			b := browser.For(t)
@@ -95,6 +98,7 @@ func changesNoByte(t *testing.T, b *browsertest.Browser, c *cluster) {
 		{"a/../b", "a/../b", "one\r\ntwo", "Hex"},
 		{"k\xff\x00", `"k\xff\x00"`, "\x00\xfe\xff", "Hex"},
 		{"größe?#%", "größe?#%", "\ufeffä\n", "Text"},
+		{"empty", "empty", "", "Text"},
 		{"numbers", "numbers", `{"a":1.0,  "b":1e400}`, "JSON"},
 	} {
 		c.put(t, test.key, test.value)
@@ -114,4 +118,31 @@ func changesNoByte(t *testing.T, b *browsertest.Browser, c *cluster) {
 	b.ClickText("Save")
 	b.WaitText("Saved as revision")
 	c.expect(t, "numbers", "\x00\xff\r")
+}
+
+func showsPartOfLongData(t *testing.T, b *browsertest.Browser, c *cluster) {
+	key, value := "long:"+strings.Repeat("k", 1000)+":end", strings.Repeat("\n", 2500)
+	c.put(t, key, value)
+	b.WaitTextIn(".keys", "k…k")
+	b.ClickText(":end")
+	b.WaitTextIn(".editor h2", key)
+	b.WaitText("These are the first 2,000 lines")
+	b.Click("textarea")
+	b.Press("x") // an edit of the part would lose the rest
+	b.ClickText("Save")
+	b.WaitText("Saved as revision")
+	c.expect(t, key, value)
+	b.ClickText("Show all to edit")
+	b.Wait(`document.querySelector('textarea:read-write').value.length === 2500`)
+}
+
+func showsLateFailure(t *testing.T, b *browsertest.Browser, c *cluster) {
+	c.put(t, "old:1", "x")
+	find(b, "old:")
+	b.ClickText("Delete all found…")
+	failDelete := holdRequest(b, "DELETE /v1/kv")
+	confirm(b, "This deletes 1 key", "Delete these keys", "Working…")
+	b.WaitNoText("Working…")
+	failDelete()
+	b.WaitTextIn("dialog", "It is not known whether the change was made")
 }

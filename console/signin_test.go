@@ -36,6 +36,10 @@ func TestConsoleShowsWhatTheTokenAllows(t *testing.T) {
 		b.WaitNoText(text)
 	}
 	b.Wait(`document.cookie === '' && localStorage.length + sessionStorage.length === 0`)
+	find(b, "other")
+	b.WaitText("may not read")
+	b.WaitTextIn(".changes", "Choose keys that you may read")
+	find(b, "app:")
 	b.WaitText("Changes appear as they happen")
 	_, err := c.kv.RevokeToken(t.Context(), "reader")
 	check(t, err)

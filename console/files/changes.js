@@ -1,12 +1,13 @@
 // Changes of the cluster, in the form that dialog.js describes.
 
-import { call } from './api.js'
+import { call, isFinal } from './api.js'
 import { h } from './dom.js'
 import { counted, number, sentence, size } from './format.js'
 import { overview, slotsOf, total } from './overview.js'
 import { table } from './widgets.js'
 
 const shardsForANode = 3 // more do not make a cluster faster
+const planPatience = 30_000 // ms; HAProxy finds another node, or a node restarts, in less
 const nodePath = node => '/v1/cluster/nodes/' + encodeURIComponent(node)
 
 export const split = shard => ({
@@ -93,13 +94,26 @@ export const remove = node => ({
 // untilEmpty asks for the plan itself, because a hidden tab gets no overview.
 async function untilEmpty(node, showProgress) {
   for (let wasDraining = false; ;) {
-    const plan = await call('GET', '/v1/cluster/plan')
+    const plan = await askForPlan()
     const { replicas = 0, draining } = plan.nodes.find(n => n.name === node) ?? {}
     if (replicas === 0) return
     if (wasDraining && !draining) throw new Error('Somebody has ended the drain')
     wasDraining = draining
-    showProgress(`${counted(replicas, 'replica')} must still move. If you close this tab, the node is drained but not removed.`)
-    await new Promise(resolve => setTimeout(resolve, 500))
+    const obstacles = plan.steps.length === 0 && plan.blocked || []
+    showProgress([`${counted(replicas, 'replica')} must still move.`, ...obstacles.map(sentence), 'If you close this tab, the node is drained but not removed.'].join(' '))
+    await pause()
+  }
+}
+
+const pause = () => new Promise(resolve => setTimeout(resolve, 500))
+
+async function askForPlan() {
+  for (const end = Date.now() + planPatience; ; await pause()) {
+    try {
+      return await call('GET', '/v1/cluster/plan')
+    } catch (error) {
+      if (isFinal(error) || error.code === 'token-needed' || Date.now() > end) throw error
+    }
   }
 }
 

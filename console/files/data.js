@@ -1,7 +1,7 @@
 // The view "Data": one page of the keys with a prefix, which a watch keeps up to date.
 
 import { deletePrefix, isFinal, isUpToDate, list, mayRead, mayWrite, readablePrefixes, rowOf, subscribe, usageOf } from './api.js'
-import { beginning, fromJSON, fromText, printable, toText, toURL } from './bytes.js'
+import { abridged, beginning, fromJSON, fromText, printable, toText, toURL } from './bytes.js'
 import { closeDialog, propose } from './dialog.js'
 import { h, redraw } from './dom.js'
 import { editorView, noteChange, openKey, openNewKey, timeLeft } from './editor.js'
@@ -118,7 +118,7 @@ function largestGroups(usage) {
     find(toText(prefix))
     location.hash = '#data'
   }
-  const name = prefix => toText(prefix) === null ? h('code', printable(prefix)) : button(printable(prefix), () => show(prefix), 'key')
+  const name = prefix => toText(prefix) === null ? h('code', abridged(prefix)) : button(abridged(prefix), () => show(prefix), 'key')
   return table(['The largest begin with', 'Keys', 'Memory', 'Share'], usage.largest.map(group => [
     name(fromJSON(group, 'prefix')), number(group.keys), size(group.bytes), h('progress', { value: group.bytes / usage.bytes }),
   ]))
@@ -165,7 +165,7 @@ export const dataView = () => [
 function keysView() {
   const { rows, pages, cursor } = state
   const cells = row => [
-    button(printable(row.key), () => openKey(row.key), 'key'),
+    button(abridged(row.key), () => openKey(row.key), 'key'),
     h('span.preview', row.preview ?? h('em', 'binary')), size(row.bytes), timeLeft(row),
   ]
   const turn = (text, possible, to) => h('button', { type: 'button', disabled: !possible, onclick: () => turnTo(to()) }, text)
@@ -185,7 +185,8 @@ function changesView() {
   return h('section.card.changes',
     h('div.heading', h('h2', 'Changes'), h('label', h('input', { type: 'checkbox', checked: state.follow, onchange: toggle }), ' Follow')),
     !state.follow ? h('p.muted', 'Paused.')
+      : !mayRead(state.prefix) ? h('p.muted', 'Choose keys that you may read.')
       : state.live && state.upToDate ? h('p.muted', 'Changes appear as they happen.')
       : h('p.box.warning', 'Not connected to all shards. The keys may be out of date.'),
-    h('ul', state.changes.map(({ at, kind, key }) => h('li', h('span.muted', at.toLocaleTimeString()), ` ${kind} `, h('code', printable(key))))))
+    h('ul', state.changes.map(({ at, kind, key }) => h('li', h('span.muted', at.toLocaleTimeString()), ` ${kind} `, h('code', abridged(key))))))
 }

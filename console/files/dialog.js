@@ -14,10 +14,15 @@ let open = null
 //   run       async; returns what has happened. It gets a function that shows progress
 //   dangerous true if it cannot be undone
 export async function propose(change) {
-  const dialog = open = { change, stage: 'planning', content: h('p', 'Planning…'), error: null }
-  redrawNow()
-  element.showModal()
+  const dialog = { change, stage: 'planning', content: h('p', 'Planning…'), error: null }
+  show(dialog)
   await advance(dialog, () => change.plan(), 'planned')
+}
+
+function show(dialog) {
+  open = dialog
+  redrawNow()
+  if (!element.open) element.showModal()
 }
 
 export const closeDialog = () => element.close()
@@ -32,7 +37,7 @@ async function advance(dialog, action, nextStage) {
   redraw()
 }
 
-function run(dialog) {
+async function run(dialog) {
   if (dialog.stage !== 'planned') return // the second click of a double click
   function showProgress(text) {
     dialog.content = h('p', text)
@@ -41,7 +46,8 @@ function run(dialog) {
   dialog.stage = 'running'
   showProgress('Working…')
   focus('dialog .actions button')
-  return advance(dialog, async () => h('p.box.good', await dialog.change.run(showProgress)), 'ended')
+  await advance(dialog, async () => h('p.box.good', await dialog.change.run(showProgress)), 'ended')
+  if (dialog.error) show(dialog) // the user may have closed it, and would believe in success
 }
 
 mount(element, () => {

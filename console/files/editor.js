@@ -5,8 +5,10 @@ import { get, mayRead, mayWrite, write } from './api.js'
 import { fromHex, fromText, indentJSON, printable, toHex, toText } from './bytes.js'
 import { propose } from './dialog.js'
 import { focus, h, redraw } from './dom.js'
-import { duration, parseDuration, size } from './format.js'
+import { duration, number, parseDuration, size } from './format.js'
 import { button, choice, errorBox, field } from './widgets.js'
+
+const shownLines = 2000 // a text field with many more blocks the page for seconds
 
 const formats = {
   Text: { show: showText, read: fromText },
@@ -37,6 +39,7 @@ function newEditor(fields) {
     // text shows value in format. value stays as it is until text is edited, so that a look at
     // indented JSON changes no byte.
     value: '', format: 'Text', text: '', edited: false,
+    partial: false, // text has only the first lines, and cannot be edited
     unsaved: false, ttl: '', newestRevision: 0, busy: false, error: null, result: '', ...fields,
   }
 }
@@ -44,9 +47,11 @@ function newEditor(fields) {
 export const timeLeft = row => row.expires ? 'in ' + duration((row.expires - performance.now()) / 1000) : 'never'
 const valueOf = e => e.edited ? formats[e.format].read(e.text) : e.value
 
-function showAs(e, format) {
+function showAs(e, format, maxLines = shownLines) {
   const value = valueOf(e)
-  Object.assign(e, { text: formats[format].show(value), value, format, edited: false })
+  const all = formats[format].show(value)
+  const text = maxLines === Infinity ? all : all.split('\n', maxLines).join('\n')
+  Object.assign(e, { text, value, format, edited: false, partial: text !== all })
 }
 
 // attempt runs one action at a time, and shows the text that it returns, or its error.
@@ -113,7 +118,8 @@ async function save(e) {
   const key = e.key ?? fromText(e.name)
   const value = valueOf(e)
   const ttl = await timeToLive(e)
-  const revision = await writeIfUnchanged(e, key, { op: 'put', value_base64: btoa(value), ttl_ms: ttl })
+  const content = value === '' ? { value } : { value_base64: btoa(value) } // empty base64 counts as missing
+  const revision = await writeIfUnchanged(e, key, { op: 'put', ...content, ttl_ms: ttl })
   Object.assign(e, { key, ttl: '', unsaved: false, row: { key, value, revision, expires: ttl && performance.now() + ttl } })
   return `Saved as revision ${revision}.`
 }
@@ -154,8 +160,10 @@ function valueView(e, writable) {
       : field('Key', e, 'name', { required: true }),
     choice('Format', Object.keys(formats), e.format, format => attempt(e, () => showAs(e, format))),
     h('textarea', {
-      'aria-label': 'Value', rows: 10, spellcheck: 'false', autocapitalize: 'off', readonly: !writable || e.busy, value: e.text,
+      'aria-label': 'Value', rows: 10, spellcheck: 'false', autocapitalize: 'off', readonly: !writable || e.busy || e.partial, value: e.text,
       oninput: event => Object.assign(e, { text: event.target.value, edited: true, unsaved: true, result: '' }),
     }),
+    e.partial && h('p.muted', `These are the first ${number(shownLines)} lines. `,
+      button(writable ? 'Show all to edit (slow)' : 'Show all (slow)', () => attempt(e, () => showAs(e, e.format, Infinity)))),
   ]
 }
