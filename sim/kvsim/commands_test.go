@@ -3,8 +3,10 @@ package kvsim
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -90,6 +92,38 @@ func TestPlantedBugIsFoundShrunkAndReplayed(t *testing.T) {
 			}
 		}
 	}
+	expectWrongReplyInFilm(t, at("kill.film.html"))
+}
+
+// filmStory is what the page of a film tells about one failure.
+type filmStory struct {
+	Check, Headline string
+	Steps           []struct{ Role, Text, From, To string }
+}
+
+// expectWrongReplyInFilm wants a story that leads from a client's request to the wrong reply of a
+// node, and whose headline names the key.
+func expectWrongReplyInFilm(t *testing.T, name string) {
+	t.Helper()
+	page, err := os.ReadFile(name)
+	_, data, _ := bytes.Cut(page, []byte(`id="data">`))
+	var film struct{ Stories []filmStory }
+	if err := errors.Join(err, json.NewDecoder(bytes.NewReader(data)).Decode(&film)); err != nil {
+		t.Fatal(err)
+	}
+	for _, story := range film.Stories {
+		key := regexp.MustCompile(`key "[^"]+"`).FindString(story.Headline)
+		reply := story.Steps[len(story.Steps)-1]
+		if story.Check != "linearizability" || key == "" || reply.Role != "violation" || !strings.Contains(reply.Text, key) {
+			continue
+		}
+		for _, step := range story.Steps {
+			if step.Role == "evidence" && step.From == "clients" && step.To == reply.From && strings.Contains(step.Text, key) {
+				return
+			}
+		}
+	}
+	t.Errorf("no story leads from a request to its wrong reply: %+v", film.Stories)
 }
 
 func (c shell) schedule(name string) *schedule.Schedule {
