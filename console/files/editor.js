@@ -36,7 +36,7 @@ function newEditor(fields) {
   return {
     row: null, // as it was read or saved; null for a new key
     name: '', // of a new key
-    // text shows value in format. value stays as it is until text is edited, so that a look at
+    // text shows value in format. value stays as it is until text is edited, so that showing
     // indented JSON changes no byte.
     value: '', format: 'Text', text: '', edited: false,
     partial: false, // text has only the first lines, and cannot be edited

@@ -295,9 +295,9 @@ func (r running) wait(t *testing.T, what string, get func() []string, want ...st
 	eventually(t, what, func() bool { return slices.Equal(get(), want) })
 }
 
-// TestFollow: HAProxy gets the nodes, the slots and the leaders, again after a restart, and
-// whatever changes in the cluster or in HAProxy.
-func TestFollow(t *testing.T) {
+// TestHAProxyFollowsTheCluster: HAProxy gets the nodes, the slots and the leaders, again after a
+// restart, and whatever changes in the cluster or in HAProxy.
+func TestHAProxyFollowsTheCluster(t *testing.T) {
 	r := startSync(t, tableAt(41, "n1", "n2", "n3"))
 	three := []string{"server1 10.0.0.1:8080 ready", "server2 10.0.0.2:8080 ready", "server3 10.0.0.3:8080 ready"}
 	replicas := func(shard string) []string {
@@ -329,7 +329,7 @@ func TestFollow(t *testing.T) {
 			return nil
 		}
 	}
-	r.wait(t, "the map to be mended", row(97), "97 s1:41")
+	r.wait(t, "the map to be repaired", row(97), "97 s1:41")
 	r.cluster.change(tableAt(42, "n1", "n2", "n3"))
 	r.wait(t, "the new map", row(97), "97 s1:42")
 	eventually(t, "the metric to say that all is in step", func() bool { return inStep(t, r.registry) == 1 })
@@ -384,7 +384,7 @@ func TestNoHAProxy(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestRefusedCommandIsAnError(t *testing.T) {
 	for refuse, want := range map[string]string{"show map": "no map", "show servers": "no servers", "prepare": "refused", "addr": "did not carry out"} {
 		f, socket := startFake(t)
 		f.refuse = refuse
