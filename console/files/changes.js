@@ -85,7 +85,7 @@ export const remove = node => ({
       await untilEmpty(node, showProgress)
       await call('DELETE', nodePath(node))
     } catch (error) {
-      throw new Error(`The drain of node ${node} was started, but the last step has failed. ${error.message}`)
+      throw new Error(`The drain of node ${node} was started, but the last step has failed. ${sentence(error.message)}`)
     }
     return `Node ${node} is removed. Stop it if it runs.`
   },
