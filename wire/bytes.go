@@ -10,25 +10,25 @@ import (
 )
 
 // textOrBase64 splits b over the two JSON fields: text when it is valid UTF-8, else base64.
-func textOrBase64(b []byte) (text *string, encoded string) {
+func textOrBase64(b []byte) (text, encoded *string) {
 	if utf8.Valid(b) {
 		s := string(b)
-		return &s, ""
+		return &s, nil
 	}
-	return nil, base64.StdEncoding.EncodeToString(b)
+	return nil, new(base64.StdEncoding.EncodeToString(b))
 }
 
 // joinBytes is the inverse of textOrBase64. It refuses a line that gives both.
-func joinBytes(name string, text *string, encoded string) ([]byte, error) {
+func joinBytes(name string, text, encoded *string) ([]byte, error) {
 	switch {
-	case text != nil && encoded != "":
+	case text != nil && encoded != nil && *encoded != "":
 		return nil, errors.New("give either " + name + " or " + name + "_base64, not both")
 	case text != nil:
 		return []byte(*text), nil
-	case encoded == "":
+	case encoded == nil:
 		return nil, nil
 	}
-	b, err := base64.StdEncoding.DecodeString(encoded)
+	b, err := base64.StdEncoding.DecodeString(*encoded)
 	if err != nil {
 		return nil, errors.New(name + "_base64 is not base64: " + err.Error())
 	}
@@ -37,9 +37,9 @@ func joinBytes(name string, text *string, encoded string) ([]byte, error) {
 
 type entryJSON struct {
 	Key         *string `json:"key,omitempty"`
-	KeyBase64   string  `json:"key_base64,omitempty"`
+	KeyBase64   *string `json:"key_base64,omitempty"`
 	Value       *string `json:"value,omitempty"`
-	ValueBase64 string  `json:"value_base64,omitempty"`
+	ValueBase64 *string `json:"value_base64,omitempty"`
 	Revision    uint64  `json:"revision,omitempty"`
 	TTL         uint64  `json:"ttl_ms,omitempty"`
 }
@@ -75,9 +75,9 @@ func (j entryJSON) entry() (e Entry, err error) {
 type batchOperationJSON struct {
 	Op             string  `json:"op"`
 	Key            *string `json:"key,omitempty"`
-	KeyBase64      string  `json:"key_base64,omitempty"`
+	KeyBase64      *string `json:"key_base64,omitempty"`
 	Value          *string `json:"value,omitempty"`
-	ValueBase64    string  `json:"value_base64,omitempty"`
+	ValueBase64    *string `json:"value_base64,omitempty"`
 	IfAbsent       bool    `json:"if_absent,omitempty"`
 	IfPresent      bool    `json:"if_present,omitempty"`
 	IfRevision     *uint64 `json:"if_revision,omitempty"`
@@ -158,7 +158,7 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 
 // validate refuses fields that do not fit the operation or each other.
 func (j *batchOperationJSON) validate() error {
-	given := j.Value != nil || j.ValueBase64 != ""
+	given := j.Value != nil || j.ValueBase64 != nil
 	switch {
 	case j.IfRevision != nil && *j.IfRevision == 0:
 		return errors.New("if_revision 0 is no revision: use if_absent for a key that must not be there")
@@ -193,7 +193,7 @@ type batchResultJSON struct {
 	Outcome     Outcome  `json:"outcome"`
 	Revision    uint64   `json:"revision,omitempty"`
 	Value       *string  `json:"value,omitempty"`
-	ValueBase64 string   `json:"value_base64,omitempty"`
+	ValueBase64 *string  `json:"value_base64,omitempty"`
 	Problem     *Problem `json:"problem,omitempty"`
 	TTL         uint64   `json:"ttl_ms,omitempty"`
 	Replayed    bool     `json:"replayed,omitempty"`
@@ -220,7 +220,7 @@ func (r *BatchResult) UnmarshalJSON(b []byte) error {
 	if err != nil {
 		return err
 	}
-	*r = BatchResult{Index: j.Index, Status: j.Status, Outcome: j.Outcome, Revision: j.Revision, Problem: j.Problem, HasValue: j.Value != nil || j.ValueBase64 != ""}
+	*r = BatchResult{Index: j.Index, Status: j.Status, Outcome: j.Outcome, Revision: j.Revision, Problem: j.Problem, HasValue: j.Value != nil || j.ValueBase64 != nil}
 	r.TTL, r.Replayed, r.Receipt = j.TTL, j.Replayed, j.Receipt
 	r.Value, err = joinBytes("value", j.Value, j.ValueBase64)
 	return err

@@ -48,7 +48,7 @@ func (e *KeyEvent) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &j); err != nil {
 		return err
 	}
-	*e = KeyEvent{HasValue: j.Value != nil || j.ValueBase64 != ""}
+	*e = KeyEvent{HasValue: j.Value != nil || j.ValueBase64 != nil}
 	var err error
 	if e.Entry, err = j.entry(); err != nil || j.Previous == nil {
 		return err

@@ -38,7 +38,7 @@ func ParseEntry(line []byte) (Entry, error) {
 	if err := readObject(line, &j, []string{"key", "key_base64", "value", "value_base64", "revision", "ttl_ms"}); err != nil {
 		return Entry{}, err
 	}
-	if j.Value == nil && j.ValueBase64 == "" {
+	if j.Value == nil && j.ValueBase64 == nil {
 		return Entry{}, errors.New(`no value: give value or value_base64 ("value":"" for the empty value)`)
 	}
 	return j.entry()

@@ -33,12 +33,12 @@ type Comparison struct {
 
 type comparisonJSON struct {
 	Key         *string `json:"key,omitempty"`
-	KeyBase64   string  `json:"key_base64,omitempty"`
+	KeyBase64   *string `json:"key_base64,omitempty"`
 	Absent      bool    `json:"absent,omitempty"`
 	Present     bool    `json:"present,omitempty"`
 	Revision    *uint64 `json:"revision,omitempty"`
 	Value       *string `json:"value,omitempty"`
-	ValueBase64 string  `json:"value_base64,omitempty"`
+	ValueBase64 *string `json:"value_base64,omitempty"`
 }
 
 // MarshalJSON writes text where it can, base64 where it must.
@@ -60,7 +60,7 @@ func (c *Comparison) UnmarshalJSON(b []byte) error {
 	if err := readObject(b, &j, []string{"key", "key_base64", "absent", "present", "revision", "value", "value_base64"}); err != nil {
 		return fmt.Errorf("comparison: %w", err)
 	}
-	*c = Comparison{Absent: j.Absent, Present: j.Present, HasValue: j.Value != nil || j.ValueBase64 != ""}
+	*c = Comparison{Absent: j.Absent, Present: j.Present, HasValue: j.Value != nil || j.ValueBase64 != nil}
 	given := 0
 	for _, is := range []bool{c.Absent, c.Present, j.Revision != nil, c.HasValue} {
 		if is {

@@ -118,8 +118,7 @@ async function save(e) {
   const key = e.key ?? fromText(e.name)
   const value = valueOf(e)
   const ttl = await timeToLive(e)
-  const content = value === '' ? { value } : { value_base64: btoa(value) } // empty base64 counts as missing
-  const revision = await writeIfUnchanged(e, key, { op: 'put', ...content, ttl_ms: ttl })
+  const revision = await writeIfUnchanged(e, key, { op: 'put', value_base64: btoa(value), ttl_ms: ttl })
   Object.assign(e, { key, ttl: '', unsaved: false, row: { key, value, revision, expires: ttl && performance.now() + ttl } })
   return `Saved as revision ${revision}.`
 }
