@@ -81,7 +81,7 @@ func mendDrainedNode(b *browsertest.Browser, c *cluster) {
 	b.ClickText("Cluster")
 	b.WaitText("Node n4 is drained and has no replicas")
 	b.ClickText("Use node n4 again…")
-	confirm(b, "will move to node n4", "End the drain", "may have replicas again")
+	confirm(b, "will move to node n4", "End the drain", "gets replicas again")
 	c.awaitPlan(hasReplicasOn(4))
 	b.WaitText(healthy)
 }

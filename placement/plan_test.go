@@ -126,7 +126,7 @@ func TestRebalance(t *testing.T) {
 			nodes:  []string{"n1", "n2", "n3 silent=20s", "n4"},
 			shards: []string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n4*"},
 			blocked: []string{
-				"nothing moves in shards 0 and 1 until node n3 answers or has been silent for 5m0s",
+				"no replica is moved in shards 0 and 1 until node n3 answers or has been silent for 5m0s",
 			},
 		},
 		{

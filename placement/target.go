@@ -39,7 +39,7 @@ func (c *Cluster) waits(s *Shard) reason {
 	}
 	for _, name := range silent {
 		if !c.leaves(c.node(name)) {
-			return reason{"nothing moves in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, c.ReplaceAfter)}
+			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, c.ReplaceAfter)}
 		}
 	}
 	return reason{}

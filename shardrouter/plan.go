@@ -52,7 +52,7 @@ func (r *Router) plan(ctx context.Context) wire.PlacementPlan {
 	for _, shard := range r.routing().shards() {
 		if _, led := o.leaders[shard]; !led {
 			plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: shard})
-			plan.Blocked = append(plan.Blocked, fmt.Sprintf("nothing moves in shard %d until it has a leader", shard))
+			plan.Blocked = append(plan.Blocked, fmt.Sprintf("no replica is moved in shard %d until it has a leader", shard))
 		}
 	}
 	for _, n := range o.cluster.Nodes {

@@ -45,7 +45,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	do(exitOK, "cluster drain n4", "node n4 is drained", "cluster remove n4")
 	do(anyCode, "cluster status", "node n4 is drained") // the slot table may still list a replica there
 	do(exitFailed, "cluster drain n3", "409", "there is no other node")
-	do(exitOK, "cluster drain n4 --cancel", "may have replicas again")
+	do(exitOK, "cluster drain n4 --cancel", "gets replicas again")
 	do(exitOK, "cluster remove n4", "node n4 is removed")
 	do(exitOK, "get user:a", "Ada")
 }

@@ -75,7 +75,7 @@ func (c *drainCmd) Run(p *program) error {
 		if _, err := kv.DrainNode(p.ctx, c.Node, true); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(p.stdout, "node %s may have replicas again\n", c.Node)
+		_, err = fmt.Fprintf(p.stdout, "node %s gets replicas again\n", c.Node)
 		return err
 	}
 	if err := drain(p, kv, c.Node); err != nil {

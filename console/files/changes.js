@@ -69,7 +69,7 @@ export const cancelDrain = node => ({
   plan: async () => h('p', `Replicas and leaders will move to node ${node} until all nodes have about the same number.`),
   async run() {
     await call('POST', nodePath(node) + '/drain', { cancel: true })
-    return `Node ${node} may have replicas again.`
+    return `Node ${node} gets replicas again.`
   },
 })
 

@@ -45,7 +45,7 @@ function start() {
     loadSoon() // for what has changed before the watch began
   }
   function interrupted() {
-    if (state.live) addChange('The watch was interrupted: some changes may be missing here.', '')
+    if (state.live) addChange('This list may miss some changes: there were too many, or the connection broke.', '')
     state.live = false
   }
   const handlers = { ready, put: changed, deleted: changed, expired: changed }
@@ -119,7 +119,7 @@ function largestGroups(usage) {
     location.hash = '#data'
   }
   const name = prefix => toText(prefix) === null ? h('code', abridged(prefix)) : button(abridged(prefix), () => show(prefix), 'key')
-  return table(['The largest begin with', 'Keys', 'Memory', 'Share'], usage.largest.map(group => [
+  return table(['Prefix', 'Keys', 'Memory', 'Share'], usage.largest.map(group => [
     name(fromJSON(group, 'prefix')), number(group.keys), size(group.bytes), h('progress', { value: group.bytes / usage.bytes }),
   ]))
 }

@@ -119,7 +119,7 @@ func (s *shard) commitUpTo(index uint64, t *termState) {
 		s.tap.reach("committed by a leader that was deposed already")
 	}
 	if d, ok := s.committed[index]; ok && d.term != t.term {
-		s.fail("raft-committed-changed", "entry %d of term %d was committed in term %d, and now one of term %d is", index, d.term, d.leaderTerm, t.term)
+		s.fail("raft-committed-changed", "entry %d of term %d was committed in term %d, and is now replaced by one of term %d", index, d.term, d.leaderTerm, t.term)
 		return
 	}
 	term, old := t.term, s.commit

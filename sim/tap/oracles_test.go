@@ -90,7 +90,7 @@ func violations() map[string]func(p *play) {
 			p.ack("a", "c", 2)
 			p.ack("a", "b", 2)
 		},
-		"raft-committed-changed: was committed in term 3, and now one of term 2 is": func(p *play) {
+		"raft-committed-changed: was committed in term 3, and is now replaced by one of term 2": func(p *play) {
 			p.send("a", "b", 2, 4, 2, 4, 2)
 			p.send("a", "c", 2, 4, 2, 4, 2)
 			p.elect("d", "e", "c", 3, 4, 2)
