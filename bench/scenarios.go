@@ -96,7 +96,7 @@ func (o *options) scenarios() []scenario {
 			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log"))},
 		o.shardScenario(64), o.shardScenario(256),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
-			reads.as("calm").on("etcd", "kvorum"), reads.while(writersSaturate).on("kvorum", "etcd"))},
+			reads.as("calm").on("etcd", "kvorum", "bare"), reads.while(writersSaturate).on("kvorum", "etcd", "bare"))},
 		{"maintenance", inLongRounds, slices.Concat(large.as("snapshot").while(snapshotIsWritten).on("kvorum"),
 			large.as("calm").on("kvorum"), large.as("catch-up").while(followerCatchesUp).on("kvorum"))},
 		o.overloadScenario(),
@@ -122,7 +122,8 @@ func (o *options) overloadScenario() scenario {
 	for _, clients := range []int{o.sizes.ManyClients / 12, o.sizes.ManyClients / 3} {
 		sides = append(sides, o.side(load.Put, clients).atAnyNode().as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
 	}
-	return scenario{"overload", inLongRounds, append(sides, o.side(load.Put, o.sizes.ManyClients).atAnyNode().on("kvorum", "etcd")...)}
+	few, many := o.side(load.Put, o.sizes.ManyClients/12).as("few"), o.side(load.Put, o.sizes.ManyClients)
+	return scenario{"overload", inLongRounds, slices.Concat(sides, many.atAnyNode().on("kvorum", "etcd"), few.on("http-log"), many.on("http-log"))}
 }
 
 func (o *options) keyScenario(exponent int) scenario {
