@@ -65,8 +65,8 @@ func (a Applications) Run(ctx context.Context) error {
 	defer running.Wait()
 	for i, program := range []func(*application){
 		(*application).transfer, (*application).transfer, (*application).audit, (*application).count, (*application).expire,
-		watched.write, watched.watch, watched.watch, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
-		(*application).deleteByPrefix,
+		watched.write, watched.watchPatiently, watched.watchPatiently, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
+		(*application).deleteByPrefix, watched.watch,
 	} {
 		p, err := a.program(ctx, i)
 		if err != nil {
@@ -91,16 +91,25 @@ type application struct {
 }
 
 func (a Applications) program(ctx context.Context, number int) (*application, error) {
+	cl, err := a.connect(number, 2*time.Second)
+	if err != nil {
+		return nil, err
+	}
+	return &application{a, ctx, cl, rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number}, nil
+}
+
+// connect returns the client of a program. Programs begin at different nodes.
+func (a Applications) connect(number int, attemptTimeout time.Duration) (*client.Client, error) {
 	turned := make([]string, 0, len(a.Endpoints))
 	for i := range a.Endpoints {
 		turned = append(turned, a.Endpoints[(i+number)%len(a.Endpoints)])
 	}
-	cl, err := client.New(client.Config{Endpoints: turned, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: 2 * time.Second, AutoIdempotency: number%2 == 0,
+	cl, err := client.New(client.Config{Endpoints: turned, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: attemptTimeout, AutoIdempotency: number%2 == 0,
 		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}})
 	if err != nil {
 		return nil, fmt.Errorf("workload: %w", err)
 	}
-	return &application{a, ctx, cl, rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number}, nil
+	return cl, nil
 }
 
 // next waits for the next turn. It reports false when the time is over.

@@ -146,6 +146,20 @@ func (w *watchedKeys) addWatcher() *watchedView {
 	return v
 }
 
+// watchPatiently stays on its connection as long as heartbeats come. The usual client of a program
+// gives up earlier and connects again, which would hide a stream that has fallen silent.
+func (w *watchedKeys) watchPatiently(p *application) {
+	cl, err := p.connect(p.number, 11*time.Second)
+	if err != nil {
+		p.Broken(err)
+		return
+	}
+	defer cl.Close()
+	patient := *p
+	patient.client = cl
+	w.watch(&patient)
+}
+
 func (w *watchedKeys) watch(p *application) {
 	p.ctx = w.watching
 	v, after := w.addWatcher(), ""
