@@ -30,7 +30,7 @@ func (b batch) list() (all []patch.Change) {
 // mutant-builds). TestAllApplyAndCompile always runs, and checks the types for this computer.
 func TestAllBuildForWasip1(t *testing.T) {
 	tree := open(t)
-	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client", "./membership", "./node")
+	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client", "./client/lock", "./membership", "./node")
 	if err != nil {
 		t.Fatal(err)
 	}
