@@ -111,28 +111,44 @@ func reply(conn net.Conn, a answer) error {
 // report logs a failed handshake. A refusal is a mistake in somebody's configuration, so it is a
 // warning. A connection that just ends may be a port check or a crash.
 func (s *Server) report(conn net.Conn, from Identity, err error) {
+	remote := conn.RemoteAddr().String()
 	var refusal *Refusal
-	if errors.As(err, &refusal) && refusal.Reason != NoReplica { // that one is being made, or was removed
-		s.log.Warn("refused a peer", "remote", conn.RemoteAddr().String(), "node", from.Node, "cluster", from.Cluster,
-			"shard", from.Shard, "reason", refusal.Reason.String(), "detail", refusal.Detail)
-		return
+	switch {
+	case errors.As(err, &refusal) && refusal.Reason != NoReplica: // that one is being made, or was removed
+		if count, due := s.countFailure(refusal.Reason); due {
+			s.log.Warn("refused a peer", "count", count, "remote", remote, "node", from.Node, "cluster", from.Cluster,
+				"shard", from.Shard, "reason", refusal.Reason.String(), "detail", refusal.Detail)
+		}
+	case errors.Is(err, errTLS):
+		if count, due := s.countFailure(notOfCluster); due {
+			s.log.Warn("refused connections that do not come from a node of this cluster", "count", count, "last", remote, "error", err)
+		}
 	}
-	if errors.Is(err, errTLS) {
-		s.reportStranger(conn, err)
-	}
-	s.log.Debug("peer handshake failed", "remote", conn.RemoteAddr().String(), "error", err)
+	s.log.Debug("peer handshake failed", "remote", remote, "error", err)
 }
 
-// strangerInterval is how often the log tells of connections that have not proved to be from nodes.
-const strangerInterval = time.Minute
+// warningInterval is the least time between two warnings about handshakes that failed for the same
+// reason. Whoever reaches the port could otherwise fill the log.
+const warningInterval = time.Minute
 
-func (s *Server) reportStranger(conn net.Conn, err error) {
+// notOfCluster counts connections that have not proved to be from nodes. It is never sent.
+const notOfCluster Reason = 0
+
+// failures are the handshakes that have failed for one reason since the last warning.
+type failures struct {
+	count  int
+	warned time.Time
+}
+
+// countFailure reports whether a warning is due, and how many failures it stands for.
+func (s *Server) countFailure(reason Reason) (count int, due bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.strangers++
-	if time.Since(s.mu.told) < strangerInterval {
-		return
+	f := s.mu.failures[reason]
+	f.count++
+	if count, due = f.count, time.Since(f.warned) >= warningInterval; due {
+		f = failures{warned: time.Now()}
 	}
-	s.log.Warn("refused connections that do not come from a node of this cluster", "count", s.mu.strangers, "last", conn.RemoteAddr().String(), "error", err)
-	s.mu.told, s.mu.strangers = time.Now(), 0
+	s.mu.failures[reason] = f
+	return count, due
 }

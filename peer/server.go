@@ -30,8 +30,7 @@ type Server struct {
 		closed      bool
 		replicas    map[uint32]*Endpoint // by shard
 		handshaking []*pending           // the oldest first; once closed none is added
-		told        time.Time            // when the log last told of strangers
-		strangers   int                  // since then
+		failures    map[Reason]failures
 	}
 }
 
@@ -43,7 +42,7 @@ func Serve(l net.Listener, self func() Identity, security *Security, log *slog.L
 	}
 	s := &Server{port: l, security: security, log: log, done: make(chan struct{})}
 	s.api = newEndpoint(s, self, nil, API)
-	s.mu.replicas = map[uint32]*Endpoint{}
+	s.mu.replicas, s.mu.failures = map[uint32]*Endpoint{}, map[Reason]failures{}
 	s.running.Add(1)
 	go s.accept()
 	return s
