@@ -13,8 +13,9 @@ import (
 
 // setting is a value for a flag that was not given on the command line.
 type setting struct {
-	text string
-	from string // "KVORUM_TIMEOUT", or "cluster.yaml, line 3"
+	text  string
+	items []string // if text is a list of a file, joined by commas
+	from  string   // "KVORUM_TIMEOUT", or "cluster.yaml, line 3"
 }
 
 // readText turns the text that was given for a flag or an argument into its value.
@@ -55,7 +56,14 @@ func readToken(v *kong.Value, token kong.Token, read readText, target reflect.Va
 	if !ok {
 		given.text = fmt.Sprint(token.Value)
 	}
-	err := read(v, given.text, target)
+	texts := []string{given.text}
+	if given.items != nil && keepsCommas(v) {
+		texts = given.items
+	}
+	var err error
+	for i := 0; i < len(texts) && err == nil; i++ {
+		err = read(v, texts[i], target)
+	}
 	if err != nil && given.from != "" {
 		return fmt.Errorf("%w (%s)", err, given.from)
 	}
@@ -102,11 +110,18 @@ func readString(v *kong.Value, text string, target reflect.Value) error {
 }
 
 // readList adds values to a list. One text can hold several values separated by commas, and the
-// flag can be repeated.
-func readList(_ *kong.Value, text string, target reflect.Value) error {
-	before := target.Len()
-	for part := range strings.SplitSeq(text, ",") {
-		if part = strings.TrimSpace(part); part != "" {
+// flag can be repeated. With the tag sep:"none" the text is one value, with its commas and spaces:
+// a shorter prefix would give a token more rights.
+func readList(v *kong.Value, text string, target reflect.Value) error {
+	before, parts := target.Len(), []string{text}
+	if !keepsCommas(v) {
+		parts = strings.Split(text, ",")
+		for i := range parts {
+			parts[i] = strings.TrimSpace(parts[i])
+		}
+	}
+	for _, part := range parts {
+		if part != "" {
 			target.Set(reflect.Append(target, reflect.ValueOf(part)))
 		}
 	}
@@ -115,6 +130,8 @@ func readList(_ *kong.Value, text string, target reflect.Value) error {
 	}
 	return nil
 }
+
+func keepsCommas(v *kong.Value) bool { return v.Tag.Get("sep") == "none" }
 
 // readWords reads all remaining arguments unchanged.
 func readWords(ctx *kong.DecodeContext, target reflect.Value) error {

@@ -52,12 +52,12 @@ func parseSettings(raw []byte, file string, app *kong.Node) (map[string]setting,
 			return nil, fmt.Errorf("line %d: %s is given a second time, after line %d: give it once", name.Line, flag.Name, before)
 		}
 		lines[flag.Name] = name.Line
-		text, err := textOf(value, flag.Target.Kind() == reflect.Slice || flag.Tag.Has("list"))
+		texts, err := textsOf(value, flag.Target.Kind() == reflect.Slice || flag.Tag.Has("list"))
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %s: %w", value.Line, flag.Name, err)
 		}
-		if text != "" { // as with an empty variable: nothing is given
-			given[flag.Name] = setting{text: text, from: fmt.Sprintf("%s, line %d", file, name.Line)}
+		if text := strings.Join(texts, ","); text != "" { // as with an empty variable: nothing is given
+			given[flag.Name] = setting{text: text, items: texts, from: fmt.Sprintf("%s, line %d", file, name.Line)}
 		}
 	}
 	return given, nil
@@ -95,23 +95,31 @@ func yamlError(err error) error {
 	return err
 }
 
-// textOf returns a value as it would be written on the command line. The elements of a list are
-// joined by commas.
-func textOf(node *yaml.Node, list bool) (string, error) {
+// textsOf returns the elements of a list, if one is allowed, or else the one value.
+func textsOf(node *yaml.Node, list bool) (texts []string, err error) {
+	if node.Kind == yaml.AliasNode {
+		node = node.Alias
+	}
+	elements := []*yaml.Node{node}
+	if node.Kind == yaml.SequenceNode && list {
+		elements = node.Content
+	}
+	for _, element := range elements {
+		text, err := textOf(element)
+		if err != nil {
+			return nil, err
+		}
+		texts = append(texts, text)
+	}
+	return texts, nil
+}
+
+// textOf returns a value as it would be written on the command line.
+func textOf(node *yaml.Node) (string, error) {
 	if node.Kind == yaml.AliasNode {
 		node = node.Alias
 	}
 	switch {
-	case node.Kind == yaml.SequenceNode && list:
-		parts := make([]string, len(node.Content))
-		for i, part := range node.Content {
-			text, err := textOf(part, false)
-			if err != nil {
-				return "", err
-			}
-			parts[i] = text
-		}
-		return strings.Join(parts, ","), nil
 	case node.Kind == yaml.SequenceNode:
 		return "", errors.New("this flag takes one value, not a list")
 	case node.Kind != yaml.ScalarNode:
