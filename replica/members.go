@@ -63,6 +63,9 @@ func (r *Replica) memberRoutes(m *mux.Router) {
 
 // ChangeNode registers, drains or removes a node of the cluster. This replica must lead shard 0.
 func (r *Replica) ChangeNode(ctx context.Context, change NodeChange) error {
+	if k := change.Kind; k != store.CommandRegisterNode && k != store.CommandDrainNode && k != store.CommandRemoveNode {
+		return wire.Invalid("command %d changes no node", k)
+	}
 	applied, err := r.controller.Propose(ctx, store.Command{Kind: change.Kind, ClusterNode: &change.Node})
 	if err != nil {
 		return err

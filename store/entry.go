@@ -181,6 +181,16 @@ func CheckEntry(b []byte, scratch []Command) ([]Command, error) {
 	return e.Commands, err
 }
 
+// Check returns an error if an entry with this command could not be decoded, which would stop all
+// replicas. It leaves out commands for keys, because of the cost: their parsers allow no others.
+func (c *Command) Check() error {
+	if c.Kind.writesKey() || c.Kind.isTransaction() {
+		return nil
+	}
+	_, err := DecodeEntry(AppendEntry(nil, Entry{Commands: []Command{*c}}))
+	return err
+}
+
 // decodeEntry is DecodeEntry with memory for the commands.
 func decodeEntry(b []byte, scratch []Command) (Entry, error) {
 	if len(b) < 1+checksumBytes {

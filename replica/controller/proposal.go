@@ -106,6 +106,9 @@ func (p *Proposal) finish(a Applied, err *Error) {
 // admitWrite refuses a write that would certainly fail later. Otherwise it reserves memory for the
 // write, see reserve.
 func (c *Controller) admitWrite(p *Proposal) *Error {
+	if err := p.command.Check(); err != nil {
+		return newError(wire.CodeInvalidRequest, "the command makes no sense: "+err.Error())
+	}
 	if c.closing.Load() {
 		return newError(wire.CodeDraining, "node "+c.cfg.Node+" is shutting down: ask another node")
 	}
