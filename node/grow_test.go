@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -58,6 +59,9 @@ func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logg
 	})
 	if nodes > 0 {
 		c.connect("n1") // it runs all the time
+	}
+	if nodes > 0 && len(security.Secrets) > 0 { // at first a node answers all tokens with 503
+		eventuallyStatus(c, http.StatusUnauthorized, "GET", "/v1/tokens", "", "kvt_unknown_token")
 	}
 	return c
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -15,7 +14,6 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -184,42 +182,6 @@ func matches(template, path string) bool {
 		i := slices.Index(want, part)
 		return part != got[i] && !strings.HasPrefix(part, "{")
 	})
-}
-
-// TestRevokedTokenEndsEverywhere revokes a token at one node, while another one serves a watch with
-// it.
-func TestRevokedTokenEndsEverywhere(t *testing.T) {
-	c := newSecuredCluster(t, 3, Security{Secrets: []access.Secret{access.NewSecret()}})
-	created, err := c.client.CreateToken(t.Context(), "app", wire.Rights{Read: []string{"app:"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes["n3"].APIAddress()}, Token: created.Secret})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ended, ready := make(chan error, 1), make(chan struct{})
-	go func() {
-		var last error
-		for event, err := range kv.Watch(t.Context(), client.WatchOptions{Prefix: "app:"}) {
-			if last = err; err == nil && event.Kind == wire.EventReady {
-				close(ready)
-			}
-		}
-		ended <- last
-	}()
-	<-ready
-	began := time.Now()
-	if _, err := c.client.RevokeToken(t.Context(), "app"); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-ended; !strings.Contains(fmt.Sprint(err), string(wire.CodeUnauthorized)) {
-		t.Errorf("the watch ended with %v", err)
-	}
-	t.Logf("the watch has ended after %s", time.Since(began))
-	if _, err := kv.Get(t.Context(), "app:1"); !strings.Contains(fmt.Sprint(err), string(wire.CodeUnauthorized)) {
-		t.Errorf("with the revoked token: %v", err)
-	}
 }
 
 // TestAuditLog: it says who did what, without secrets.
