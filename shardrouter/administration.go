@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -22,6 +23,15 @@ func (r *Router) administer(operation, method string, handle func(http.ResponseW
 	})
 }
 
+// readJSON reads the body of a request for administration. Its sender may have kept it back until
+// the token was revoked.
+func (r *Router) readJSON(w http.ResponseWriter, req *http.Request, into any) error {
+	if err := httpapi.ReadJSON(w, req, r.cfg.Budget, into); err != nil {
+		return err
+	}
+	return r.isRevoked(req.Context())
+}
+
 type whatKey struct{}
 
 // noteChange adds to the audit log what the path of a request does not say.
@@ -31,7 +41,8 @@ func noteChange(req *http.Request, what string) {
 	}
 }
 
-// logAdministration writes the audit log. It has no secrets, keys or values.
+// logAdministration writes the audit log. It has no secrets, keys or values. The log of a node sums
+// up lines that repeat, but not those with admin=true.
 func (r *Router) logAdministration(who *caller, operation, what string, req *http.Request, request string, err error) {
 	outcome, by := string(wire.Applied), "everybody"
 	if err != nil {
@@ -44,5 +55,6 @@ func (r *Router) logAdministration(who *caller, operation, what string, req *htt
 			return
 		}
 	}
-	r.log.Info("administration", "operation", operation, "path", req.URL.EscapedPath(), "what", what, "by", by, "from", req.RemoteAddr, "request", request, "outcome", outcome)
+	r.log.Info("administration", "operation", operation, "path", req.URL.EscapedPath(), "what", what, "by", by, "from", req.RemoteAddr, "request", request, "outcome", outcome,
+		"admin", who == nil || who.rights.Admin)
 }

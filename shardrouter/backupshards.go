@@ -163,7 +163,7 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 		return err
 	}
 	var request wire.RestoreRequest
-	if err := httpapi.ReadJSON(w, req, r.cfg.Budget, &request); err != nil {
+	if err := r.readJSON(w, req, &request); err != nil {
 		return err
 	}
 	if request.SlotRevision == 0 || request.SlotRevision > wire.MaxSlotRevision {

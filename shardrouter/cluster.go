@@ -159,7 +159,7 @@ func (r *Router) serveTransfer(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	var body wire.TransferRequest
-	if err := httpapi.ReadJSON(w, req, r.cfg.Budget, &body); err != nil {
+	if err := r.readJSON(w, req, &body); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
@@ -192,7 +192,7 @@ func (r *Router) serveSnapshot(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := httpapi.ReadJSON(w, req, r.cfg.Budget, &struct{}{}); err != nil {
+	if err := r.readJSON(w, req, &struct{}{}); err != nil {
 		return err
 	}
 	targets := r.targets(shard)

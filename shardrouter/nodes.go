@@ -141,7 +141,7 @@ func (r *Router) serveDrain(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	var body wire.DrainRequest
-	if err := httpapi.ReadJSON(w, req, r.cfg.Budget, &body); err != nil {
+	if err := r.readJSON(w, req, &body); err != nil {
 		return err
 	}
 	if body.Cancel {

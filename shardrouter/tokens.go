@@ -49,7 +49,7 @@ func (r *Router) serveListTokens(w http.ResponseWriter, req *http.Request) error
 
 func (r *Router) serveCreateToken(w http.ResponseWriter, req *http.Request) error {
 	var body wire.CreateToken
-	if err := httpapi.ReadJSON(w, req, r.cfg.Budget, &body); err != nil {
+	if err := r.readJSON(w, req, &body); err != nil {
 		return err
 	}
 	switch {

@@ -139,10 +139,20 @@ type repeatHandler struct {
 
 // Handle implements slog.Handler.
 func (h repeatHandler) Handle(ctx context.Context, r slog.Record) error {
-	if h.Enabled(ctx, slog.LevelDebug) || h.repeats.pass(h.Handler, r) {
+	if h.Enabled(ctx, slog.LevelDebug) || isOfAdministrator(r) || h.repeats.pass(h.Handler, r) {
 		return h.Handler.Handle(ctx, r)
 	}
 	return nil
+}
+
+// isOfAdministrator reports whether a message has admin=true. Such lines are the audit log, and
+// none may be left out: a flood of others would hide what was changed.
+func isOfAdministrator(r slog.Record) (is bool) {
+	r.Attrs(func(a slog.Attr) bool {
+		is = a.Key == "admin" && a.Value.Equal(slog.BoolValue(true))
+		return !is
+	})
+	return is
 }
 
 // WithAttrs implements slog.Handler.
