@@ -3,6 +3,7 @@
 
 GO       ?= go
 FUZZTIME ?= 10s
+FUZZ     ?= .
 BENCH    ?= .
 PACKAGES ?= ./...
 CONCURRENT = ./client ./httpapi ./httpserver ./internal/budget ./linearizability ./network ./node/... ./peer ./replica/... ./shardrouter/... ./store
@@ -135,17 +136,17 @@ bench-security: ## what TLS and tokens cost: a cluster with them and one without
 microbench: ## the benchmarks of all packages; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-fuzz: ## each fuzz target for FUZZTIME (10s)
-	@set -e; for package in $$($(GO) list ./...); do \
-		for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
+fuzz: ## each fuzz target for FUZZTIME (10s); FUZZ=regexp or PACKAGES=./node for some
+	@set -e; for package in $$($(GO) list $(PACKAGES)); do \
+		for target in $$($(GO) test -list '$(FUZZ)' $$package | grep '^Fuzz' || true); do \
 			echo "$$package $$target"; \
 			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
 		done; \
 	done
 
 audit: ## known vulnerabilities of what kvorum is built from, and its licences (needs the network)
-	$(GO) run github.com/google/go-licenses/v2@latest report ./cmd/kvorum
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@latest ./...
+	$(GO) run github.com/google/go-licenses/v2@v2.0.1 report ./cmd/kvorum
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 compose-words: images ## the whole Debian word list through HAProxy into containers while leaders are killed (package wamerican, docker)
 	KVORUM_FULL=1 $(GO) test -tags deploy -count 1 -v -timeout 40m -run "^TestCompose\$$/^(up_from_nothing|through_HAProxy|words|down_and_up)\$$" ./jepsen-lite

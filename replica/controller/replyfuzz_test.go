@@ -1,0 +1,184 @@
+package controller
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// FuzzFaultyReplies lets the two other members of a shard give wrong replies to a real replica,
+// while that is elected, replicates, sends snapshots and reads. When they reply correctly again, it
+// must take writes and reads, and start again from its data folder.
+func FuzzFaultyReplies(f *testing.F) {
+	correct := []byte{replyCorrect, 0, 0, replyCorrect, 0, 0, replyCorrect, 0, 0, replyCorrect, 0, 0}
+	f.Add([]byte{replyYes, 255, 0, replyNo, 255, 255}, []byte{replyHangUp, 0, 0}, []byte{replyYes, 255, 255})
+	f.Add(append(correct, replyNoAtOnce, 3, 255, replyNo, 3, 0, replyError, 0, 0), correct, []byte{replySilent, 0, 0})
+	f.Add(append(correct, replyRaw, 0, 0, 0xa0, 0x81, 0xa1, 'x', 0x91), append(correct, replyTwice, 0, 0), []byte{replyTwice, 0, 0, replyRaw, 0, 0, 0x82})
+	f.Fuzz(func(t *testing.T, first, second, control []byte) {
+		memnet.Test(t, func(t *testing.T) {
+			v := newVictim(t)
+			var mended atomic.Bool
+			v.addFaultyMember(1, &replyScript{rest: first, mended: &mended}, &replyScript{rest: control, mended: &mended})
+			v.addFaultyMember(2, &replyScript{rest: second, mended: &mended}, &replyScript{rest: control, mended: &mended})
+			v.restart()
+			for range 4 { // each may fail
+				time.Sleep(300 * time.Millisecond)
+				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+				_, _ = v.nodes[0].Propose(ctx, put("k", "1"))
+				_, _ = v.nodes[0].Snapshot(ctx)
+				cancel()
+				_, _ = v.get(0, "k", wire.Linearizable)
+			}
+			mended.Store(true)
+			v.mustPut("k", "2")
+			v.allSee("k", "2")
+			v.restart()
+		})
+	})
+}
+
+// Kinds of replies. Two bytes follow in the script: for the term, and for the index.
+const (
+	replyCorrect = iota
+	replyYes
+	replyNo
+	replyNoAtOnce // and the leader need not wait before its next message
+	replyError
+	replyHangUp
+	replySilent
+	replyTwice
+	replyRaw // the rest of the script
+	replyKinds
+)
+
+// replyScript says how a member replies. After its end, all replies are correct.
+type replyScript struct {
+	mu     sync.Mutex
+	rest   []byte
+	mended *atomic.Bool
+}
+
+type faultyReply struct {
+	kind        byte
+	term, index uint64
+	raw         []byte
+}
+
+// next returns the reply to a request of a term.
+func (s *replyScript) next(term uint64) faultyReply {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.rest) < 3 || s.mended.Load() {
+		return faultyReply{kind: replyCorrect, term: term}
+	}
+	r := faultyReply{kind: s.rest[0] % replyKinds, term: term, index: faultyNumber(s.rest[2])}
+	if r.kind != replyCorrect && s.rest[1] >= 128 {
+		r.term = faultyNumber(s.rest[1])
+	}
+	if s.rest = s.rest[3:]; r.kind == replyRaw {
+		r.raw, s.rest = s.rest, nil
+	}
+	return r
+}
+
+func (r faultyReply) agrees() bool {
+	return r.kind == replyCorrect || r.kind == replyYes || r.kind == replyTwice
+}
+
+// send sends the encoded reply, or does what its kind says. It reports whether the connection may
+// be used further.
+func (r faultyReply) send(conn net.Conn, encoded []byte) bool {
+	switch r.kind {
+	case replyHangUp:
+		return false
+	case replySilent:
+		time.Sleep(time.Second)
+		return false
+	case replyRaw:
+		_, _ = conn.Write(r.raw) // the connection ends anyway
+		return false
+	case replyTwice:
+		_, _ = conn.Write(append(encoded, encoded...))
+		return false
+	}
+	_, err := conn.Write(encoded)
+	return err == nil
+}
+
+// addFaultyMember serves the peer port of a member until the test ends.
+func (v victim) addFaultyMember(i int, raftReplies, controlReplies *replyScript) {
+	l := v.listen("127.0.0.1:0")
+	identity := peer.Identity{Cluster: "test", Node: v.members[i].ID, Disk: fmt.Sprintf("disk-%d-0", i)}
+	port := servePeers(Config{Cluster: "test", Node: identity.Node}, l)
+	v.t.Cleanup(func() { port.Close() })
+	member, err := port.Open(0, func() peer.Identity { return identity }, nil)
+	if err != nil {
+		v.t.Fatal(err)
+	}
+	v.members[i].PeerAddress = l.Addr().String()
+	for kind, serve := range map[peer.Kind]func(net.Conn){peer.Raft: raftReplies.serveRaft, peer.Control: controlReplies.serveControl} {
+		go func() {
+			for {
+				conn, err := member.Listener(kind).Accept()
+				if err != nil {
+					return
+				}
+				go serve(conn)
+			}
+		}()
+	}
+}
+
+func (s *replyScript) serveRaft(conn net.Conn) {
+	defer conn.Close()
+	in := bufio.NewReader(conn)
+	requests := codec.NewDecoder(in, &codec.MsgpackHandle{})
+	for {
+		var request struct{ Term, Size uint64 } // of all kinds; a snapshot of this size follows
+		if _, err := in.ReadByte(); err != nil || requests.Decode(&request) != nil {
+			return
+		}
+		if _, err := io.CopyN(io.Discard, in, int64(request.Size)); err != nil {
+			return
+		}
+		r := s.next(request.Term)
+		var encoded []byte
+		out := codec.NewEncoderBytes(&encoded, &codec.MsgpackHandle{})
+		out.MustEncode(map[byte]string{replyError: "an error"}[r.kind])
+		out.MustEncode(map[string]any{"Term": r.term, "LastLog": r.index, "Success": r.agrees(), "Granted": r.agrees(), "NoRetryBackoff": r.kind == replyNoAtOnce})
+		if !r.send(conn, encoded) {
+			return
+		}
+	}
+}
+
+func (s *replyScript) serveControl(conn net.Conn) {
+	defer conn.Close()
+	var buffer [controlFrameBytes]byte
+	for {
+		request, err := readControlFrame(conn, &buffer)
+		if err != nil {
+			return
+		}
+		r := s.next(request.term)
+		reply := controlFrame{kind: request.kind | controlReply, id: request.id, term: r.term, index: r.index}
+		if r.agrees() {
+			reply.answer = controlYes
+		}
+		if !r.send(conn, reply.append(nil)) {
+			return
+		}
+	}
+}
