@@ -11,8 +11,8 @@ import (
 )
 
 // maxHandshakes bounds how many connections may be in the handshake at once. If there are more, the
-// oldest of the host with the most is closed: a node needs a few milliseconds, and a stranger who
-// sends nothing keeps no node out.
+// oldest of the host with the most is closed: a node needs a few milliseconds, and an unknown
+// client that sends nothing cannot keep a node out.
 const maxHandshakes = 256
 
 // Server owns the peer port of a node. Its goroutines, one that accepts and about maxHandshakes at
