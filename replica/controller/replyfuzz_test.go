@@ -44,6 +44,9 @@ func FuzzFaultyReplies(f *testing.F) {
 			mended.Store(true)
 			v.mustPut("k", "2")
 			v.allSee("k", "2")
+			if term := v.running().raft().CurrentTerm(); term < 2 || term > 1<<60 {
+				t.Errorf("the replies have used up the terms: the replica is in term %d", term)
+			}
 			v.restart()
 		})
 	})
