@@ -3,6 +3,8 @@ package shardrouter
 import (
 	"context"
 	"time"
+
+	"github.com/kvorum/kvorum/store"
 )
 
 // Write is write, for tests that count the attempts and say what comes of each.
@@ -35,4 +37,10 @@ func (r *Router) NextLeader(ctx context.Context, shard uint32, refused string, w
 func (r *Router) ReadAfterNews(ctx context.Context, shard uint32, waits func(), try func() error) error {
 	wait := &waiter{limit: time.Hour, next: time.Hour, started: waits}
 	return r.readUntil(ctx, shard, false, false, wait, func(context.Context, target) error { return try() })
+}
+
+// FinishTransaction is what a node does with locks that it finds.
+func (r *Router) FinishTransaction(ctx context.Context, d store.Decision, keys ...[]byte) error {
+	_, err := r.finishTransaction(ctx, store.TransactionID{}, d, keys)
+	return err
 }

@@ -241,9 +241,26 @@ func (r *Router) stepWaiting(ctx context.Context, shard uint32, c store.Command,
 		}
 		body := store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}})
 		_, err = r.askBytes(ctx, to, http.Header{}, http.MethodPost, path, body, &step)
+		if err == nil && !resultsFit(c.Kind, c.Transaction, step.Result.Transaction) {
+			err = &transportError{to: to, sent: true, err: errors.New("its results do not fit the transaction")}
+		}
+		if err != nil {
+			step = replica.TransactionStep{} // a part may have been decoded
+		}
 		return err
 	})
 	return step, err
+}
+
+// resultsFit reports whether the results of another node can be matched with what it was asked for.
+func resultsFit(kind store.CommandKind, asked *store.Transaction, results *store.TransactionResult) bool {
+	if results == nil {
+		return true
+	}
+	if kind == store.CommandFinish {
+		return len(results.Finished) == len(asked.Keys)
+	}
+	return len(results.Then) <= len(asked.Then) && len(results.Else) <= len(asked.Else)
 }
 
 // stepAtKey is step at the shard that has a key now. It follows the key when a shard splits.
