@@ -95,6 +95,7 @@ func FuzzMemberCalls(f *testing.F) {
 		}
 	}
 	f.Add([]byte{0, 0, 0}, []byte{})              // a command of an unknown kind
+	f.Add([]byte{8, 0, 2}, []byte{})              // a new replica whose members have the same name
 	f.Add([]byte{0, 0, 12}, []byte{})             // a transaction in place of a node
 	f.Add([]byte{2, 0, 2, 0}, []byte{})           // an unknown state of a split
 	f.Add([]byte{1, 0, 0, 0, 21, 0}, []byte{})    // a correct split, and a snapshot
@@ -166,13 +167,17 @@ func (s *callScript) transactionStep(raw string) string {
 	}}}}))
 }
 
-// sendAsMember sends a call to the peer port of the first node, and reads the reply for a second.
+// sendAsMember sends a call to the peer port of the first node, and reads the reply.
 func (c *virtualCluster) sendAsMember(call memberCall, shard byte) {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		conn, _, err := c.nodes[0].security.Dial(ctx, peer.Identity{Cluster: "virtual", Node: "faulty"}, peer.API, peer.Target{Address: address, Dial: c.network.Dial})
 		return conn, err
 	}}
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
+	wait := time.Minute // a call that is left behind may hold a mutex, which stops virtual time
+	if call.path == replica.PathWatch || strings.Contains(call.path, "wait=") {
+		wait = time.Second
+	}
+	ctx, cancel := context.WithTimeout(c.t.Context(), wait)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, call.method, "http://"+c.nodes[0].PeerAddress()+call.path, strings.NewReader(call.body))
 	c.must(err)

@@ -46,7 +46,7 @@ type Node struct {
 	joining       sync.WaitGroup // join
 	making        sync.Mutex     // held while a replica is made or deleted
 	closing       bool           // no replica is made any more; guarded by making
-	snapshotting  sync.Mutex     // held while the first snapshot of a new shard is taken
+	snapshotting  chan struct{}  // full while the first snapshot of a new shard is taken
 	hasJoined     atomic.Bool    // join has opened all replicas
 	// one token: see wakeParts
 	partsChanged chan struct{}
@@ -82,7 +82,7 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 	if cfg.AdvertiseAPI == "" {
 		cfg.AdvertiseAPI = api.Addr().String()
 	}
-	n := &Node{cfg: cfg, registry: newRegistry(cfg.Metrics), apiAddress: api.Addr().String(), peerAddr: peers.Addr().String(), fatal: make(chan error, 3), partsChanged: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, registry: newRegistry(cfg.Metrics), apiAddress: api.Addr().String(), peerAddr: peers.Addr().String(), fatal: make(chan error, 3), partsChanged: make(chan struct{}, 1), snapshotting: make(chan struct{}, 1)}
 	certificate, err := cfg.Security.certificate(api, cfg.Logger)
 	if err == nil {
 		n.security, err = cfg.Security.peers()

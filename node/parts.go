@@ -135,8 +135,12 @@ func (n *Node) takeFirstSnapshot(c *controller.Controller) {
 	case <-c.Closed():
 		return
 	}
-	n.snapshotting.Lock()
-	defer n.snapshotting.Unlock()
+	select {
+	case n.snapshotting <- struct{}{}:
+		defer func() { <-n.snapshotting }()
+	case <-c.Closed():
+		return
+	}
 	for !c.HasSnapshot() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		_, err := c.Snapshot(ctx)

@@ -36,6 +36,9 @@ func (cfg *Config) folderIdentity() raftstore.Identity {
 // MakeFolder makes the data folder of a replica durably, if it does not exist. Open does so, too; a
 // caller who has to note first that the folder exists makes it before.
 func MakeFolder(cfg Config) error {
+	if err := cfg.validate(); err != nil { // a node with a replica that Open refuses does not start
+		return err
+	}
 	_, err := raftstore.OpenFolder(cfg.DataDir, cfg.folderIdentity())
 	return err
 }
