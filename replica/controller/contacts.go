@@ -8,15 +8,10 @@ import (
 )
 
 // contacts remembers, for each follower, the newest replication message that it answered. Any
-// message from the leader keeps a follower from starting an election, so a heartbeat right after
-// one is not needed and is left out. That halves the messages of an idle shard, and keeps
-// heartbeats out of the main loops of a busy one, through which they pass here (guard G1). A
-// follower that answers nothing, because its disk is slow or there is nothing to replicate, gets
-// every heartbeat.
-//
-// In the same way raft's pipeline repeats the commit index at each commit timeout. A repetition
-// right after an answered message is left out, too. So the commit timeout can be short while an
-// idle shard sends little.
+// message from the leader keeps a follower from starting an election, and any answer renews the
+// leader's lease. So a heartbeat is held back while the follower answers other messages. That keeps
+// heartbeats out of the main loops of a busy shard, through which they pass here (guard G1), and
+// lets an idle one sleep (idle.go). A follower that answers nothing gets every heartbeat.
 type contacts struct {
 	enough time.Duration // how long ago may a message have been sent
 
@@ -30,11 +25,10 @@ type contact struct {
 	sent         time.Time
 }
 
-// newContacts: raft sends a heartbeat every 1/10 to 2/10 of the timeout. If heartbeats within 2/10
-// of an answered message are left out, a follower hears nothing for at most 4/10 of the timeout;
-// and a leader that is cut off counts a follower for at most 2/10 longer.
-func newContacts(heartbeatTimeout time.Duration) *contacts {
-	return &contacts{enough: heartbeatTimeout / 5, last: map[raft.ServerID]contact{}}
+// newContacts: a follower hears nothing for at most 4/10 of the leader's lease, which is not longer
+// than the heartbeat timeout.
+func newContacts(lease time.Duration) *contacts {
+	return &contacts{enough: lease * 4 / 10, last: map[raft.ServerID]contact{}}
 }
 
 // answered remembers a message that the follower accepted.
@@ -46,17 +40,16 @@ func (c *contacts) answered(id raft.ServerID, args *raft.AppendEntriesRequest, s
 	}
 }
 
-// recent reports whether a heartbeat of this term can be left out.
-func (c *contacts) recent(id raft.ServerID, term uint64) bool {
+// untilHeartbeat is the time until the follower needs a heartbeat of this term; 0 if it does now.
+func (c *contacts) untilHeartbeat(id raft.ServerID, term uint64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := c.last[id]
-	return last.term == term && time.Since(last.sent) < c.enough
+	if last.term != term {
+		return 0
+	}
+	return max(c.enough-time.Since(last.sent), 0)
 }
-
-// repeatAfter is the longest time for which repetitions are left out: a follower that was restarted
-// learns from the next one who leads and what is committed.
-const repeatAfter = 200 * time.Millisecond
 
 // repeats reports whether a message of the pipeline tells the follower nothing new. A message
 // without entries means that the follower was sent all there are, so it knows the commit index that
@@ -65,5 +58,5 @@ func (c *contacts) repeats(id raft.ServerID, args *raft.AppendEntriesRequest) bo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := c.last[id]
-	return len(args.Entries) == 0 && last.term == args.Term && last.commit == args.LeaderCommitIndex && time.Since(last.sent) < min(c.enough, repeatAfter)
+	return len(args.Entries) == 0 && last.term == args.Term && last.commit == args.LeaderCommitIndex
 }

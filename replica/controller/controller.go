@@ -111,6 +111,7 @@ type Controller struct {
 	commits       commitPoints
 	stalled       broadcast // fires while the disk is stalled: writes under way end as unknown
 	leaderChanged broadcast // fires when this node hears of another leader
+	logWritten    broadcast // fires after each write to the log
 
 	stores *raftstore.Store
 	group  atomic.Pointer[group]

@@ -25,11 +25,12 @@ type raftPipeline struct {
 	answers chan raft.AppendFuture
 	once    sync.Once
 	closed  chan struct{}
+	ended   chan struct{} // closed when relay has ended
 }
 
 // newRaftPipeline starts one goroutine. Owner: raft's replicate, which ends it by Close.
 func newRaftPipeline(t *raftTransport, to raft.ServerID, inner raft.AppendPipeline) *raftPipeline {
-	p := &raftPipeline{AppendPipeline: inner, t: t, to: to, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := &raftPipeline{AppendPipeline: inner, t: t, to: to, answers: make(chan raft.AppendFuture), closed: make(chan struct{}), ended: make(chan struct{})}
 	go p.relay()
 	return p
 }
@@ -43,8 +44,8 @@ func (p *raftPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft
 	if missing := missingAfter(args); missing > mostMessagesBehind*uint64(len(args.Entries)) {
 		return nil, fmt.Errorf("%s has fallen %d committed entries behind: raft brings it up outside the pipeline", p.to, missing)
 	}
-	if p.t.contacts.repeats(p.to, args) {
-		return nil, nil // raft waits for no answer: it takes them as they come
+	if p.isIdle(args) {
+		return nil, p.repeatWhileIdle(args) // raft does not use the future
 	}
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
@@ -93,6 +94,7 @@ func (p *raftPipeline) Close() error {
 
 // relay gives answers to raft, and ends the pipeline after the first at which raft stops reading.
 func (p *raftPipeline) relay() {
+	defer close(p.ended)
 	inner := p.AppendPipeline.Consumer()
 	for {
 		var answer raft.AppendFuture

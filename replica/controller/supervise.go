@@ -50,7 +50,7 @@ func (c *Controller) superviseLeadership() {
 			c.startTerm(r)
 			changed = r.LeaderCh()
 			if r.State() != raft.Leader || c.Leading() {
-				again *= 5
+				again = untilBeat(5 * again)
 			}
 		}
 		select {
@@ -87,7 +87,7 @@ func (c *Controller) catchUp() {
 func (c *Controller) superviseHealth() {
 	for {
 		select {
-		case <-time.After(c.disk.UntilNextThreshold(c.tick())):
+		case <-time.After(c.disk.UntilNextThreshold(untilBeat(c.tick()))):
 		case <-c.closed:
 			return
 		}

@@ -43,7 +43,7 @@ type raftTransport struct {
 const replicateRetry = 50 * time.Millisecond
 
 func newRaftTransport(g *group, inner *raft.NetworkTransport) *raftTransport {
-	return &raftTransport{NetworkTransport: inner, g: g, inbound: make(chan raft.RPC), contacts: newContacts(g.c.cfg.Tuning.HeartbeatTimeout)}
+	return &raftTransport{NetworkTransport: inner, g: g, inbound: make(chan raft.RPC), contacts: newContacts(g.c.cfg.Tuning.LeaderLeaseTimeout)}
 }
 
 // SetHeartbeatHandler is guard G1.
@@ -144,13 +144,12 @@ func (t *raftTransport) checkDisk() error {
 // AppendEntries implements raft.Transport.
 func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	shorten(args)
+	if isHeartbeat(args) && !t.holdHeartbeat(id, args.Term) {
+		*resp = raft.AppendEntriesResponse{Term: args.Term} // raft would log an error
+		return nil
+	}
 	for {
 		err := t.checkDisk()
-		if err == nil && isHeartbeat(args) && t.contacts.recent(id, args.Term) {
-			// without Success it does not count for VerifyLeader (guard G2)
-			*resp = raft.AppendEntriesResponse{Term: args.Term}
-			return nil
-		}
 		if err == nil {
 			*resp = raft.AppendEntriesResponse{}
 			sent := time.Now()
