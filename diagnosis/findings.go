@@ -63,7 +63,7 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 			failedNodes[i].Remedies = nil
 		}
 	}
-	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofPlan(plan), ofSplits(status.Table))
+	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofJoin(plan), ofPlan(plan), ofSplits(status.Table))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
@@ -193,6 +193,23 @@ func ofKeys(status wire.ClusterStatus) []Finding {
 	}
 	text := fmt.Sprintf("%.0f %% of all keys end with %q, so one shard has them: a new cluster with --slot-function hash spreads them (kvorum backup, kvorum restore)", percent(most, keys), string([]byte{byte(slot)}))
 	return []Finding{{ID: "keys-end-alike", Severity: Warning, Text: text}}
+}
+
+// ofJoin finds addresses in --join whose nodes have left. If new nodes get all of these addresses,
+// they create a second cluster.
+func ofJoin(plan wire.PlacementPlan) []Finding {
+	var nodes, addresses []string
+	for _, n := range plan.Nodes {
+		if len(n.StaleJoin) > 0 {
+			nodes, addresses = append(nodes, n.Name), append(addresses, n.StaleJoin...)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	slices.Sort(addresses)
+	text := fmt.Sprintf("--join of %s names %s, where the cluster has no node any more: give the addresses of present nodes at the next start", strings.Join(nodes, ", "), strings.Join(slices.Compact(addresses), ", "))
+	return []Finding{{ID: "stale-join", Severity: Warning, Text: text}}
 }
 
 // ofPlan says what cannot move, which nodes are drained, and what moves next.

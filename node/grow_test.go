@@ -22,11 +22,13 @@ type growingCluster struct {
 	folder string
 	join   []string
 	// see Config; default: at once
-	createAfter time.Duration
-	security    Security
-	log         *slog.Logger
-	nodes       map[string]*Node
-	client      *client.Client
+	createAfter  time.Duration
+	replaceAfter time.Duration
+	network      Network
+	security     Security
+	log          *slog.Logger
+	nodes        map[string]*Node
+	client       *client.Client
 }
 
 func newGrowingCluster(t *testing.T, nodes int) *growingCluster {
@@ -38,10 +40,16 @@ func newSecuredCluster(t testing.TB, nodes int, security Security) *growingClust
 }
 
 func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logger) *growingCluster {
-	c := &growingCluster{t: t, folder: t.TempDir(), createAfter: 1, security: security, log: log, nodes: map[string]*Node{}}
+	return (&growingCluster{t: t, network: sockets{}, security: security, log: log}).begin(nodes)
+}
+
+// begin starts the first nodes.
+func (c *growingCluster) begin(nodes int) *growingCluster {
+	t := c.t
+	c.folder, c.createAfter, c.nodes = t.TempDir(), 1, map[string]*Node{}
 	listeners := map[string]devListeners{}
 	for i := range nodes {
-		l, err := listenTwo(t.Context())
+		l, err := listenTwoOn(t.Context(), c.network)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,10 +73,11 @@ func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logg
 // connect makes the client use one node.
 func (c *growingCluster) connect(name string) {
 	c.t.Helper()
-	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Timeout: 30 * time.Second, AutoIdempotency: true, Token: c.token()})
+	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Timeout: 30 * time.Second, AutoIdempotency: true, Token: c.token(), Dial: c.network.Dial})
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	c.t.Cleanup(func() { _ = kv.Close() })
 	c.client = kv
 }
 
@@ -82,7 +91,7 @@ func (c *growingCluster) token() string {
 
 func (c *growingCluster) startOn(name string, l devListeners) {
 	c.t.Helper()
-	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(), CreateAfter: c.createAfter, Security: c.security, Logger: c.log}, l.api, l.peers)
+	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(), CreateAfter: c.createAfter, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -92,7 +101,7 @@ func (c *growingCluster) startOn(name string, l devListeners) {
 // start starts a node on new ports.
 func (c *growingCluster) start(name string) {
 	c.t.Helper()
-	l, err := listenTwo(c.t.Context())
+	l, err := listenTwoOn(c.t.Context(), c.network)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -163,6 +164,25 @@ func (n *Node) findAddressInJoin(ctx context.Context) {
 	if len(n.cfg.Join) > 0 && n.cfg.AdvertisePeer == "" { // it joined later, or was a cluster of its own before
 		n.addressInJoin = n.member.OwnAddress(ctx)
 	}
+}
+
+// staleJoin returns the addresses in Config.Join of first nodes that have left the cluster. Other
+// addresses are not judged: they may be further names of present nodes.
+func (n *Node) staleJoin() (stale []string) {
+	plan, _ := n.member.Plan()
+	table, _ := n.router.Table()
+	if len(table.Shards) < len(plan.Shards) {
+		return nil // a new cluster: its nodes are still registering
+	}
+	members := slices.Concat(slices.Collect(maps.Values(table.Shards))...)
+	for _, first := range plan.Nodes {
+		isNode := slices.ContainsFunc(table.Nodes, func(o wire.Node) bool { return o.Name == first.Name || o.PeerAddress == first.PeerAddress })
+		isMember := slices.ContainsFunc(members, func(m wire.Member) bool { return m.ID == first.Name })
+		if !isNode && !isMember && slices.Contains(n.cfg.Join, first.PeerAddress) {
+			stale = append(stale, first.PeerAddress)
+		}
+	}
+	return stale
 }
 
 // reopenReplicas opens the replicas that the node has made before. Those of shards that were made

@@ -103,7 +103,7 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 	n.port = peer.Serve(peers, n.identity, n.security, cfg.Logger)
 	n.router = shardrouter.New(shardrouter.Config{
 		Self: n.identity(), Local: &n.replicas, Waiting: n.waiting, Has: n.has, Invite: n.invite, Seeds: cfg.Join, Addresses: cfg.Addresses, ShardCount: cfg.ShardCount, SlotFunction: cfg.SlotFunction,
-		Version: cfg.Version, ReplaceAfter: cfg.ReplaceAfter,
+		Version: cfg.Version, ReplaceAfter: cfg.ReplaceAfter, StaleJoin: n.staleJoin,
 		MaxValueBytes: cfg.MaxValueBytes, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget, RequestTimeout: cfg.RequestTimeout,
 		LeaderWait: cfg.Timing.LeaderWait, ReadAttempt: cfg.Timing.ReadAttempt, AllowedHosts: cfg.AllowedHosts, OwnHosts: cfg.ownHosts(),
 		Logger: cfg.Logger, Registerer: n.registry, Gatherer: n.registry, Security: n.security, Dial: cfg.dial, Access: cfg.Security.access(),

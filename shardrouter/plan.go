@@ -58,7 +58,7 @@ func (r *Router) plan(ctx context.Context) wire.PlacementPlan {
 	for _, n := range o.cluster.Nodes {
 		node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, SilentSeconds: n.SilentFor.Seconds()}
 		if report := o.reports[n.Name]; report != nil {
-			node.Version, node.Started = report.Version, &report.Started
+			node.Version, node.Started, node.StaleJoin = report.Version, &report.Started, report.StaleJoin
 		}
 		for _, shard := range r.routing().shards() {
 			leader, led := o.leaders[shard]

@@ -27,6 +27,8 @@ type Config struct {
 	Waiting func() string
 	// Has gives the Raft ids of all replicas that the local node has, by shard; nil: see Local.
 	Has func() map[uint32]string
+	// StaleJoin gives wire.NodeReport.StaleJoin of the local node; nil: none.
+	StaleJoin func() []string
 	// Invite tells a node that has lost its data which cluster it belongs to; nil: see Local.
 	Invite func(ctx context.Context, lost wire.Node) error
 	Seeds  []string // peer addresses, host:port, of any nodes of the cluster

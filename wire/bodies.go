@@ -149,6 +149,8 @@ type NodeReport struct {
 	Replicas     []NodeStatus `json:"replicas"` // those that are open
 	// Has are the Raft ids of all replicas that the node has, by shard, also of those that wait.
 	Has map[uint32]string `json:"has"`
+	// StaleJoin: see PlacementNode.
+	StaleJoin []string `json:"stale_join,omitempty"`
 }
 
 // PathNewReplica is where a node is asked on its peer port to make a replica.
@@ -206,6 +208,8 @@ type PlacementNode struct {
 	// MayNotStop says why a shard would lose its majority if the node stopped now, and what to do
 	// first; "": it may stop.
 	MayNotStop string `json:"may_not_stop,omitempty"`
+	// StaleJoin are the addresses in its --join of first nodes that have left the cluster.
+	StaleJoin []string `json:"stale_join,omitempty"`
 }
 
 // PlacementShard is a shard in a PlacementPlan.
