@@ -12,6 +12,7 @@ func grows() []Nemesis {
 	return []Nemesis{
 		{Name: "grow-split", Family: "grow", Does: "a shard is split in two, also while other faults last", Needs: []Requirement{Process}, Scope: Layout, Lasts: 2 * time.Second, Inject: splitShard},
 		{Name: "grow-disk", Family: "grow", Does: "kill -9 of a node, which comes back with an empty disk and gets new replicas", Needs: []Requirement{Process}, Scope: AtNodes, Lasts: 12 * time.Second, Inject: loseDisk},
+		{Name: "grow-node", Family: "grow", Does: "a node is drained and removed, and is added again with an empty disk; both times a node is killed or paused while replicas move", Needs: []Requirement{Process, Linux}, Nodes: 4, Scope: AtNodes, Lasts: 20 * time.Second, Inject: removeAndAdd},
 	}
 }
 
@@ -24,6 +25,14 @@ type Grower interface {
 	// Whole waits until each shard has as many replicas as it should, all ready, and no split is
 	// under way.
 	Whole(ctx context.Context) error
+	// Drain asks the cluster to move all replicas away from a node.
+	Drain(ctx context.Context, node string) error
+	// Remove waits until a drained node has no replicas, and removes it from the cluster.
+	Remove(ctx context.Context, node string) error
+	// Moving waits until a shard has a new replica that does not vote yet, and says which.
+	Moving(ctx context.Context) (proof string, err error)
+	// HasReplicas waits until a node has a replica that is ready.
+	HasReplicas(ctx context.Context, node string) error
 }
 
 func splitShard(ctx context.Context, t *Target, b Injection) (*Fault, error) {

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"testing"
 )
@@ -11,6 +12,7 @@ import (
 type fakeGrower struct {
 	calls  []string
 	broken error // of Whole
+	stays  error // of Remove
 }
 
 func (g *fakeGrower) Split(context.Context, int) (string, error) {
@@ -26,6 +28,43 @@ func (g *fakeGrower) Wipe(node string) error {
 func (g *fakeGrower) Whole(context.Context) error {
 	g.calls = append(g.calls, "whole")
 	return g.broken
+}
+
+func (g *fakeGrower) Drain(_ context.Context, node string) error {
+	g.calls = append(g.calls, "drain "+node)
+	return nil
+}
+
+func (g *fakeGrower) Remove(_ context.Context, node string) error {
+	g.calls = append(g.calls, "remove "+node)
+	return g.stays
+}
+
+func (g *fakeGrower) Moving(context.Context) (string, error) {
+	g.calls = append(g.calls, "moving")
+	return "a replica moves", nil
+}
+
+func (g *fakeGrower) HasReplicas(_ context.Context, node string) error {
+	g.calls = append(g.calls, "replicas on "+node)
+	return nil
+}
+
+// TestNodeIsWipedOnlyAfterItsRemoval: otherwise a second fault could cost a shard its majority.
+func TestNodeIsWipedOnlyAfterItsRemoval(t *testing.T) {
+	target, _ := fakeCluster(false)
+	target.Replicas = func(context.Context, int) ([]Node, error) { return target.Nodes[2:], nil }
+	grower := &fakeGrower{}
+	target.Grower = grower
+	want := []string{"whole", "drain n3", "moving", "remove n3", "wipe n3", "moving", "replicas on n3", "whole"}
+	if _, _, err := fault(t, grows()[2], target); err != nil || !slices.Equal(grower.calls, want) {
+		t.Errorf("%v: %q", err, grower.calls)
+	}
+	grower.calls, grower.stays = nil, errors.New("it still has a replica")
+	_, err := removeAndAdd(t.Context(), target, Injection{Draw: rand.New(rand.NewPCG(1, 1))})
+	if !errors.Is(err, ErrBroken) || !slices.Equal(grower.calls, want[:4]) {
+		t.Errorf("%v: %q", err, grower.calls)
+	}
 }
 
 func TestSplitIsProvedAndWaitsForItsEnd(t *testing.T) {

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // grower implements nemesis.Grower for processes.
@@ -42,13 +44,64 @@ func (g grower) atAny(ctx context.Context, what string, ask func(context.Context
 	})
 }
 
-func (g grower) Whole(ctx context.Context) error {
-	return g.atAny(ctx, "three replicas of each shard", func(ctx context.Context, n *cluster.Node) error {
+// waitStatus waits until the status of the cluster at some node is as wanted.
+func (g grower) waitStatus(ctx context.Context, what string, check func(wire.ClusterStatus) error) error {
+	return g.atAny(ctx, what, func(ctx context.Context, n *cluster.Node) error {
 		status, err := n.ClusterStatus(ctx)
 		if err != nil {
 			return err
 		}
+		return check(status)
+	})
+}
+
+func (g grower) Whole(ctx context.Context) error {
+	return g.waitStatus(ctx, "three replicas of each shard", func(status wire.ClusterStatus) error {
 		return cluster.Whole(status, len(status.Shards), replicasOfShard)
+	})
+}
+
+func (g grower) Drain(ctx context.Context, node string) error {
+	return g.atAny(ctx, node+" to be drained", func(ctx context.Context, n *cluster.Node) error { return n.Drain(ctx, node) })
+}
+
+func (g grower) Remove(ctx context.Context, node string) error {
+	return g.atAny(ctx, node+" to be removed", func(ctx context.Context, n *cluster.Node) error {
+		refusal := n.Remove(ctx, node)
+		if refusal == nil {
+			return nil
+		}
+		plan, err := n.Plan(ctx) // an earlier request of unknown outcome may have removed it
+		if err == nil && len(plan.Nodes) > 0 && !slices.ContainsFunc(plan.Nodes, func(p wire.PlacementNode) bool { return p.Name == node }) {
+			return nil
+		}
+		return refusal
+	})
+}
+
+func (g grower) Moving(ctx context.Context) (proof string, err error) {
+	err = g.waitStatus(ctx, "a replica to move", func(status wire.ClusterStatus) error {
+		for _, shard := range status.Shards {
+			for _, r := range shard.Replicas {
+				if r.Status != nil && len(r.Status.Configuration.Learners) > 0 {
+					proof = fmt.Sprintf("while shard %d had the learner %s", shard.Shard, r.Status.Configuration.Learners[0])
+					return nil
+				}
+			}
+		}
+		return errors.New("no shard has a learner")
+	})
+	return proof, err
+}
+
+func (g grower) HasReplicas(ctx context.Context, node string) error {
+	return g.waitStatus(ctx, node+" to get a replica", func(status wire.ClusterStatus) error {
+		for _, shard := range status.Shards {
+			if slices.ContainsFunc(shard.Replicas, func(r wire.ReplicaStatus) bool { return r.ID == node && ready(r) == nil }) {
+				return nil
+			}
+		}
+		return errors.New("it has none that is ready")
 	})
 }
 
