@@ -6,15 +6,21 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/trial"
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/workload"
 )
 
 // growsWithoutReload adds three nodes with the profile grow. Replicas must move to each of them,
-// and HAProxy must send reads of keys there, without a new worker.
+// and HAProxy must send reads of keys there, without a new worker. Meanwhile a shard splits, and the
+// history of other clients must be linearizable.
 func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
@@ -24,8 +30,11 @@ func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 		_, err := d.kv.Put(ctx, keyOf(shard, "grow"), []byte("there"))
 		check(t, err)
 	}
+	checkHistory := d.startHistory(ctx, t)
 	start := time.Now()
 	_, err = d.Grow(ctx, "up", "-d")
+	check(t, err)
+	_, err = d.kv.SplitShard(ctx, 1)
 	check(t, err)
 	check(t, cluster.WaitFor(ctx, "HAProxy to read from all nodes", func(ctx context.Context) error {
 		for i := range uint32(60) {
@@ -43,7 +52,49 @@ func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 	if now, err := d.Worker(ctx); err != nil || now != worker {
 		t.Errorf("HAProxy's worker was process %s and is %s, %v: it was reloaded", worker, now, err)
 	}
+	check(t, cluster.WaitFor(ctx, "the split to end", func(ctx context.Context) error {
+		status, err := d.kv.ClusterStatus(ctx)
+		if err != nil {
+			return err
+		}
+		return cluster.Whole(status, 4, 3)
+	}))
+	checkHistory()
 	d.waitHAProxyInStep(ctx, t, 0)
+}
+
+// startHistory starts clients that go through HAProxy. The function that it returns stops them,
+// reads all their keys, and checks the history.
+func (d *deployment) startHistory(ctx context.Context, t *testing.T) (checkHistory func()) {
+	// Listings ask for the first two bytes, which no word and no key of another step has.
+	config := workload.Config{Clients: 6, Endpoints: []string{d.URL()}, EndpointsOnly: true, PrefixBytes: 2, Unexpected: func(err error) { t.Error(err) }}
+	for last := 'a'; last <= 'x'; last++ {
+		config.Keys = append(config.Keys, fmt.Sprintf("#%d:%c", last%4, last))
+	}
+	recorder := trial.NewRecorder()
+	working, cancel := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- workload.Run(working, config, recorder) }()
+	stop := sync.OnceValue(func() error {
+		cancel()
+		return <-ended
+	})
+	t.Cleanup(func() { _ = stop() }) // the test may have failed before the check
+	return func() {
+		check(t, stop())
+		check(t, workload.ReadAll(ctx, workload.Config{First: config.Clients, Endpoints: config.Endpoints, Keys: config.Keys}, recorder))
+		operations := recorder.History().Operations
+		inNewShard := func(o lin.Operation) bool { return o.Receipt != nil && o.Receipt.Shard == 3 }
+		if !slices.ContainsFunc(operations, inNewShard) {
+			t.Error("no operation was answered by the new shard")
+		}
+		for _, key := range lin.Check(ctx, operations, lin.Options{Timeout: time.Minute}).Keys {
+			if key.Verdict != lin.Linearizable {
+				t.Errorf("the history of %q: %s", key.Key, key.Verdict)
+			}
+		}
+		t.Logf("%d operations checked", len(operations))
+	}
 }
 
 // readers returns the nodes that have lately answered reads of keys without forwarding them, with
