@@ -9,6 +9,9 @@ CONCURRENT = ./client ./httpapi ./httpserver ./internal/budget ./linearizability
 # The tests behind the build tag deploy, "TestA|TestB".
 DEPLOYED = $(shell grep -l "^//go:build deploy" jepsen-lite/*_test.go | xargs sed -n "s/^func \(Test[A-Za-z0-9]*\).t .*/\1/p" | paste -sd "|")
 
+# The release before this one. There is none yet, so it is a commit from before packs and groups of forwarded writes.
+PREVIOUS ?= ed20377
+
 SEED     ?= 1
 # New seeds: sim/CAMPAIGNS.md says where they begin. Add each campaign there.
 NEXT      = $(shell sed -n 's/.*Next new seed: \([0-9]*\).*/\1/p' sim/CAMPAIGNS.md)
@@ -21,7 +24,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
+.PHONY: audit grow upgrade probes-reached kvsim test-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -88,6 +91,14 @@ jepsen: ## break real processes and judge what clients saw: make jepsen TIME=2m 
 grow: ## what clients notice while a cluster grows, shrinks, heals and restarts, in 10 runs with 1,000,000 keys in a shard (hours); GROW= for flags
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --kvorum bin/kvorum --keys 1000000 --clients 64 --many-clients 1024 --baseline 20s --runs 10 $(GROW)
+
+upgrade: ## a rolling upgrade from the commit or tag PREVIOUS, under load and with a checked history (minutes; needs git's history)
+	rm -rf bin/previous && mkdir -p bin/previous/source && git archive -o bin/previous/source.tar $(PREVIOUS)
+	tar -x -f bin/previous/source.tar -C bin/previous/source
+	$(GO) build -C bin/previous/source -buildvcs=false -ldflags "-X main.builtFrom=$(PREVIOUS)" -o ../kvorum ./cmd/kvorum
+	rm -rf bin/previous/source bin/previous/source.tar
+	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
+	bin/jepsen-lite grow --only upgrade --previous bin/previous/kvorum --kvorum bin/kvorum --baseline 12s $(GROW)
 
 jepsen-again: ## jepsen-lite must find out a router and a HAProxy that send writes again (minutes, and luck: up to three seeds)
 	$(GO) test -tags again -count 1 -v -timeout 20m -run RepeatedWrites ./cmd/jepsen-lite

@@ -24,6 +24,7 @@ type growCmd struct {
 	Baseline    time.Duration `default:"4s" help:"How long clients work before a change, for comparison, and how long a cluster is watched where nothing changes (default ${default})."`
 	Runs        int           `default:"1" help:"Runs of each measurement; the worst counts (default ${default})."`
 	Kvorum      string        `placeholder:"PATH" help:"The program to measure. Default: built from this checkout."`
+	Previous    string        `placeholder:"PATH" help:"The program of the release before. Without it there is no upgrade."`
 	Out         string        `default:"jepsen-lite-grow" placeholder:"DIR" help:"Folder for data and logs. One of an earlier run is replaced (default ${default})."`
 }
 
@@ -52,10 +53,10 @@ func (c *growCmd) Run(p *program) error {
 			return err
 		}
 	}
-	config := growth.Config{Program: c.Kvorum, Out: c.Out, Keys: c.Keys, Clients: c.Clients, ManyClients: c.ManyClients, Baseline: c.Baseline, Runs: c.Runs, Say: p.say}
+	config := growth.Config{Program: c.Kvorum, Previous: c.Previous, Out: c.Out, Keys: c.Keys, Clients: c.Clients, ManyClients: c.ManyClients, Baseline: c.Baseline, Runs: c.Runs, Say: p.say}
 	var rows []measured
 	for _, m := range growth.Measurements() {
-		if len(c.Only) > 0 && !slices.Contains(c.Only, m.Name) || p.ctx.Err() != nil {
+		if len(c.Only) > 0 && !slices.Contains(c.Only, m.Name) || m.Name == growth.Upgrade && c.Previous == "" || p.ctx.Err() != nil {
 			continue
 		}
 		p.say("%s: %s", m.Name, m.What)
@@ -81,6 +82,9 @@ func (c *growCmd) check() error {
 		if !slices.Contains(measurementNames(), name) {
 			return fmt.Errorf("--only %s: there are %s", name, strings.Join(measurementNames(), ", "))
 		}
+	}
+	if slices.Contains(c.Only, growth.Upgrade) && c.Previous == "" {
+		return errors.New("--only upgrade needs --previous: make upgrade builds that program")
 	}
 	if c.Keys < 1 || c.Clients < 1 || c.ManyClients < 1 || c.Runs < 1 || c.Baseline < time.Second {
 		return errors.New("--keys, --clients, --many-clients and --runs must be at least 1, --baseline at least 1s")

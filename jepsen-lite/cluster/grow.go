@@ -42,6 +42,19 @@ func (n *Node) Remove(ctx context.Context, other string) error {
 	return err
 }
 
+// TransferLeader asks the cluster to make this node the leader of a shard.
+func (n *Node) TransferLeader(ctx context.Context, shard uint32) error {
+	body, err := json.Marshal(wire.TransferRequest{To: n.Name})
+	if err != nil {
+		return err
+	}
+	reply, err := n.Do(ctx, http.MethodPost, fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard), body)
+	if err == nil && reply.Status != http.StatusOK {
+		err = fmt.Errorf("%s does not get to lead shard %d: %s", n.Name, shard, reply)
+	}
+	return err
+}
+
 func (n *Node) change(ctx context.Context, method, path string) (*Reply, error) {
 	reply, err := n.Do(ctx, method, path, nil)
 	if err == nil && reply.Status/100 != 2 {

@@ -49,6 +49,9 @@ func (n *Node) Flags() []string { return slices.Clone(n.flags) }
 // SetFlags adds flags for the next Start. Later flags override earlier ones.
 func (n *Node) SetFlags(flags ...string) { n.flags = append(n.flags, flags...) }
 
+// SetProgram sets the program for the next Start.
+func (n *Node) SetProgram(path string) { n.binary = path }
+
 // commandLine returns the command line of the node with additional flags.
 func (n *Node) commandLine(more ...string) []string {
 	return slices.Concat(n.commandPrefix, []string{n.binary, "serve"}, n.flags, more)

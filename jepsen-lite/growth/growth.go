@@ -13,12 +13,14 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 )
 
-// Config of the measurements. All fields except Say are needed.
+// Config of the measurements. All fields except Previous and Say are needed.
 type Config struct {
 	Program string // kvorum
-	Out     string // an existing folder for data and logs
-	Keys    int    // stored in each of the first shards before anything changes
-	Clients int    // that write and read beside the changes
+	// Previous is the kvorum of the release before, for the measurement "upgrade".
+	Previous string
+	Out      string // an existing folder for data and logs
+	Keys     int    // stored in each of the first shards before anything changes
+	Clients  int    // that write and read beside the changes
 	// ManyClients only put, for the comparison of many shards with one.
 	ManyClients int
 	// Baseline is how long clients work before a change, for comparison, and how long a cluster is
@@ -34,6 +36,9 @@ type Measurement struct {
 	run        func(context.Context, *run) error
 }
 
+// Upgrade is the name of the measurement that needs Config.Previous.
+const Upgrade = "upgrade"
+
 // Measurements returns all measurements in the order of the table.
 func Measurements() []Measurement {
 	return []Measurement{
@@ -41,6 +46,7 @@ func Measurements() []Measurement {
 		{"nodes", "3 -> 6 -> 3 nodes", addAndDrainNodes},
 		{"disk", "a node loses its disk", replaceDisk},
 		{"restart", "rolling restart", restartAll},
+		{Upgrade, "rolling upgrade", upgradeAll},
 		{"shards", "12 shards against 1", compareShards},
 		{"idle", "no clients", compareIdle},
 	}
@@ -51,6 +57,8 @@ type run struct {
 	Config
 	folder  string
 	figures []Figure
+	// upgrades: nodes begin with the previous program, and clients use more kinds of requests.
+	upgrades bool
 }
 
 // Measure runs a measurement Config.Runs times and returns the worst value of each figure.
@@ -96,7 +104,11 @@ const startTimeout = 5 * time.Minute
 
 // start starts a cluster with the given numbers of shards and nodes.
 func (r *run) start(ctx context.Context, folder string, shards, nodes int) (*cluster.Cluster, error) {
-	c, err := cluster.New(cluster.Options{Binary: r.Program, Dir: filepath.Join(r.folder, folder), Name: "growth", Shards: shards, Nodes: nodes})
+	program := r.Program
+	if r.upgrades {
+		program = r.Previous
+	}
+	c, err := cluster.New(cluster.Options{Binary: program, Dir: filepath.Join(r.folder, folder), Name: "growth", Shards: shards, Nodes: nodes})
 	if err != nil {
 		return nil, err
 	}

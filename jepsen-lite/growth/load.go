@@ -31,6 +31,7 @@ type load struct {
 	next     int          // number of the next client; each number is used once in a history
 	failures atomic.Int64 // failures, and replies that no correct client should get
 	err      error
+	broken   atomic.Int64 // promises to applications
 }
 
 const (
@@ -53,6 +54,9 @@ func (r *run) startLoad(ctx context.Context, c *cluster.Cluster, probes bool) *l
 	r.Say("clients begin at %s", time.Now().UTC().Format("15:04:05.000")) // as in the nodes' logs
 	if probes {
 		l.startProbes(ctx)
+	}
+	if r.upgrades {
+		l.startApplications(ctx)
 	}
 	l.working.Go(func() {
 		for number := 0; ctx.Err() == nil && l.err == nil; number++ {
@@ -78,6 +82,19 @@ func (l *load) startProbes(ctx context.Context) {
 	}
 }
 
+// startApplications starts programs that use transactions, watches, locks and expiry.
+func (l *load) startApplications(ctx context.Context) {
+	applications := workload.Applications{Endpoints: l.endpoints, ClockError: 0.05, Pause: 30 * time.Millisecond, Broken: func(err error) {
+		l.broken.Add(1)
+		l.unexpected(err)
+	}}
+	l.working.Go(func() {
+		if err := applications.Run(ctx); err != nil {
+			panic(err) // invalid endpoints are a bug in this package
+		}
+	})
+}
+
 // episode lets the clients work on new keys for a while.
 func (l *load) episode(ctx context.Context, number int) error {
 	ctx, cancel := context.WithTimeout(ctx, episode)
@@ -85,6 +102,9 @@ func (l *load) episode(ctx context.Context, number int) error {
 	config := workload.Config{
 		Seed: uint64(number), Clients: l.run.Clients, First: l.next, Endpoints: l.endpoints, EndpointsOnly: true, Pause: time.Millisecond,
 		OperationTimeout: operationTimeout, PrefixBytes: prefixBytes, Patient: true, Unexpected: l.unexpected,
+	}
+	if l.run.upgrades && number%2 == 1 { // calls that begin together are packed
+		config.Shared, config.Tick = true, 10*time.Millisecond
 	}
 	l.next += config.Clients
 	for i := range keysOfEpisode {
@@ -135,6 +155,10 @@ func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Op
 	if lost > 0 {
 		wrong.Value += float64(lost)
 		wrong.Note = fmt.Sprintf("%d of the keys stored before are lost or changed", lost)
+	}
+	if broken := l.broken.Load(); broken > 0 {
+		wrong.Value += float64(broken)
+		wrong.Note = fmt.Sprintf("%d promises to applications are broken", broken)
 	}
 	return operations[:during], wrong, errors.Join(l.err, err)
 }

@@ -93,17 +93,7 @@ func replaceDisk(ctx context.Context, r *run) error {
 func restartAll(ctx context.Context, r *run) error {
 	u, err := r.underLoad(ctx, firstShards, false, func(c *cluster.Cluster) error {
 		for _, n := range c.Nodes {
-			exit, err := n.Terminate(ctx)
-			if err == nil && exit.Code != 0 {
-				err = fmt.Errorf("%s ended with code %d", n.Name, exit.Code)
-			}
-			if err := errors.Join(err, n.Start()); err != nil {
-				return err
-			}
-			if err := n.WaitReady(ctx); err != nil {
-				return err
-			}
-			if err := waitWhole(ctx, n, firstShards); err != nil {
+			if err := restart(ctx, n); err != nil {
 				return err
 			}
 		}
@@ -114,4 +104,21 @@ func restartAll(ctx context.Context, r *run) error {
 	}
 	r.addWaits(u)
 	return nil
+}
+
+// restart stops a node in an orderly way, starts it, and waits until its replicas are ready.
+func restart(ctx context.Context, n *cluster.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	exit, err := n.Terminate(ctx)
+	if err == nil && exit.Code != 0 {
+		err = fmt.Errorf("%s ended with code %d", n.Name, exit.Code)
+	}
+	if err := errors.Join(err, n.Start()); err != nil {
+		return err
+	}
+	if err := n.WaitReady(ctx); err != nil {
+		return err
+	}
+	return waitWhole(ctx, n, firstShards)
 }
