@@ -19,8 +19,8 @@ import (
 )
 
 // growsWithoutReload adds three nodes with the profile grow. Replicas must move to each of them,
-// and HAProxy must send reads of keys there, without a new worker. Meanwhile a shard splits, and the
-// history of other clients must be linearizable.
+// and HAProxy must send reads of keys there, without a new worker. Meanwhile a shard splits, and
+// the history of other clients must be linearizable.
 func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
