@@ -9,6 +9,7 @@ package httpserver
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log"
 	"net"
 	"net/http"
@@ -109,7 +110,7 @@ func (l listener) Accept() (net.Conn, error) {
 	for {
 		inner, err := l.Listener.Accept()
 		if err != nil {
-			if l.server.limiter != nil {
+			if l.server.limiter != nil && !errors.Is(err, net.ErrClosed) {
 				l.server.limiter.makeRoom() // most likely out of file descriptors
 			}
 			return nil, err

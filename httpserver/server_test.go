@@ -49,4 +49,7 @@ func TestShutdownWaitsForRequestsOnly(t *testing.T) {
 		t.Error(err)
 	}
 	begun.ended()
+	if counts := s.limiter.Counts(); counts.Evicted > 0 {
+		t.Errorf("the stop counts as a lack of room for connections: %+v", counts)
+	}
 }
