@@ -217,7 +217,7 @@ func (d *deployment) waitHAProxyInStep(ctx context.Context, t *testing.T, pushes
 			return err
 		}
 		for _, shard := range status.Shards {
-			asked, err := d.askedToWrite(ctx, shard.Shard)
+			asked, err := d.askedToWrite(ctx, status.Table, shard.Shard)
 			if err != nil || asked != shard.Leader {
 				return errors.Join(err, fmt.Errorf("shard %d is led by %q, and HAProxy sends its writes to %q", shard.Shard, shard.Leader, asked))
 			}
@@ -228,9 +228,10 @@ func (d *deployment) waitHAProxyInStep(ctx context.Context, t *testing.T, pushes
 }
 
 // askedToWrite writes a key of the shard, and returns the node to which HAProxy sent it.
-func (d *deployment) askedToWrite(ctx context.Context, shard uint32) (string, error) {
+func (d *deployment) askedToWrite(ctx context.Context, table wire.Table, shard uint32) (string, error) {
+	key := "asked" + string(rune('a'+slices.Index(table.Slots['a':], shard)))
 	id := "asked-" + rand.Text()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+d.API+cluster.KeyPath(keyOf(shard, "asked")), strings.NewReader("v"))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+d.API+cluster.KeyPath(key), strings.NewReader("v"))
 	if err != nil {
 		return "", err
 	}
