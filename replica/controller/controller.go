@@ -129,9 +129,10 @@ type Controller struct {
 	leaderReads   *readRounds
 	followerReads *readRounds
 	commits       commitPoints
-	stalled       broadcast // fires while the disk is stalled: writes under way end as unknown
-	leaderChanged broadcast // fires when this node hears of another leader
-	logWritten    broadcast // fires after each write to the log
+	stalled       broadcast    // fires while the disk is stalled: writes under way end as unknown
+	leaderChanged broadcast    // fires when this node hears of another leader
+	idleEnded     broadcast    // fires after each write to the log, and when a transfer begins
+	transfers     atomic.Int32 // of leadership, under way
 
 	stores *raftstore.Store
 	group  atomic.Pointer[group]

@@ -49,23 +49,31 @@ func (t *raftTransport) holdHeartbeat(id raft.ServerID, term uint64) (needed boo
 	}
 }
 
-// isIdle reports whether the follower has all entries, and knows that all are committed.
-func (p *raftPipeline) isIdle(args *raft.AppendEntriesRequest) bool {
-	return args.LeaderCommitIndex == args.PrevLogEntry && p.t.contacts.repeats(p.to, args)
+// stayAwake keeps the pipelines from waiting until end is called. Raft's transfer of leadership
+// needs them while it takes the follower to be behind, which may be for a moment longer than it is.
+func (c *Controller) stayAwake() (end func()) {
+	c.transfers.Add(1)
+	c.idleEnded.fire()
+	return func() { c.transfers.Add(-1) }
 }
 
-// repeatWhileIdle sends a message again in each idle period, until the log has a new entry or the
-// pipeline is of no more use. Raft takes the answers as they come.
+// isIdle reports whether the follower was sent all entries, and knows that all are committed.
+func (p *raftPipeline) isIdle(args *raft.AppendEntriesRequest) bool {
+	return args.LeaderCommitIndex == args.PrevLogEntry && p.t.g.c.transfers.Load() == 0 && p.t.contacts.repeats(p.to, args)
+}
+
+// repeatWhileIdle sends a message again in each idle period, until raft needs the pipeline or it
+// is of no more use. Raft takes the answers as they come.
 func (p *raftPipeline) repeatWhileIdle(args *raft.AppendEntriesRequest) error {
 	c := p.t.g.c
 	for {
-		written := c.logWritten.wait()
-		if c.stores.Log.Stored() > args.PrevLogEntry {
+		woken := c.idleEnded.wait()
+		if c.stores.Log.Stored() > args.PrevLogEntry || c.transfers.Load() > 0 {
 			return nil
 		}
 		select {
 		case <-time.After(untilBeat(c.idlePeriod())):
-		case <-written:
+		case <-woken:
 			return nil
 		case <-p.ended:
 			return nil

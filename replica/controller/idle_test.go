@@ -66,6 +66,26 @@ func TestWriteToIdleShardWaitsForNoBeat(t *testing.T) {
 	})
 }
 
+// TestLeadershipGoesToFollowerThatHasJustCaughtUp: while a follower is behind, raft's transfer waits
+// for the pipeline again and again. The pipeline must not go to sleep then.
+func TestLeadershipGoesToFollowerThatHasJustCaughtUp(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.MaxAppendEntries = 1 })
+		s.lead(0)
+		s.mustPut("k", "v")
+		s.allSee("k", "v")
+		s.allReady()
+		s.logs[1].hold()
+		for range 5 {
+			s.mustPutAt(0, "k", "w")
+		}
+		time.AfterFunc(20*time.Millisecond, s.logs[1].release)
+		if err := s.nodes[0].TransferLeadership(t.Context(), "n1"); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestFollowerWithoutOtherMessagesGetsHeartbeats(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newIdleShard(t, 3, time.Hour)

@@ -75,7 +75,7 @@ func (c *Controller) openStorage() (err error) {
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()
-			c.logWritten.fire()
+			c.idleEnded.fire()
 		},
 		OnDelete: func() { c.use.freed.Store(true) },
 	})
