@@ -99,7 +99,7 @@ func (r *run) leadInTurn(ctx context.Context, c *cluster.Cluster) error {
 				return err
 			}
 		}
-		if err := pause(ctx, r.Baseline/time.Duration(len(c.Nodes))); err != nil {
+		if err := cluster.Sleep(ctx, r.Baseline/time.Duration(len(c.Nodes))); err != nil {
 			return err
 		}
 	}
