@@ -66,8 +66,8 @@ func TestWriteToIdleShardWaitsForNoBeat(t *testing.T) {
 	})
 }
 
-// TestLeadershipGoesToFollowerThatHasJustCaughtUp: while a follower is behind, raft's transfer waits
-// for the pipeline again and again. The pipeline must not go to sleep then.
+// TestLeadershipGoesToFollowerThatHasJustCaughtUp: while a follower is behind, raft's transfer
+// waits for the pipeline again and again. The pipeline must not go to sleep then.
 func TestLeadershipGoesToFollowerThatHasJustCaughtUp(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.MaxAppendEntries = 1 })
