@@ -68,7 +68,7 @@ func (c *growingCluster) begin(nodes int) *growingCluster {
 	if nodes > 0 {
 		c.connect("n1") // it runs all the time
 	}
-	if nodes > 0 && len(security.Secrets) > 0 { // at first a node answers all tokens with 503
+	if nodes > 0 && len(c.security.Secrets) > 0 { // at first a node answers all tokens with 503
 		eventuallyStatus(c, http.StatusUnauthorized, "GET", "/v1/tokens", "", "kvt_unknown_token")
 	}
 	return c
