@@ -23,11 +23,13 @@ type growingCluster struct {
 	folder string
 	join   []string
 	// see Config; default: at once
-	createAfter time.Duration
-	security    Security
-	log         *slog.Logger
-	nodes       map[string]*Node
-	client      *client.Client
+	createAfter  time.Duration
+	replaceAfter time.Duration
+	network      Network
+	security     Security
+	log          *slog.Logger
+	nodes        map[string]*Node
+	client       *client.Client
 }
 
 func newGrowingCluster(t *testing.T, nodes int) *growingCluster {
@@ -39,10 +41,16 @@ func newSecuredCluster(t testing.TB, nodes int, security Security) *growingClust
 }
 
 func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logger) *growingCluster {
-	c := &growingCluster{t: t, folder: t.TempDir(), createAfter: 1, security: security, log: log, nodes: map[string]*Node{}}
+	return (&growingCluster{t: t, network: sockets{}, security: security, log: log}).begin(nodes)
+}
+
+// begin starts the first nodes.
+func (c *growingCluster) begin(nodes int) *growingCluster {
+	t := c.t
+	c.folder, c.createAfter, c.nodes = t.TempDir(), 1, map[string]*Node{}
 	listeners := map[string]devListeners{}
 	for i := range nodes {
-		l, err := listenTwo(t.Context())
+		l, err := listenTwoOn(t.Context(), c.network)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +68,7 @@ func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logg
 	if nodes > 0 {
 		c.connect("n1") // it runs all the time
 	}
-	if nodes > 0 && len(security.Secrets) > 0 { // at first a node answers all tokens with 503
+	if nodes > 0 && len(c.security.Secrets) > 0 { // at first a node answers all tokens with 503
 		eventuallyStatus(c, http.StatusUnauthorized, "GET", "/v1/tokens", "", "kvt_unknown_token")
 	}
 	return c
@@ -69,10 +77,11 @@ func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logg
 // connect makes the client use one node.
 func (c *growingCluster) connect(name string) {
 	c.t.Helper()
-	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Timeout: 30 * time.Second, AutoIdempotency: true, Token: c.token()})
+	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Timeout: 30 * time.Second, AutoIdempotency: true, Token: c.token(), Dial: c.network.Dial})
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	c.t.Cleanup(func() { _ = kv.Close() })
 	c.client = kv
 }
 
@@ -86,7 +95,7 @@ func (c *growingCluster) token() string {
 
 func (c *growingCluster) startOn(name string, l devListeners) {
 	c.t.Helper()
-	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(), CreateAfter: c.createAfter, Security: c.security, Logger: c.log}, l.api, l.peers)
+	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(), CreateAfter: c.createAfter, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -96,7 +105,7 @@ func (c *growingCluster) startOn(name string, l devListeners) {
 // start starts a node on new ports.
 func (c *growingCluster) start(name string) {
 	c.t.Helper()
-	l, err := listenTwo(c.t.Context())
+	l, err := listenTwoOn(c.t.Context(), c.network)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -78,6 +78,7 @@ func (c *Controller) openStorage() (err error) {
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()
+			c.idleEnded.fire()
 		},
 		OnDelete: func() { c.use.freed.Store(true) },
 	})
