@@ -11,7 +11,7 @@ import (
 // not parse flags; a test compares them.
 type Timing struct {
 	LeaderWait  time.Duration `name:"leader-wait" default:"8s" group:"timing" help:"How long a request waits for its shard to have a leader; then it gets 503, not applied. It should be longer than two elections. At most four fifths of --request-timeout, so that the new leader has time for the request."`
-	ReadAttempt time.Duration `name:"read-attempt" default:"3s" group:"timing" help:"How long one replica may take for a read before another is asked."`
+	ReadAttempt time.Duration `name:"read-attempt" default:"3s" group:"timing" help:"How long one replica may take for a read before another is asked. At most half of request-timeout."`
 
 	ReadHeaderTimeout time.Duration `name:"http-read-header-timeout" default:"10s" group:"timing" help:"Time for a client to send the headers of a request; then the connection is closed."`
 	ReadTimeout       time.Duration `name:"http-read-timeout" default:"30s" group:"timing" help:"Time for a client to send a whole request, its body included, and one second more for each KiB of the body that has come; then the connection is closed. So slow clients succeed, and silent ones are disconnected."`

@@ -42,7 +42,8 @@ type Config struct {
 	RequestTimeout time.Duration // of one request, until its reply begins; default 10 s
 	// how long a request waits for its shard to have a leader; default and most: see leaderWait
 	LeaderWait time.Duration
-	// how long one replica may take for a read before another is asked; default 3 s
+	// how long one replica may take for a read before another is asked; default 3 s, at most
+	// half of RequestTimeout
 	ReadAttempt   time.Duration
 	MaxValueBytes int64 // largest value; default wire.MaxValueBytes
 	MaxRequests   int64 // in flight; more get 429; default 8192
@@ -80,6 +81,7 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.RequestTimeout, 10*time.Second)
 	c.LeaderWait = leaderWait(c.LeaderWait, c.RequestTimeout)
 	setDefault(&c.ReadAttempt, 3*time.Second)
+	c.ReadAttempt = min(c.ReadAttempt, c.RequestTimeout/2) // or a dead node could take all the time
 	setDefault(&c.MaxValueBytes, wire.MaxValueBytes)
 	setDefault(&c.ReplaceAfter, 5*time.Minute)
 	setDefault(&c.MaxRequests, 8192)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -80,22 +79,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 		s.Faults = append(s.Faults, d.Grow(&Drawer{grows, s})...)
 		sortFaults(s.Faults)
 	}
-	if s.Nodes+s.Spares > 3 {
-		s.Flags = append(s.Flags, readAttempt(s.Flags))
-	}
 	return s
-}
-
-// readAttempt returns a flag that leaves a read the time to ask a second replica. With the default,
-// a node without a replica of the shard could spend the whole of each request on a dead node.
-func readAttempt(flags []string) string {
-	var timeout time.Duration
-	for _, flag := range flags {
-		if text, found := strings.CutPrefix(flag, "--request-timeout="); found {
-			timeout, _ = time.ParseDuration(text) // drawFlags has only valid ones
-		}
-	}
-	return "--read-attempt=" + (timeout / 2).String()
 }
 
 func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
