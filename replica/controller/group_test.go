@@ -27,7 +27,7 @@ func testMissingEntriesBehindSnapshotAreAnError(t *testing.T) {
 	address, transport := raft.NewInmemTransport("")
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = raft.ServerID(address), hclog.NewNullLogger()
-	r, err := newRaft(config, emptyFSM{}, stores, transport)
+	r, err := newRaft(config, emptyFSM{}, stores.Log, stores, transport)
 	if r != nil || err == nil || !strings.Contains(err.Error(), "log not found") || !strings.Contains(err.Error(), raftstore.DamageAdvice) {
 		t.Fatalf("%v, %v", r, err)
 	}

@@ -101,8 +101,8 @@ type filmStory struct {
 	Steps           []struct{ Role, Text, From, To string }
 }
 
-// expectWrongReplyInFilm wants a story that leads from a client's request to the wrong reply of a
-// node, and whose headline names the key.
+// expectWrongReplyInFilm wants a story that leads from a client's request to the wrong reply, and
+// whose headline names the key. Not every reply says which node has sent it.
 func expectWrongReplyInFilm(t *testing.T, name string) {
 	t.Helper()
 	page, err := os.ReadFile(name)
@@ -118,7 +118,7 @@ func expectWrongReplyInFilm(t *testing.T, name string) {
 			continue
 		}
 		for _, step := range story.Steps {
-			if step.Role == "evidence" && step.From == "clients" && step.To == reply.From && strings.Contains(step.Text, key) {
+			if step.Role == "evidence" && step.From == "clients" && (step.To == reply.From || step.To == "") && strings.Contains(step.Text, key) {
 				return
 			}
 		}
