@@ -116,7 +116,7 @@ func (o *options) shardScenario(clients int) scenario {
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all
-// nodes, as behind a load balancer: with 20,000 open files a node takes 6,480 from one address.
+// nodes, as behind a load balancer: with 20,000 open files one node takes less than 10,000.
 func (o *options) overloadScenario() scenario {
 	var sides []side
 	for _, clients := range []int{o.sizes.ManyClients / 12, o.sizes.ManyClients / 3} {

@@ -124,7 +124,7 @@ func (c *Cluster) Leaders(ctx context.Context) (driver.Target, error) {
 	return target, err
 }
 
-// AnyOf returns a target that sends each request to one of the nodes, at random.
+// AnyOf returns a target that spreads clients over the nodes, whatever their keys are.
 func (c *Cluster) AnyOf(nodes ...*Node) driver.Target {
 	target := c.access
 	target.Random = true

@@ -48,8 +48,11 @@ func (p *Pool) Close() {
 // socketPool gives each client its own connections.
 func socketPool(target Target, clients int, newClient func(*sockets) load.Client) *Pool {
 	pool := &Pool{}
-	for range clients {
+	for i := range clients {
 		s := &sockets{target: target, open: map[string]*socket{}}
+		if target.Random { // a connection to each node would need three times as many files
+			s.target.Addresses = []string{target.Addresses[i%len(target.Addresses)]}
+		}
 		pool.Clients, pool.closers = append(pool.Clients, newClient(s)), append(pool.closers, s)
 	}
 	return pool
