@@ -175,9 +175,13 @@ func BenchmarkWatchers(b *testing.B) {
 	}
 	put("first") // waits for a leader
 	idle, streams := heapAndStacks(), make([]*bufio.Reader, watchers)
-	for i := range streams {
-		_, streams[i] = send(rawRequestWith("GET", wire.PathWatch+"?prefix=settings:&from=now", ""))
-		readUntil(b, streams[i], "event: ready")
+	for some := range slices.Chunk(streams, 500) { // one by one would take minutes
+		for i := range some {
+			_, some[i] = send(rawRequestWith("GET", wire.PathWatch+"?prefix=settings:&from=now", ""))
+		}
+		for _, stream := range some {
+			readUntil(b, stream, "event: ready")
+		}
 	}
 	for n := 0; b.Loop(); n++ {
 		put(fmt.Sprint("value", n))
