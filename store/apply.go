@@ -84,7 +84,7 @@ func (m *Machine) write(c *Command) Result {
 		return m.decideOnce(c, r)
 	case c.Kind == CommandForget:
 		return m.forgetDecision(c, r)
-	case c.Kind == CommandTransact && !m.mayLock(c.Transaction, &r):
+	case c.Kind == CommandTransact && !m.mayLock(c, &r):
 		return r
 	case c.Kind != CommandTransact && m.state.slots[r.Slot].isLocked(c.Key):
 		r.Code = Locked

@@ -193,7 +193,7 @@ func (v *View) Blocks(c *Command) (blocks bool) {
 	case c.Kind == CommandTransact || c.Kind == CommandPrepare:
 		c.Transaction.keys(func(key []byte) {
 			id, locked := v.LockedBy(key)
-			blocks = blocks || locked && id != c.Transaction.ID
+			blocks = blocks || locked && !c.owns(id)
 		})
 	default:
 		blocks = isLocked(c.Key)

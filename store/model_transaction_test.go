@@ -43,7 +43,7 @@ func (m *model) transaction(c Command) Result {
 		r.Code = OK
 		return r
 	case CommandTransact:
-		if refused, ok := m.mayLock(t); !ok {
+		if refused, ok := m.mayLock(t, false); !ok {
 			if refused.Code == Locked {
 				refused.Slot = home
 			}
@@ -82,13 +82,13 @@ func (m *model) decide(home Slot, id TransactionID, d Decision, keys [][]byte) {
 	m.decisions[modelID{home, id}] = modelDecision{d, keys, m.time}
 }
 
-func (m *model) mayLock(t Transaction) (Result, bool) {
+func (m *model) mayLock(t Transaction, mayOwnLocks bool) (Result, bool) {
 	for _, key := range keysOf(t) {
 		s := m.slot(key)
 		if o := m.ownership[s]; !o.Owned {
 			return Result{Code: NotOwner, Slot: s, Shard: o.MovedTo, Epoch: m.epoch}, false
 		}
-		if l, locked := m.locks[key]; locked && l.id != t.ID {
+		if l, locked := m.locks[key]; locked && (l.id != t.ID || !mayOwnLocks) {
 			return Result{Code: Locked, Epoch: m.epoch}, false
 		}
 	}
@@ -179,7 +179,7 @@ func (m *model) prepare(c Command) Result {
 			return m.replayed(m.asked[at], Result{Epoch: m.epoch})
 		}
 	}
-	if refused, ok := m.mayLock(t); !ok {
+	if refused, ok := m.mayLock(t, true); !ok {
 		return refused
 	}
 	r.Code, r.Transaction = OK, &TransactionResult{Holds: m.holds(t), Then: m.expected(t.Then), Else: m.expected(t.Else)}

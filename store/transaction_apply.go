@@ -2,9 +2,9 @@ package store
 
 // mayLock reports whether this shard owns all keys of a transaction, and no other one holds them.
 // Otherwise r says why not.
-func (m *Machine) mayLock(t *Transaction, r *Result) bool {
+func (m *Machine) mayLock(c *Command, r *Result) bool {
 	may := true
-	t.keys(func(key []byte) {
+	c.Transaction.keys(func(key []byte) {
 		slot := m.state.identity.SlotFunction.Slot(key)
 		s := &m.state.slots[slot]
 		if !may {
@@ -13,11 +13,16 @@ func (m *Machine) mayLock(t *Transaction, r *Result) bool {
 		if !s.ownership.Owned {
 			r.Code, r.Slot, r.Shard = NotOwner, slot, s.ownership.MovedTo
 			may = false
-		} else if l, locked := s.lockOf(key); locked && l.id != t.ID {
+		} else if l, locked := s.lockOf(key); locked && !c.owns(l.id) {
 			r.Code, may = Locked, false
 		}
 	})
 	return may
+}
+
+// owns reports whether a lock is that of the command. CommandTransact takes no locks.
+func (c *Command) owns(lock TransactionID) bool {
+	return c.Kind == CommandPrepare && lock == c.Transaction.ID
 }
 
 // expected returns what an operation would give now, without executing it.
@@ -120,7 +125,7 @@ func (m *Machine) prepare(c *Command) Result {
 			return first.replay(r, m.state.inherited)
 		}
 	}
-	if !m.mayLock(t, &r) {
+	if !m.mayLock(c, &r) {
 		return r
 	}
 	r.Code = OK

@@ -31,3 +31,18 @@ func TestTransactionReadsAreBounded(t *testing.T) {
 		t.Errorf("%s, it has locks: %t", r[0].Code, m.View().HasLocks())
 	}
 }
+
+// TestTransactionInOneShardPassesNoLock, whatever its id is. If it gave a locked row an expiry, the
+// row would expire on some replicas, but not on those that have read a snapshot.
+func TestTransactionInOneShardPassesNoLock(t *testing.T) {
+	m, id, key := New(), identity(Hash), []byte("0a")
+	put := &Transaction{Then: []Command{{Kind: CommandPut, Key: key, TTL: 1}}}
+	prepare, transact := Command{Kind: CommandPrepare, Key: key, Transaction: put}, Command{Kind: CommandTransact, Key: key, Transaction: put}
+	results, err := m.Apply(1, 1, AppendEntry(nil, Entry{Commands: []Command{{Kind: CommandInit, Identity: &id}, prepare, transact}}))
+	if err != nil || results[1].Code != OK || results[2].Code != Locked {
+		t.Errorf("%+v, %v; want the second transaction refused", results, err)
+	}
+	if !m.View().Blocks(&transact) || m.View().Blocks(&prepare) {
+		t.Error("the view disagrees with the machine")
+	}
+}
