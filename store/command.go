@@ -115,5 +115,8 @@ type Entry struct {
 	// Time is the wall clock of the leader, ms since 1970. It is information only.
 	Time      uint64
 	Stopwatch Reading
-	Commands  []Command
+	// ExpiryLimit is how many rows expire in this entry at most; 0 and higher numbers than
+	// MaxExpirations mean MaxExpirations. It needs LogFormat.
+	ExpiryLimit uint64
+	Commands    []Command
 }

@@ -11,12 +11,17 @@ import (
 // by a newer program. The caller must stop serving, because no entry may be skipped.
 var ErrEntry = errors.New("log entry cannot be decoded")
 
-// An entry consists of: version (1 byte), time, term and elapsed time of the stopwatch, number of
-// commands, commands, CRC-32C of everything before (4 bytes, big-endian). Numbers are unsigned
-// varints; strings have their length in front. The checksum is necessary because neither raft nor
-// bbolt checks what it reads from the disk.
+// LogFormat is the newest format of log entries that this program reads. Format 4 has added
+// Entry.ExpiryLimit. A leader may use it only if all members read it.
+const LogFormat = 4
+
+// An entry consists of: version (1 byte), time, term and elapsed time of the stopwatch, in version
+// 4 the expiry limit, number of commands, commands, CRC-32C of everything before (4 bytes,
+// big-endian). Numbers are unsigned varints; strings have their length in front. The checksum is
+// necessary because neither raft nor bbolt checks what it reads from the disk.
 const (
 	entryVersion   = 3
+	limitedVersion = 4 // of entries with an expiry limit, and only of those
 	checksumBytes  = 4
 	minCommandSize = 1 // the kind
 )
@@ -31,6 +36,10 @@ func AppendEntry(dst []byte, e Entry) []byte {
 	dst = binary.AppendUvarint(dst, e.Time)
 	dst = binary.AppendUvarint(dst, e.Stopwatch.Term)
 	dst = binary.AppendUvarint(dst, e.Stopwatch.Elapsed)
+	if e.ExpiryLimit > 0 {
+		dst[start] = limitedVersion
+		dst = binary.AppendUvarint(dst, e.ExpiryLimit)
+	}
 	dst = binary.AppendUvarint(dst, uint64(len(e.Commands)))
 	for i := range e.Commands {
 		dst = appendCommand(dst, &e.Commands[i])
@@ -142,7 +151,7 @@ func appendMembers(dst []byte, members []Member) []byte {
 }
 
 // EncodedSize is an upper limit of the size of c in an entry, in bytes. The entry itself adds at
-// most 45 bytes.
+// most 55 bytes.
 func (c *Command) EncodedSize() int {
 	const number = binary.MaxVarintLen64
 	n := 2 + 8*number + len(c.IdempotencyKey) + len(c.Key) + len(c.Value) + len(c.Node)
@@ -205,10 +214,16 @@ func decodeEntry(b []byte, scratch []Command) (Entry, error) {
 
 func decodeBody(body []byte, scratch []Command) (Entry, error) {
 	c := cursor{b: body}
-	if version := c.byte(); version != entryVersion {
-		return Entry{}, fmt.Errorf("%w: version %d is unknown, this program reads %d", ErrEntry, version, entryVersion)
+	version := c.byte()
+	if version != entryVersion && version != limitedVersion {
+		return Entry{}, fmt.Errorf("%w: version %d is unknown, this program reads %d and %d", ErrEntry, version, entryVersion, limitedVersion)
 	}
 	e := Entry{Time: c.uvarint(), Stopwatch: Reading{Term: c.uvarint(), Elapsed: c.uvarint()}, Commands: scratch}
+	if version == limitedVersion {
+		if e.ExpiryLimit = c.uvarint(); e.ExpiryLimit == 0 {
+			c.fail()
+		}
+	}
 	n := c.count(minCommandSize)
 	if e.Commands == nil && n > 0 {
 		e.Commands = make([]Command, 0, n)

@@ -15,7 +15,8 @@ import (
 var genEntry = rapid.Custom(func(t *rapid.T) Entry {
 	return Entry{
 		Time: rapid.Uint64().Draw(t, "time"), Stopwatch: Reading{rapid.Uint64().Draw(t, "term"), rapid.Uint64().Draw(t, "reading")},
-		Commands: rapid.SliceOfN(genCommand, 0, 10).Draw(t, "commands"),
+		ExpiryLimit: rapid.SampledFrom([]uint64{0, 0, 1, 300}).Draw(t, "expiry limit"),
+		Commands:    rapid.SliceOfN(genCommand, 0, 10).Draw(t, "commands"),
 	}
 })
 
@@ -47,7 +48,7 @@ func TestEntryRoundTrip(t *testing.T) {
 		if !bytes.Equal(AppendEntry(nil, got), b) {
 			t.Fatal("two encodings of one entry")
 		}
-		bound := 45
+		bound := 55
 		for _, c := range e.Commands {
 			bound += c.EncodedSize()
 		}
@@ -67,7 +68,7 @@ func TestEncodedSizeIsAnUpperLimit(t *testing.T) {
 	for _, c := range []Command{c, init, {Kind: CommandInit}, {Kind: CommandTermStart, Node: "node"},
 		{Kind: CommandRegisterShard, Shard: 1<<32 - 1, Members: make([]Member, 300)},
 		{Kind: CommandSplit, Split: &Split{NewShard: 1<<32 - 1, Epoch: most}}, {Kind: CommandPlanSplit, Split: &Split{Parent: 1<<32 - 1}}} {
-		if got, bound := len(AppendEntry(nil, Entry{Time: most, Stopwatch: Reading{most, most}, Commands: []Command{c}})), c.EncodedSize()+45; got > bound {
+		if got, bound := len(AppendEntry(nil, Entry{Time: most, Stopwatch: Reading{most, most}, ExpiryLimit: most, Commands: []Command{c}})), c.EncodedSize()+55; got > bound {
 			t.Errorf("kind %d: %d bytes, bound %d", c.Kind, got, bound)
 		}
 	}
@@ -127,6 +128,8 @@ func TestEntryFormat(t *testing.T) {
 	}
 	slots := "0102" + strings.Repeat("00", 29) + "80"
 	check(head + "04" + "22" + "c801" + slots + "23" + "c801" + "02" + "24" + "c801" + "c901" + slots + "25" + "c801")
+	e.Commands, e.ExpiryLimit = []Command{{Kind: CommandTick}}, 200
+	check("04" + head[2:] + "c801" + "01" + "03")
 }
 
 func TestDamagedEntries(t *testing.T) {
@@ -147,7 +150,8 @@ func TestDamagedEntries(t *testing.T) {
 	}
 	const head = "03" + "00" + "00" + "00"
 	bodies := map[string]string{
-		"newer version":          "04" + "00" + "00" + "00" + "00",
+		"newer version":          "05" + "00" + "00" + "00" + "01" + "00",
+		"expiry limit of 0":      "04" + "00" + "00" + "00" + "00" + "00",
 		"older version":          "02" + "00" + "00" + "00" + "00",
 		"unknown flag":           head + "01" + "11" + "10" + "00" + "00",
 		"numbered 0":             head + "01" + "11" + "08" + "00" + "00" + "00" + "00",

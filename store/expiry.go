@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 )
@@ -55,12 +56,13 @@ func (s *slotContent) firstExpiry() (key []byte, expires uint64) {
 const never = math.MaxUint64
 
 // expire removes rows that are due: of the lowest slots first, and there the earliest first.
-func (m *Machine) expire() {
+// limit is Entry.ExpiryLimit.
+func (m *Machine) expire(limit uint64) {
 	st := m.state
 	if st.time < st.nextExpiry { // may be too early: the row may have been replaced
 		return
 	}
-	left := MaxExpirations
+	left := min(cmp.Or(limit, MaxExpirations), MaxExpirations)
 	st.nextExpiry = never
 	for s := range st.slots {
 		slot := &st.slots[s]
@@ -75,6 +77,9 @@ func (m *Machine) expire() {
 
 // NextExpiryBound returns a time of the machine before which no row expires.
 func (v *View) NextExpiryBound() uint64 { return v.nextExpiry }
+
+// HasOverdueRows reports whether the last entry may have left rows that were due.
+func (v *View) HasOverdueRows() bool { return v.nextExpiry <= v.time }
 
 // NextExpiry returns the time of the machine at which the next row expires; the highest number if
 // none does. The next entry removes what is due.

@@ -66,7 +66,7 @@ func (m *Machine) Step(index, term uint64, entry []byte) ([]Result, error) {
 	m.state.index, m.state.term = index, term
 	m.state.advance(term, e.Stopwatch)
 	m.clock = e.Time
-	m.expire()
+	m.expire(e.ExpiryLimit)
 	results := make([]Result, len(e.Commands))
 	for i := range e.Commands {
 		results[i] = m.apply(&e.Commands[i])

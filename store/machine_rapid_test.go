@@ -133,6 +133,7 @@ func (r *modelTest) apply(t *rapid.T) {
 	if e.Stopwatch.Elapsed > 5 && rapid.Bool().Draw(t, "out of order") {
 		e.Stopwatch.Elapsed -= 5
 	}
+	e.ExpiryLimit = rapid.SampledFrom([]uint64{0, 0, 1, 2, math.MaxUint64}).Draw(t, "expiry limit")
 	if r.model.id == nil && rapid.IntRange(0, 3).Draw(t, "init first") > 0 {
 		id := genIdentity.Draw(t, "identity")
 		e.Commands = append(e.Commands, Command{Kind: CommandInit, Identity: &id})

@@ -14,7 +14,7 @@ func (m *model) remove(key string) {
 }
 
 // expire sorts all rows that are due by slot, expiry and key, and removes the first ones.
-func (m *model) expire() {
+func (m *model) expire(limit uint64) {
 	var due []string
 	for key, row := range m.rows {
 		if _, locked := m.locks[key]; !locked && row.Expires > 0 && row.Expires <= m.time {
@@ -24,6 +24,9 @@ func (m *model) expire() {
 	slices.SortFunc(due, func(a, b string) int {
 		return cmp.Or(cmp.Compare(m.slot(a), m.slot(b)), cmp.Compare(m.rows[a].Expires, m.rows[b].Expires), strings.Compare(a, b))
 	})
+	if limit > 0 && limit < uint64(len(due)) {
+		due = due[:limit]
+	}
 	for _, key := range due[:min(len(due), MaxExpirations)] {
 		m.remove(key)
 	}

@@ -70,7 +70,7 @@ func (m *model) apply(index, term uint64, e Entry) []Result {
 		m.stopwatch += passed
 	}
 	m.index, m.term, m.watched, m.clock = index, term, term, e.Time
-	m.expire()
+	m.expire(e.ExpiryLimit)
 	results := []Result{}
 	for _, c := range e.Commands {
 		results = append(results, m.command(c))

@@ -31,6 +31,8 @@ type controlPeer struct {
 	id    string // of the replica
 	queue chan controlRequest
 	slow  atomic.Bool // it did not answer the last confirmation in time: others are asked first
+
+	format memberFormat
 }
 
 // send queues a request. reply is called exactly once, from another goroutine or, if the queue is

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
 )
 
 // controlPending is how many ReadIndex requests of one member may wait. A member sends one for many
@@ -85,7 +86,7 @@ func (c *Controller) serveControlConn(conn net.Conn) {
 // answerConfirm says whether this voter is in exactly the given term. A voter stores a term before
 // it votes in it. So once a later leader was elected, no majority answers yes any more.
 func (c *Controller) answerConfirm(f controlFrame) controlFrame {
-	out := controlFrame{kind: controlConfirm | controlReply, id: f.id}
+	out := controlFrame{kind: controlConfirm | controlReply, id: f.id, index: store.LogFormat}
 	if r := c.raft(); r != nil {
 		out.term = r.CurrentTerm()
 		if out.term == f.term {

@@ -17,8 +17,7 @@ func (c *Controller) ExpiresIn(expires uint64) time.Duration {
 	if w := c.stopwatch.Load(); w != nil && c.Leading() {
 		now = view.TimeAt(w.read(time.Now()))
 	} else {
-		sinceApplied := time.Since(c.started) - time.Duration(c.fsm.appliedAt.Load())
-		now = view.Elapsed() + uint64(sinceApplied.Milliseconds())
+		now = view.Elapsed() + uint64(c.sinceApplied().Milliseconds())
 	}
 	if expires <= now { // it is there: so it expires at any moment
 		return time.Millisecond
@@ -28,8 +27,12 @@ func (c *Controller) ExpiresIn(expires uint64) time.Duration {
 
 // Age returns how long ago something happened at a time of the machine: see store.View.Elapsed.
 func (c *Controller) Age(since uint64) time.Duration {
-	sinceApplied := time.Since(c.started) - time.Duration(c.fsm.appliedAt.Load())
-	return time.Duration(c.View().Elapsed()-since)*time.Millisecond + sinceApplied
+	return time.Duration(c.View().Elapsed()-since)*time.Millisecond + c.sinceApplied()
+}
+
+// sinceApplied is how long ago the last entry was applied.
+func (c *Controller) sinceApplied() time.Duration {
+	return time.Since(c.started) - time.Duration(c.fsm.appliedAt.Load())
 }
 
 // expirePause is the pause between entries that only remove rows. Each removes up to
@@ -56,8 +59,8 @@ func (c *Controller) superviseExpiry() {
 	}
 }
 
-// untilExpiry is the time until the next row is due. If none is, or this node does not lead, it is
-// a long time: then noteExpiry ends the wait.
+// untilExpiry is the time until an entry is needed for the next row. If no row expires, or this
+// node does not lead, it is a long time: then noteExpiry ends the wait.
 func (c *Controller) untilExpiry() time.Duration {
 	const long = time.Hour
 	c.awaitedExpiry.Store(math.MaxUint64) // before View: an expiry that is added in between is not missed
@@ -72,6 +75,9 @@ func (c *Controller) untilExpiry() time.Duration {
 		next = v.NextExpiry()
 	}
 	c.awaitedExpiry.Store(next)
+	if next <= v.Elapsed() { // the last entry left rows: those of clients may come soon enough
+		return expirePause - c.sinceApplied()
+	}
 	if next <= now {
 		return 0
 	}

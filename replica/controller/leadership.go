@@ -28,7 +28,7 @@ func (c *Controller) startTerm(r *raft.Raft) {
 	}
 	commands = append(commands, store.Command{Kind: store.CommandTermStart, Node: c.cfg.Node})
 	isFirst := c.cfg.Part != nil && c.View().Index() == 1 // nothing but the first state is applied
-	entry := c.appendEntry(nil, commands)
+	entry := c.appendEntry(nil, store.Entry{Commands: commands})
 	future := r.ApplyLog(raft.Log{Data: entry}, c.cfg.Tuning.ElectionTimeout)
 	err := c.await(future, c.cfg.Tuning.ProposalTimeout)
 	c.noteApply(err)
@@ -61,11 +61,11 @@ func (w *stopwatch) read(now time.Time) store.Reading {
 	return store.Reading{Term: w.term, Elapsed: uint64(now.Sub(w.started).Milliseconds())}
 }
 
-// appendEntry encodes commands as an entry with the present time. If raft gives it a later term
-// than the stopwatch's, the state machine does not count its time.
-func (c *Controller) appendEntry(dst []byte, commands []store.Command) []byte {
+// appendEntry encodes an entry with the present time. If raft gives it a later term than the
+// stopwatch's, the state machine does not count its time.
+func (c *Controller) appendEntry(dst []byte, e store.Entry) []byte {
 	now := time.Now()
-	e := store.Entry{Time: uint64(now.UnixMilli()), Commands: commands}
+	e.Time = uint64(now.UnixMilli())
 	if w := c.stopwatch.Load(); w != nil {
 		e.Stopwatch = w.read(now)
 	}

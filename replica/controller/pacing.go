@@ -36,5 +36,5 @@ func (w *pacedWriter) Write(p []byte) (int, error) {
 // isBusy reports whether entries were applied lately. A replica that closes is not busy, so that it
 // does not wait longer for its snapshot.
 func (f *fsm) isBusy() bool {
-	return f.c.ctx.Err() == nil && time.Since(f.c.started)-time.Duration(f.appliedAt.Load()) < busyFor
+	return f.c.ctx.Err() == nil && f.c.sinceApplied() < busyFor
 }

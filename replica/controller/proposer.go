@@ -30,6 +30,7 @@ type proposer struct {
 	pool sync.Pool     // of *Proposal
 
 	commands []store.Command // run's own, used again for each batch
+	pace     expiryPace      // run's own
 }
 
 func newProposer(c *Controller) *proposer {
@@ -201,7 +202,7 @@ func (b *proposer) propose(batch []*Proposal) {
 		b.commands = append(b.commands, p.command)
 		size += p.size
 	}
-	entry := b.c.appendEntry(make([]byte, 0, size), b.commands)
+	entry := b.c.appendEntry(make([]byte, 0, size), store.Entry{Commands: b.commands, ExpiryLimit: b.expiryLimit()})
 	clear(b.commands) // don't keep the callers' values alive
 	b.c.metrics.batchOperations.Observe(float64(len(batch)))
 	b.c.metrics.batchBytes.Observe(float64(len(entry)))

@@ -34,7 +34,7 @@ func testElapsedTimeIsMeasured(t *testing.T) {
 		}
 		s.stop(0)
 		s.start(0)
-		if e, err := store.DecodeEntry(s.nodes[0].appendEntry(nil, nil)); err != nil || e.Stopwatch.Elapsed > uint64(time.Since(began).Milliseconds()) {
+		if e, err := store.DecodeEntry(s.nodes[0].appendEntry(nil, store.Entry{})); err != nil || e.Stopwatch.Elapsed > uint64(time.Since(began).Milliseconds()) {
 			t.Fatalf("%+v, %v", e, err)
 		}
 	}
@@ -48,7 +48,7 @@ func TestStopwatchIgnoresWallClock(t *testing.T) {
 		began := time.Now()
 		c := new(Controller)
 		c.stopwatch.Store(&stopwatch{term: 3, started: asIfSetSince(t, began.Add(-before), set)})
-		e, err := store.DecodeEntry(c.appendEntry(nil, nil))
+		e, err := store.DecodeEntry(c.appendEntry(nil, store.Entry{}))
 		if err != nil {
 			t.Fatal(err)
 		}
