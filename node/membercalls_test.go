@@ -160,10 +160,11 @@ func (s *callScript) transactionStep(raw string) string {
 		return string(binary.BigEndian.AppendUint32([]byte(raw), crc32.Checksum([]byte(raw), crc32.MakeTable(crc32.Castagnoli))))
 	}
 	keys := [][]byte{[]byte("a"), []byte("b"), []byte("d"), nil}
-	kind, home, key, other := store.CommandTransact+store.CommandKind(s.next()%5), keys[s.next()%4], keys[s.next()%4], s.next()
+	kind, home, key, other := store.CommandTransact+store.CommandKind(s.next()%6), keys[s.next()%4], keys[s.next()%4], s.next()
 	put := store.Command{Kind: store.CommandPut, Key: key, Value: []byte("2")}
 	return string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: kind, Key: home, Transaction: &store.Transaction{
 		ID: store.TransactionID{other % 2}, Decision: store.Decision(s.next() % 4), Then: slices.Repeat([]store.Command{put}, int(other%3)), Keys: keys[:other%5],
+		Deadline: uint64(other) << 20,
 	}}}}))
 }
 

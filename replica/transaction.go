@@ -20,6 +20,9 @@ const PathTransaction = "/v1/shard/transaction"
 type TransactionStep struct {
 	Result  store.Result    `json:"result"`
 	Receipt httpapi.Receipt `json:"receipt"`
+	// CommitDeadline is the store.Transaction.Deadline for transactions that begin after this step;
+	// 0 if the shard does not take store.CommandCommit.
+	CommitDeadline uint64 `json:"commit_deadline,omitempty"`
 }
 
 // lockPatience is longer than a transaction takes, and shorter than the time after which the locks
@@ -29,6 +32,11 @@ const lockPatience = 500 * time.Millisecond
 // Transact carries out one step of a transaction. This replica must lead. If the step is to lock
 // keys, waits says that it waits for those that others hold, for lockPatience at most.
 func (r *Replica) Transact(ctx context.Context, command store.Command, waits bool) (TransactionStep, error) {
+	takesCommit := command.Kind != store.CommandTransact && r.controller.MembersReadLogFormat()
+	if command.Kind == store.CommandCommit && !takesCommit {
+		// the code with which a leader of an older release refuses it
+		return TransactionStep{}, wire.Invalid("not all members of shard %d are known to read this step", r.shard)
+	}
 	applied, err := r.controller.Propose(ctx, command)
 	if waits {
 		patient, cancel := context.WithTimeout(ctx, lockPatience)
@@ -46,7 +54,11 @@ func (r *Replica) Transact(ctx context.Context, command store.Command, waits boo
 	if err := r.notForShard(applied.Result); err != nil {
 		return TransactionStep{}, err
 	}
-	return TransactionStep{applied.Result, r.writeReceipt(applied)}, nil
+	step := TransactionStep{Result: applied.Result, Receipt: r.writeReceipt(applied)}
+	if takesCommit {
+		step.CommitDeadline = r.controller.View().CommitDeadline()
+	}
+	return step, nil
 }
 
 // maxStepBytes bounds the body of PathTransaction.

@@ -18,7 +18,11 @@ func forAll(shards []uint32, f func(i int, shard uint32) error) error {
 	errs := make([]error, len(shards))
 	var running sync.WaitGroup
 	for i, shard := range shards {
-		running.Go(func() { errs[i] = f(i, shard) })
+		if i == len(shards)-1 { // often the only one: a new goroutine would take time to start
+			errs[i] = f(i, shard)
+		} else {
+			running.Go(func() { errs[i] = f(i, shard) })
+		}
 	}
 	running.Wait()
 	for _, err := range errs {

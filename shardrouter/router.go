@@ -148,6 +148,8 @@ type Router struct {
 	origins      originRule
 	handler      http.Handler
 
+	commitDeadlines commitDeadlines
+
 	finished chan finishedTransaction
 	stopping context.Context // ends with EndWatches
 	stop     context.CancelFunc

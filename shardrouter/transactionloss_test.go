@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,13 +28,16 @@ type machineShard struct {
 	mu      sync.Mutex
 	machine *store.Machine
 	index   uint64
+	now     uint64 // time of the next entry, ms
+	// takesCommit: it says so in its replies. Otherwise it answers as an older release does.
+	takesCommit atomic.Bool
 }
 
 func (s *machineShard) apply(c store.Command) store.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.index++
-	results, err := s.machine.Apply(s.index, 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}}))
+	results, err := s.machine.Apply(s.index, 1, store.AppendEntry(nil, store.Entry{Stopwatch: store.Reading{Term: 1, Elapsed: s.now}, Commands: []store.Command{c}}))
 	if err != nil {
 		panic(err) // the router sent what no machine accepts
 	}
@@ -47,9 +51,16 @@ func (s *machineShard) serve(w http.ResponseWriter, r *http.Request) {
 		refuse(wire.CodeNotReady, "")(w, r)
 		return
 	}
+	if entry.Commands[0].Kind == store.CommandCommit && !s.takesCommit.Load() {
+		refuse(wire.CodeInvalidRequest, "")(w, r)
+		return
+	}
 	s.before(entry.Commands[0])
 	step := replica.TransactionStep{Result: s.apply(entry.Commands[0])}
 	step.Receipt = httpapi.Receipt{Shard: store.Shard(s.node.shard), Index: s.machine.View().Index()}
+	if s.takesCommit.Load() {
+		step.CommitDeadline = s.machine.View().CommitDeadline()
+	}
 	s.after(entry.Commands[0])
 	_ = json.NewEncoder(w).Encode(step)
 }

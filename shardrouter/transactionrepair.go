@@ -138,7 +138,7 @@ const maxFinished = 1024
 
 // forgetDelay lets the removals of many decisions share a log entry. It is far below
 // transactionAge.
-const forgetDelay = 50 * time.Millisecond
+const forgetDelay = 100 * time.Millisecond
 
 // forgetLater has a decision removed, without keeping the client waiting.
 func (r *Router) forgetLater(id store.TransactionID, home []byte) {

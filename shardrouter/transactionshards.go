@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 
@@ -26,6 +25,7 @@ type participant struct {
 	thenAt, elseAt []int
 	step           replica.TransactionStep
 	err            error
+	hasCommitted   bool // step has executed its operations, and took no locks
 }
 
 // participants divides the transaction by shards; the first one has the home key.
@@ -66,12 +66,20 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 	for _, p := range participants {
 		p.ID = id
 	}
-	asked := participants
-	if t.hadConflict {
-		asked = t.lockInOrder(ctx, participants)
-	} else {
-		t.lockAtOnce(ctx, participants)
+	// before the first lock: see store.View.CommitDeadline
+	if deadline := t.router.commitDeadlines.get(participants[0].shard); deadline > 0 && !t.hadConflict {
+		return t.homeLast(ctx, participants, deadline)
 	}
+	if t.hadConflict {
+		return t.decideAndFinish(ctx, participants, t.lockInOrder(ctx, participants))
+	}
+	t.lockAtOnce(ctx, participants)
+	return t.decideAndFinish(ctx, participants, participants)
+}
+
+// decideAndFinish ends an attempt after the shards in asked have answered the request for locks.
+func (t *transaction) decideAndFinish(ctx context.Context, participants, asked []*participant) (wire.TransactionReply, error) {
+	id := participants[0].ID
 	decision, refused := decide(asked)
 	if refused == nil {
 		refused = t.storeDecision(ctx, participants[0].shard, id, decision)
@@ -88,7 +96,13 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 		}
 		return wire.TransactionReply{}, refused
 	}
-	finished, err := t.router.finishTransaction(ctx, id, decision, t.request.Keys)
+	return t.finish(ctx, participants, decision), nil
+}
+
+// finish executes a durable decision in the shards that still have locks, and returns the reply.
+func (t *transaction) finish(ctx context.Context, participants []*participant, decision store.Decision) wire.TransactionReply {
+	id, locked := participants[0].ID, mayBeLocked(participants)
+	finished, err := t.router.finishTransaction(ctx, id, decision, locked)
 	if err == nil {
 		t.router.forgetLater(id, t.request.Keys[0])
 	}
@@ -96,16 +110,20 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 		t.session = t.session.With(p.step.Receipt.Shard, p.step.Receipt.Index)
 	}
 	t.session = t.session.Merge(finished.session)
-	return t.reply(decision == store.ExecuteThen, t.replies(t.merge(participants, decision, finished))), nil
+	return t.reply(decision == store.ExecuteThen, t.replies(t.merge(participants, decision, finished)))
 }
 
 // lockAtOnce locks the keys in all shards at the same time. It does not wait for those that others
 // hold.
 func (t *transaction) lockAtOnce(ctx context.Context, participants []*participant) {
-	var running sync.WaitGroup
-	for _, p := range participants {
-		running.Go(func() { p.step, p.err = t.router.step(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction)) })
+	lock := func(p *participant) {
+		p.step, p.err = t.router.step(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction))
 	}
+	var running sync.WaitGroup
+	for _, p := range participants[1:] {
+		running.Go(func() { lock(p) })
+	}
+	lock(participants[0]) // often the only one: a new goroutine would take time to start
 	running.Wait()
 }
 
@@ -127,7 +145,7 @@ func (t *transaction) lockInOrder(ctx context.Context, participants []*participa
 func mayBeLocked(participants []*participant) (keys [][]byte) {
 	for _, p := range participants {
 		refused := p.err != nil && wire.AsError(finalError(p.err)).Outcome() == wire.NotApplied
-		if !refused && (p.err != nil || p.step.Result.Transaction != nil) {
+		if !refused && !p.hasCommitted && (p.err != nil || p.step.Result.Transaction != nil) {
 			keys = append(keys, p.all...)
 		}
 	}
@@ -223,60 +241,6 @@ func (t *transaction) storeDecision(ctx context.Context, home uint32, id store.T
 	return errTransactionConflict()
 }
 
-// step has the leader of a shard carry out one command of a transaction.
-func (r *Router) step(ctx context.Context, shard uint32, c store.Command) (replica.TransactionStep, error) {
-	return r.stepWaiting(ctx, shard, c, false)
-}
-
-// stepWaiting is step; waits says whether it waits for keys that others hold.
-func (r *Router) stepWaiting(ctx context.Context, shard uint32, c store.Command, waits bool) (step replica.TransactionStep, err error) {
-	path := replica.PathTransaction
-	if waits {
-		path += "?waits"
-	}
-	err = r.write(ctx, shard, func(ctx context.Context, to target) (err error) {
-		if to.local != nil {
-			step, err = to.local.Transact(ctx, c, waits)
-			return err
-		}
-		body := store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}})
-		_, err = r.askBytes(ctx, to, http.Header{}, http.MethodPost, path, body, &step)
-		if err == nil && !resultsFit(c.Kind, c.Transaction, step.Result.Transaction) {
-			err = &transportError{to: to, sent: true, err: errors.New("its results do not fit the transaction")}
-		}
-		if err != nil {
-			step = replica.TransactionStep{} // a part may have been decoded
-		}
-		return err
-	})
-	return step, err
-}
-
-// resultsFit reports whether the results of another node can be matched with what it was asked for.
-func resultsFit(kind store.CommandKind, asked *store.Transaction, results *store.TransactionResult) bool {
-	if results == nil {
-		return true
-	}
-	if kind == store.CommandFinish {
-		return len(results.Finished) == len(asked.Keys)
-	}
-	return len(results.Then) <= len(asked.Then) && len(results.Else) <= len(asked.Else)
-}
-
-// stepAtKey is step at the shard that has a key now. It follows the key when a shard splits.
-func (r *Router) stepAtKey(ctx context.Context, key []byte, c store.Command) (replica.TransactionStep, error) {
-	for {
-		shard, err := r.routing().shardOf(key)
-		if err != nil {
-			return replica.TransactionStep{}, err
-		}
-		step, err := r.step(ctx, shard, c)
-		if err == nil || ctx.Err() != nil || !r.followMove(shard, key, err) {
-			return step, err
-		}
-	}
-}
-
 // resolveTransaction returns the decision about a transaction. If there is none it is aborted.
 // isForgotten says that nothing is known of it, since it did not begin or has ended; then Abort is
 // right for locks that may come late.
@@ -366,7 +330,7 @@ func (t *transaction) merge(participants []*participant, d store.Decision, finis
 		for i, o := range from {
 			if result := finished.results[string(list[i].Key)]; result.Code != 0 && result.Code != store.OK {
 				o = result
-			} else {
+			} else if !p.hasCommitted {
 				o.Revision = 0 // it was only read, or others finish it and its revision is not known
 			}
 			operations[at[i]] = o

@@ -80,6 +80,8 @@ func (m *Machine) write(c *Command) Result {
 		return r
 	}
 	switch {
+	case c.Kind == CommandCommit:
+		return m.commit(c, r)
 	case c.Kind == CommandDecide:
 		return m.decideOnce(c, r)
 	case c.Kind == CommandForget:
@@ -107,7 +109,7 @@ func (m *Machine) execute(c *Command, r *Result) {
 		return
 	}
 	switch c.Kind {
-	case CommandTransact:
+	case CommandTransact, CommandCommit:
 		m.transact(c, r)
 		return
 	case CommandDecide:

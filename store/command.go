@@ -22,6 +22,7 @@ const (
 	CommandDecide   CommandKind = 50
 	CommandFinish   CommandKind = 51
 	CommandForget   CommandKind = 52
+	CommandCommit   CommandKind = 53 // needs LogFormat
 
 	CommandRegisterShard CommandKind = 32 // shard 0 only: the addresses of a shard's replicas
 	// CommandPrepareRestore prepares the slots of a shard for the rows of a backup.
@@ -65,7 +66,7 @@ func (k CommandKind) writesKey() bool {
 
 // isOfSlot reports whether the command is for the shard that owns the slot of Command.Key.
 func (k CommandKind) isOfSlot() bool {
-	return k.writesKey() || k == CommandTransact || k == CommandDecide || k == CommandForget
+	return k.writesKey() || k == CommandTransact || k == CommandDecide || k == CommandForget || k == CommandCommit
 }
 
 // Command is one command of an entry. Kind says which fields it uses. The sizes of keys and values

@@ -12,7 +12,7 @@ import (
 var ErrEntry = errors.New("log entry cannot be decoded")
 
 // LogFormat is the newest format of log entries that this program reads. Format 4 has added
-// Entry.ExpiryLimit. A leader may use it only if all members read it.
+// Entry.ExpiryLimit and CommandCommit. A leader may use it only if all members read it.
 const LogFormat = 4
 
 // An entry consists of: version (1 byte), time, term and elapsed time of the stopwatch, in version
@@ -66,9 +66,9 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = appendPrefixDeletion(dst, c.Deletion)
 	case CommandGet:
 		dst = appendBytes(dst, c.Key)
-	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget:
+	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 		dst = appendBytes(appendBytes(appendBytes(dst, c.IdempotencyKey), c.Key), c.Value)
-		dst = appendTransaction(dst, c.Transaction)
+		dst = appendTransaction(dst, c.Kind, c.Transaction)
 	case CommandRegisterShard:
 		dst = binary.AppendUvarint(dst, uint64(c.Shard))
 		dst = appendMembers(dst, c.Members)
@@ -258,9 +258,9 @@ func decodeCommand(c *cursor, cmd *Command) {
 		cmd.Deletion = decodePrefixDeletion(c)
 	case CommandGet:
 		cmd.Key = c.bytes()
-	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget:
+	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 		cmd.IdempotencyKey, cmd.Key, cmd.Value = c.string(), c.bytes(), c.bytes()
-		cmd.Transaction = decodeTransaction(c)
+		cmd.Transaction = decodeTransaction(c, cmd.Kind)
 	case CommandRestore:
 		cmd.Revision, cmd.SlotRevision, cmd.TTL = Revision(c.uvarint()), Revision(c.uvarint()), c.uvarint()
 		cmd.Key, cmd.Value = c.bytes(), c.bytes()

@@ -128,6 +128,10 @@ func TestEntryFormat(t *testing.T) {
 	}
 	slots := "0102" + strings.Repeat("00", 29) + "80"
 	check(head + "04" + "22" + "c801" + slots + "23" + "c801" + "02" + "24" + "c801" + "c901" + slots + "25" + "c801")
+	e.Commands = []Command{{Kind: CommandCommit, Key: []byte("k"), Transaction: &Transaction{
+		ID: TransactionID{1}, Decision: ExecuteElse, Deadline: 200, ReadElsewhere: 201, Keys: [][]byte{[]byte("k")},
+	}}}
+	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" + "00" + "00" + "00" + "01" + "016b")
 	e.Commands, e.ExpiryLimit = []Command{{Kind: CommandTick}}, 200
 	check("04" + head[2:] + "c801" + "01" + "03")
 }

@@ -7,14 +7,17 @@ import (
 
 // The encoding of a transaction: id, decision, and lists of comparisons, of the two kinds
 // of operations, and of keys, each with its length in front. An operation is encoded like a command
-// of an entry.
+// of an entry. In CommandCommit the deadline and the bytes read elsewhere follow the decision.
 
-func appendTransaction(dst []byte, t *Transaction) []byte {
+func appendTransaction(dst []byte, kind CommandKind, t *Transaction) []byte {
 	if t == nil {
 		t = new(Transaction) // the machine refuses it
 	}
 	dst = append(dst, t.ID[:]...)
 	dst = append(dst, byte(t.Decision))
+	if kind == CommandCommit {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, t.Deadline), uint64(t.ReadElsewhere))
+	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.Compare)))
 	for i := range t.Compare {
 		c := &t.Compare[i]
@@ -39,11 +42,14 @@ func appendTransaction(dst []byte, t *Transaction) []byte {
 	return dst
 }
 
-func decodeTransaction(c *cursor) *Transaction {
+func decodeTransaction(c *cursor, kind CommandKind) *Transaction {
 	t := new(Transaction)
 	copy(t.ID[:], c.take(uint64(len(t.ID))))
 	if t.Decision = Decision(c.byte()); t.Decision > Abort {
 		c.fail()
+	}
+	if kind == CommandCommit {
+		t.Deadline, t.ReadElsewhere = c.uvarint(), c.uvarint32()
 	}
 	for range c.count(2) {
 		t.Compare = append(t.Compare, decodeComparison(c))
@@ -85,7 +91,7 @@ func decodeComparison(c *cursor) Comparison {
 // size is an upper limit of the size in an entry, in bytes.
 func (t *Transaction) size() int {
 	const number = binary.MaxVarintLen64
-	n := len(t.ID) + 6*number
+	n := len(t.ID) + 8*number
 	for i := range t.Compare {
 		n += 1 + 3*number + len(t.Compare[i].Key) + len(t.Compare[i].Value)
 	}
@@ -107,6 +113,6 @@ func (k CommandKind) isOperation() bool {
 
 // EndsTransaction reports whether the command brings a transaction to its end, for which others may
 // wait.
-func (k CommandKind) EndsTransaction() bool { return k >= CommandDecide && k <= CommandForget }
+func (k CommandKind) EndsTransaction() bool { return k >= CommandDecide && k <= CommandCommit }
 
-func (k CommandKind) isTransaction() bool { return k >= CommandTransact && k <= CommandForget }
+func (k CommandKind) isTransaction() bool { return k >= CommandTransact && k <= CommandCommit }

@@ -14,7 +14,8 @@ import (
 // The field modified is the time of the machine when it was made.
 
 // tombstoneLifetime is how long a transaction stays aborted that had no lock of its home key, in ms
-// of elapsed time. A request to prepare it that was on its way for so long is refused by then.
+// of elapsed time. A request to prepare it that was on its way for so long is refused by then, and
+// one to commit it is past its deadline.
 const tombstoneLifetime = 10 * 60 * 1000
 
 // Lock says which transaction holds a key.
@@ -190,7 +191,7 @@ func (v *View) Blocks(c *Command) (blocks bool) {
 		for _, l := range v.Locks() {
 			blocks = blocks || strings.HasPrefix(string(l.Key), c.Deletion.Prefix)
 		}
-	case c.Kind == CommandTransact || c.Kind == CommandPrepare:
+	case c.Kind == CommandTransact || c.Kind == CommandPrepare || c.Kind == CommandCommit:
 		c.Transaction.keys(func(key []byte) {
 			id, locked := v.LockedBy(key)
 			blocks = blocks || locked && !c.owns(id)

@@ -65,6 +65,7 @@ var (
 		kinds := []CommandKind{CommandPut, CommandPut, CommandPut, CommandPut, CommandPut, CommandDelete, CommandDelete,
 			CommandIncrement, CommandIncrement, CommandIncrement, CommandSetExpiry, CommandSetExpiry, CommandDeletePrefix, CommandTick,
 			CommandTransact, CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish, CommandFinish, CommandForget,
+			CommandCommit, CommandCommit,
 			CommandPut, CommandDelete, CommandTermStart, CommandRegisterShard, CommandInit, CommandRestore, CommandRestore, CommandPrepareRestore,
 			CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart}
 		c := Command{Kind: rapid.SampledFrom(kinds).Draw(t, "kind")}
@@ -86,9 +87,12 @@ var (
 			c.Revision = Revision(rapid.IntRange(0, 3).Draw(t, "revision"))
 			c.Value = []byte(rapid.SampledFrom([]string{"", "1"}).Draw(t, "value"))
 			c.TTL = genTTL.Draw(t, "time to live")
-		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget:
+		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 			c.Key, c.Transaction = genKey.Draw(t, "home"), genTransaction.Draw(t, "transaction")
-			if c.Kind < CommandFinish {
+			if c.Kind == CommandCommit {
+				c.Transaction.Deadline = rapid.SampledFrom([]uint64{maxTime, maxTime, maxTime, 1000, 0}).Draw(t, "deadline")
+			}
+			if c.Kind < CommandFinish || c.Kind == CommandCommit {
 				c.IdempotencyKey = rapid.SampledFrom([]string{"", "", "i0", "i1"}).Draw(t, "idempotency key")
 			}
 		case CommandDeletePrefix:

@@ -42,6 +42,8 @@ func (m *model) transaction(c Command) Result {
 		delete(m.decisions, modelID{home, t.ID})
 		r.Code = OK
 		return r
+	case CommandCommit:
+		return m.commit(c, r)
 	case CommandTransact:
 		if refused, ok := m.mayLock(t, false); !ok {
 			if refused.Code == Locked {
@@ -71,6 +73,29 @@ func (m *model) transaction(c Command) Result {
 	r = m.once(c, home)
 	if c.IdempotencyKey != "" && (r.Replayed || !r.Code.Applied()) {
 		m.decide(home, t.ID, Abort, l.keys)
+	}
+	return r
+}
+
+// commit tries the transaction on a copy first.
+func (m *model) commit(c Command, r Result) Result {
+	t := *c.Transaction
+	if _, isDecided := m.decisions[modelID{r.Slot, t.ID}]; isDecided || t.Deadline <= m.time {
+		r.Code = Aborted
+		return r
+	}
+	if refused, ok := m.mayLock(t, false); !ok {
+		if refused.Code == Locked {
+			refused.Slot = r.Slot
+		}
+		return refused
+	}
+	if tried := m.clone().transact(c, r); tried.Transaction.Decision == Abort {
+		return tried
+	}
+	r = m.once(c, r.Slot)
+	if d, isExecuted := map[Code]Decision{ExecutedThen: ExecuteThen, ExecutedElse: ExecuteElse}[r.Code]; isExecuted && !r.Replayed {
+		m.decide(r.Slot, t.ID, d, t.Keys)
 	}
 	return r
 }
@@ -146,6 +171,9 @@ func (m *model) transact(c Command, r Result) Result {
 		return r
 	}
 	done := &TransactionResult{Holds: m.holds(t), Decision: ExecuteElse}
+	if c.Kind == CommandCommit && t.Decision != ExecuteThen {
+		done.Holds = false
+	}
 	list, into := t.Else, &done.Else
 	r.Code, r.Transaction = ExecutedElse, done
 	if done.Holds {

@@ -7,6 +7,8 @@ package store
 //   - CommandDecide, at the shard of the home key, decides what is done. The home key is the first
 //     one of the transaction. The first decision counts. Whoever meets an old lock may decide that
 //     nothing is done.
+//   - CommandCommit is prepare, decide and finish of the home key's shard in one entry, after all
+//     other shards have prepared.
 //   - CommandFinish in each shard executes the operations for the locked keys, and unlocks them.
 //   - CommandForget removes the decision when all keys are finished.
 //
@@ -51,6 +53,7 @@ type Comparison struct {
 //	CommandTransact  Compare, Then, Else
 //	CommandPrepare   ID, and what is in this shard of Compare, Then, Else; at the home key's shard also Keys
 //	CommandDecide    ID, Decision
+//	CommandCommit    as CommandPrepare; Decision: what the other shards found; Deadline, ReadElsewhere
 //	CommandFinish    ID, Decision, Keys: those of this shard
 //	CommandForget    ID
 //
@@ -64,6 +67,9 @@ type Transaction struct {
 	// increments, new expiries and CommandGet, without conditions; each key at most once in a list.
 	Then, Else []Command
 	Keys       [][]byte // home: all keys of the transaction
+	// Deadline is a View.CommitDeadline of this shard from before the transaction's first lock.
+	Deadline      uint64
+	ReadElsewhere uint32 // bytes of values that it reads in other shards, at most
 }
 
 // TransactionResult is what a transaction command found and did.

@@ -20,7 +20,7 @@ func (m *Machine) mayLock(c *Command, r *Result) bool {
 	return may
 }
 
-// owns reports whether a lock is that of the command. CommandTransact takes no locks.
+// owns reports whether a lock is that of the command. Only CommandPrepare takes locks.
 func (c *Command) owns(lock TransactionID) bool {
 	return c.Kind == CommandPrepare && lock == c.Transaction.ID
 }
@@ -75,10 +75,20 @@ func (m *Machine) allHold(t *Transaction) bool {
 	return true
 }
 
-// transact executes CommandTransact, whose keys are all this shard's and not locked.
+// transact executes CommandTransact or CommandCommit, whose keys are this shard's and not locked.
 func (m *Machine) transact(c *Command, r *Result) {
+	list, results := m.evaluate(c, r)
+	for i := range list {
+		m.operate(&list[i], &results[i])
+	}
+}
+
+// evaluate compares, and finds out what the operations would give. It completes r, and returns the
+// operations to execute with their results in r; none if r is a refusal.
+func (m *Machine) evaluate(c *Command, r *Result) ([]Command, []OperationResult) {
 	t := c.Transaction
-	done := &TransactionResult{Holds: m.allHold(t), Decision: ExecuteElse}
+	holdsElsewhere := c.Kind == CommandTransact || t.Decision == ExecuteThen
+	done := &TransactionResult{Holds: holdsElsewhere && m.allHold(t), Decision: ExecuteElse}
 	list, results := t.Else, &done.Else
 	r.Code = ExecutedElse
 	if done.Holds {
@@ -86,19 +96,17 @@ func (m *Machine) transact(c *Command, r *Result) {
 	}
 	r.Transaction = done
 	*results = m.allExpected(list)
-	if ReadBytes(*results) > MaxTransactionReads {
+	if uint64(ReadBytes(*results))+uint64(t.ReadElsewhere) > MaxTransactionReads {
 		r.Code, done.Decision = ReadsTooMuch, Abort
-		return
+		return nil, nil
 	}
 	for _, o := range *results {
 		if o.Code == NotANumber || o.Code == OutOfRange {
 			r.Code, done.Decision = o.Code, Abort
-			return
+			return nil, nil
 		}
 	}
-	for i := range list {
-		m.operate(&list[i], &(*results)[i])
-	}
+	return list, *results
 }
 
 // operate executes an operation of a transaction, and completes its result.

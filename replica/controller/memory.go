@@ -43,7 +43,7 @@ func addsRow(command *store.Command) bool {
 	switch command.Kind {
 	case store.CommandPut, store.CommandRestore, store.CommandIncrement, store.CommandSetExpiry:
 		return true
-	case store.CommandTransact, store.CommandPrepare:
+	case store.CommandTransact, store.CommandPrepare, store.CommandCommit:
 		adds := func(c store.Command) bool { return addsRow(&c) }
 		return slices.ContainsFunc(command.Transaction.Then, adds) || slices.ContainsFunc(command.Transaction.Else, adds)
 	}

@@ -19,12 +19,14 @@ func (c *Controller) Propose(ctx context.Context, command store.Command) (Applie
 		c.changing.Lock()
 		defer c.changing.Unlock()
 	}
-	if command.Kind == store.CommandPrepare && c.View().Blocks(&command) && c.Leading() { // another node may know better
+	// These must not wait: their transaction may hold keys in other shards.
+	failsAtLocks := command.Kind == store.CommandPrepare || command.Kind == store.CommandCommit
+	if failsAtLocks && c.View().Blocks(&command) && c.Leading() { // another node may know better
 		return Applied{Result: store.Result{Code: store.Locked}, Node: c.cfg.Node}, nil
 	}
 	for {
 		applied, err := c.proposeOnce(ctx, command)
-		if err != nil || applied.Result.Code != store.Locked || command.Kind == store.CommandPrepare {
+		if err != nil || applied.Result.Code != store.Locked || failsAtLocks {
 			return applied, err
 		}
 		// a transaction holds the key for a moment
