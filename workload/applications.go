@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,9 +17,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Applications are small programs that use transactions, watches, locks, expiry, increments and
-// prefix deletes, and check by themselves what they are promised. Their keys begin with
-// applicationPrefix, and are not in the history.
+// Applications are small programs that use transactions, watches, locks, leases, queues, elections,
+// expiry, increments and prefix deletes, and check by themselves what they are promised. Their keys
+// are not in the history: see IsOfApplication.
 type Applications struct {
 	Seed      uint64
 	Endpoints []string
@@ -33,12 +34,14 @@ type Applications struct {
 	CatchUp time.Duration
 }
 
-// applicationPrefix is the first byte of all their keys.
+// applicationPrefix is the first byte of all keys whose names they can choose.
 const applicationPrefix = "~"
 
 // IsOfApplication reports whether a key is not in the history, because one of the Applications has
 // it.
-func IsOfApplication(key string) bool { return strings.HasPrefix(key, applicationPrefix) }
+func IsOfApplication(key string) bool {
+	return slices.ContainsFunc([]string{applicationPrefix, "lease:", "queue:", "election:"}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
 
 // WithoutApplications leaves out the commits of the Applications.
 func WithoutApplications(all []lin.Commit) []lin.Commit {
@@ -59,6 +62,7 @@ func (a Applications) Run(ctx context.Context) error {
 	watched := newWatchedKeys(ctx)
 	registers := &registers{start: time.Now(), history: transactions.History{Model: transactions.Revisions}}
 	defer registers.check(a.Broken)
+	jobs, leaders := &jobs{byID: map[string]*job{}}, &fencing{tokens: map[uint64]bool{}}
 	fencing := &fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
 	defer fencing.check(a.Broken)
 	var running sync.WaitGroup
@@ -66,7 +70,7 @@ func (a Applications) Run(ctx context.Context) error {
 	for i, program := range []func(*application){
 		(*application).transfer, (*application).transfer, (*application).audit, (*application).count, (*application).expire,
 		watched.write, watched.watchPatiently, watched.watchPatiently, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
-		(*application).deleteByPrefix, watched.watch,
+		(*application).deleteByPrefix, watched.watch, (*application).holdLeases, jobs.work, jobs.work, leaders.campaign, leaders.campaign,
 	} {
 		p, err := a.program(ctx, i)
 		if err != nil {
@@ -122,6 +126,11 @@ func (p *application) next() bool {
 	case <-p.ctx.Done():
 		return false
 	}
+}
+
+// leastLife is how long a key with a time to live is certainly there, by the clock of a program.
+func (p *application) leastLife(ttl time.Duration) time.Duration {
+	return time.Duration(float64(ttl)/(1+p.ClockError)) - 20*time.Millisecond // clocks can be coarse
 }
 
 // check reports errors that a correct client never gets.
@@ -226,7 +235,6 @@ func (p *application) count() {
 func (p *application) expire() {
 	for n := 0; p.next(); n++ {
 		key, ttl := fmt.Sprintf("%sexpires%d-%c", applicationPrefix, n, 'a'+n%26), time.Duration(200+p.random.IntN(2000))*time.Millisecond
-		least := time.Duration(float64(ttl)/(1+p.ClockError)) - 20*time.Millisecond // clocks can be coarse
 		start := time.Now()
 		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "put", Key: []byte(key), Value: []byte("x"), TTL: uint64(ttl.Milliseconds()), IdempotencyKey: client.NewIdempotencyKey()}})
 		p.check(err)
@@ -239,7 +247,7 @@ func (p *application) expire() {
 			if !errors.Is(err, client.ErrNotFound) {
 				continue
 			}
-			if lived := time.Since(start); lived < least {
+			if lived := time.Since(start); lived < p.leastLife(ttl) {
 				p.Broken(fmt.Errorf("%s was to live %s and was gone after %s", key, ttl, lived))
 			}
 			break

@@ -48,7 +48,7 @@ func (l *Leadership) Resign(ctx context.Context) error { return l.lock.Release(c
 
 // Observe yields the value of the present leader, "" if there is none, and then that of each later
 // one, with "" between them. It ends after an error, such as that of ctx. A leader that this
-// reports may have lost its leadership meanwhile.
+// reports may have lost its leadership meanwhile, or may never have learned that it had it.
 func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		o := observer{yield: yield}

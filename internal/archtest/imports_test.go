@@ -59,7 +59,7 @@ func importRules() map[string]importRule {
 		// network: to dial across a cut; sys: to do so in another namespace
 		"jepsen-lite/netns":     {[]string{"network"}, []string{"golang.org/x/sys"}},
 		"jepsen-lite/dockernet": {[]string{"jepsen-lite/netns"}, none},
-		"workload":              {[]string{"archive", "client", "client/lock", "linearizability", "linearizability/transactions", "wire"}, none},
+		"workload":              {[]string{"archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
 		"sim":                   {[]string{"access", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
 		"sim/protocol":          {none, none},
 		"cmd/kvsim":             {[]string{"sim/kvsim"}, none},

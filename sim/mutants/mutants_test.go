@@ -59,7 +59,7 @@ func changesCode(changes []patch.Change) (bool, error) {
 
 func TestAllApplyAndCompile(t *testing.T) {
 	tree := open(t)
-	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client", "./client/lock", "./membership", "./node")
+	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client/...", "./membership", "./node")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestAllApplyAndCompile(t *testing.T) {
 // TestPatchesCompileTogether is for kvsim mutants --quick.
 func TestPatchesCompileTogether(t *testing.T) {
 	tree := open(t)
-	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client", "./client/lock", "./membership", "./node")
+	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client/...", "./membership", "./node")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestPatchesCompileTogether(t *testing.T) {
 // change no code.
 func TestBadPatchesAreReported(t *testing.T) {
 	tree := open(t)
-	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client", "./client/lock", "./membership", "./node")
+	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client/...", "./membership", "./node")
 	if err != nil {
 		t.Fatal(err)
 	}

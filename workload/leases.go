@@ -1,0 +1,127 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/client/lease"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// heldLease is a lease with keys in several slots, which nobody else writes. They stay for the time
+// to live after each renewal, and go at one moment when the owner ends the lease.
+type heldLease struct {
+	*application
+	lease *lease.Lease
+	ttl   time.Duration
+	keys  []string
+	until time.Time // before which no key may expire
+}
+
+// holdLeases takes one lease after the other. It ends most of them, and lets the others expire.
+func (p *application) holdLeases() {
+	for n := 0; p.next(); n++ {
+		l := &heldLease{application: p, ttl: time.Duration(1000+p.random.IntN(2000)) * time.Millisecond}
+		if !l.grant(n) {
+			continue
+		}
+		for p.next() && p.random.IntN(8) > 0 && l.keepAlive() {
+			l.checkPresent()
+		}
+		if p.random.IntN(4) > 0 {
+			l.end()
+			continue
+		}
+		for p.next() && time.Now().Before(l.until) {
+			l.checkPresent()
+		}
+	}
+}
+
+// grant reports whether the lease has begun, and has all its keys.
+func (l *heldLease) grant(n int) bool {
+	var err error
+	l.until = time.Now().Add(l.leastLife(l.ttl))
+	l.lease, err = lease.Grant(context.Background(), l.client, l.ttl)
+	for i := 0; i < 3 && err == nil; i++ {
+		l.keys = append(l.keys, fmt.Sprintf("%sleased%d-%c", applicationPrefix, n, 'a'+(n+i)%26))
+		err = l.lease.Put(context.Background(), l.keys[i], []byte("x"))
+	}
+	l.checkError(err)
+	return err == nil
+}
+
+// keepAlive reports whether the lease goes on with all its keys.
+func (l *heldLease) keepAlive() bool {
+	began := time.Now()
+	err := l.lease.KeepAlive(context.Background())
+	var lost *lease.LostError
+	if errors.As(err, &lost) {
+		l.checkInTime(lost)
+		return false
+	}
+	l.checkError(err)
+	if err == nil {
+		l.until = began.Add(l.leastLife(l.ttl))
+	}
+	return !errors.Is(err, lease.ErrEnded)
+}
+
+// end ends the lease, and reads its keys meanwhile and afterwards.
+func (l *heldLease) end() {
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for range 3 {
+			if n, isKnown := l.present(); isKnown && n > 0 && n < len(l.keys) {
+				l.checkInTime(fmt.Errorf("only %d of its keys are there while it ends", n))
+			}
+		}
+	})
+	err := l.lease.End(context.Background())
+	reading.Wait()
+	l.checkError(err)
+	if n, isKnown := l.present(); err == nil && isKnown && n > 0 {
+		l.Broken(fmt.Errorf("the lease of %q has ended, and %d of its keys are there", l.keys, n))
+	}
+}
+
+// present returns how many of the keys there are at one moment.
+func (l *heldLease) present() (n int, isKnown bool) {
+	var reads wire.TransactionRequest
+	for _, key := range l.keys {
+		reads.Then = append(reads.Then, wire.BatchOperation{Op: "get", Key: []byte(key)})
+	}
+	reply, err := l.client.Transact(context.Background(), reads)
+	l.check(err)
+	for _, o := range reply.Results {
+		if o.Status == http.StatusOK {
+			n++
+		}
+	}
+	return n, err == nil && !reply.Replayed
+}
+
+func (l *heldLease) checkPresent() {
+	if n, isKnown := l.present(); isKnown && n < len(l.keys) {
+		l.checkInTime(fmt.Errorf("only %d of its keys are there", n))
+	}
+}
+
+func (l *heldLease) checkError(err error) {
+	if errors.Is(err, lease.ErrEnded) {
+		l.checkInTime(err)
+	} else {
+		l.check(err)
+	}
+}
+
+// checkInTime reports what was just seen, unless keys may have expired by now.
+func (l *heldLease) checkInTime(seen error) {
+	if left := time.Until(l.until); left > 0 {
+		l.Broken(fmt.Errorf("the lease of %q lives for %s more at least, but: %w", l.keys, left, seen))
+	}
+}

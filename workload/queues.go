@@ -1,0 +1,99 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/queue"
+)
+
+// jobs is shared by the workers of one queue. A job stays until it is done, and never comes back
+// afterwards. No two of its workers have the same token.
+type jobs struct {
+	mu   sync.Mutex
+	byID map[string]*job
+}
+
+// job is what the workers know of one job.
+type job struct {
+	tokens    map[uint64]bool // of its workers
+	mayBeDone bool            // a worker has begun to remove it
+	done      time.Time       // when one had removed it; zero: not yet
+}
+
+const queueName = "work"
+
+// work adds a job and takes one, in turn. It returns some jobs instead of doing them.
+func (j *jobs) work(p *application) {
+	q, err := queue.New(p.client, queueName, queue.Options{Visibility: 2 * time.Second})
+	if err != nil {
+		panic(err) // the name is valid
+	}
+	for p.next() {
+		added, err := q.Add(context.Background(), []byte("x"))
+		p.check(err)
+		for again := true; again && p.next(); {
+			again = j.takeOne(p, q)
+		}
+		if err == nil {
+			j.checkKept(p, added)
+		}
+	}
+}
+
+// takeOne reports whether it has taken a job and returned it.
+func (j *jobs) takeOne(p *application, q *queue.Queue) (isReturned bool) {
+	began := time.Now()
+	waiting, cancel := context.WithTimeout(p.ctx, 3*time.Second)
+	defer cancel()
+	taken, err := q.Take(waiting)
+	p.check(err)
+	if err != nil {
+		return false
+	}
+	isReturned = p.random.IntN(4) == 0
+	j.change(taken.ID, func(o *job) {
+		if !o.done.IsZero() && o.done.Before(began) {
+			p.Broken(fmt.Errorf("job %s was done, and has come back", taken.ID))
+		}
+		if o.tokens[taken.Token()] {
+			p.Broken(fmt.Errorf("two workers have got job %s with token %d", taken.ID, taken.Token()))
+		}
+		o.tokens[taken.Token()], o.mayBeDone = true, o.mayBeDone || !isReturned
+	})
+	if isReturned {
+		p.check(taken.Return(context.Background()))
+		j.checkKept(p, taken.ID)
+		return true
+	}
+	err = taken.Done(context.Background())
+	p.check(err)
+	if err == nil {
+		j.change(taken.ID, func(o *job) { o.done = time.Now() })
+	}
+	return false
+}
+
+// checkKept reports a job that is gone although nobody has done it.
+func (j *jobs) checkKept(p *application, id string) {
+	_, err := p.client.Get(context.Background(), "queue:"+queueName+":job:"+id)
+	p.check(err)
+	j.change(id, func(o *job) {
+		if errors.Is(err, client.ErrNotFound) && !o.mayBeDone {
+			p.Broken(fmt.Errorf("job %s is gone, and nobody has done it", id))
+		}
+	})
+}
+
+func (j *jobs) change(id string, f func(*job)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.byID[id] == nil {
+		j.byID[id] = &job{tokens: map[uint64]bool{}}
+	}
+	f(j.byID[id])
+}
