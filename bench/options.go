@@ -16,10 +16,10 @@ import (
 	"github.com/kvorum/kvorum/bench/report"
 )
 
-const allSystems = "etcd,kvorum,secure,wal,baseline,bare,log,http-log,redis"
+const allSystems = "etcd,kvorum,secure,wal,baseline,bare,log,http-log,store,redis"
 
 type options struct {
-	only, systems                 string
+	only, sides, systems          string
 	kvorum, baseline, etcd, redis string // programs
 	ceiling                       string
 	kvorumFlags                   string
@@ -34,6 +34,7 @@ func parseOptions(args []string) (*options, error) {
 	o, full := &options{}, report.FullSizes()
 	f := flag.NewFlagSet("bench", flag.ExitOnError)
 	f.StringVar(&o.only, "only", "", "`regexp` for the names of scenarios (default: all but keys-*)")
+	f.StringVar(&o.sides, "sides", "", "`regexp` for the names of sides, as in details.md (default: all)")
 	f.StringVar(&o.systems, "systems", allSystems, "which systems to measure")
 	f.BoolVar(&o.quick, "quick", false, "fewer scenarios, rounds and keys")
 	f.DurationVar(&o.duration, "duration", 0, "of one round (default 700ms, quick 500ms)")
@@ -84,18 +85,23 @@ func (o *options) selectScenarios() (selected []scenario, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("--only: %w", err)
 	}
+	sides, err := regexp.Compile(o.sides)
+	if err != nil {
+		return nil, fmt.Errorf("--sides: %w", err)
+	}
 	var names []string
 	for _, s := range o.scenarios() {
 		names = append(names, s.name)
 		s.sides = slices.DeleteFunc(s.sides, func(d side) bool {
-			return !slices.Contains(strings.Split(o.systems, ","), d.system) || (d.system == "baseline" && o.baseline == "")
+			return !slices.Contains(strings.Split(o.systems, ","), d.system) || !sides.MatchString(d.name()) ||
+				(d.system == "baseline" && o.baseline == "")
 		})
 		if len(s.sides) > 0 && only.MatchString(s.name) && (o.only != "" || !strings.HasPrefix(s.name, "keys-")) {
 			selected = append(selected, s)
 		}
 	}
 	if len(selected) == 0 {
-		return nil, fmt.Errorf("--only and --systems leave none of the scenarios %s", strings.Join(names, ", "))
+		return nil, fmt.Errorf("--only, --sides and --systems leave none of the scenarios %s", strings.Join(names, ", "))
 	}
 	return selected, nil
 }

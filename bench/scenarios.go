@@ -88,12 +88,12 @@ func (o *options) scenarios() []scenario {
 		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
 		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
 		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
-		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare")},
-		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare")},
-		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal")},
+		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare", "store")},
+		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare", "store")},
+		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal", "store")},
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
 		{"batch", inShortRounds, slices.Concat(
-			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log"))},
+			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log", "store"))},
 		o.shardScenario(64), o.shardScenario(256),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum", "bare"), reads.while(writersSaturate).on("kvorum", "etcd", "bare"))},
@@ -112,7 +112,8 @@ func (o *options) shardScenario(clients int) scenario {
 	three.shards = 3
 	forwarded := three.atAnyNode().as("forwarded")
 	return scenario{fmt.Sprint("shards-", clients), inShortRounds,
-		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"))}
+		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"),
+			three.on("store"), forwarded.on("store"))}
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all

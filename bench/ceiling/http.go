@@ -39,14 +39,23 @@ func (s *mapServer) get(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *mapServer) put(w http.ResponseWriter, r *http.Request) {
-	value := make([]byte, max(0, r.ContentLength))
-	if _, err := io.ReadFull(r.Body, value); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+	value, ok := readBody(w, r)
+	if !ok {
 		return
 	}
 	s.store(mux.Vars(r)["key"], value)
 	w.Header().Set("Kvorum-Outcome", "applied")
 	w.WriteHeader(http.StatusNoContent)
+}
+
+// readBody has replied with an error unless ok.
+func readBody(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
+	body = make([]byte, max(0, r.ContentLength))
+	_, err := io.ReadFull(r.Body, body)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	}
+	return body, err == nil
 }
 
 // fill loads the keys before a scenario. It is not measured.

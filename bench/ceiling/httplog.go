@@ -13,14 +13,10 @@ import (
 // serveLogByHTTP answers puts like kvorum, when their bodies are committed. It keeps no values.
 func serveLogByHTTP(listener net.Listener, waiting chan<- *record) error {
 	commit := func(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
-		body = make([]byte, max(0, r.ContentLength))
-		_, err := io.ReadFull(r.Body, body)
-		if err == nil {
-			committed := make(chan error, 1)
-			waiting <- &record{content: body, committed: committed}
-			err = <-committed
+		if body, ok = readBody(w, r); !ok {
+			return nil, false
 		}
-		if err != nil {
+		if err := submit(waiting, body); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return nil, false
 		}

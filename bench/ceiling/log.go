@@ -21,6 +21,7 @@ import (
 const (
 	entryBytes      = 256 << 10 // an entry of this size takes no more records
 	entriesInFlight = 2
+	trailingEntries = 256 // stay in the log after a snapshot
 )
 
 // frontEnd serves clients, and passes their records on.
@@ -31,7 +32,10 @@ func serveLogs(folder string, node int, groups []string, serve frontEnd) error {
 	failed := make(chan error)
 	for group, list := range groups {
 		addresses := strings.Split(list, ",")
-		member, err := startMember(filepath.Join(folder, fmt.Sprint(group, ".db")), addresses[1:], node, group == node)
+		config := memberConfig(addresses[1+node], group == node)
+		// The log is cut often, since new pages of a file are slower to write than reused ones.
+		config.SnapshotInterval, config.SnapshotThreshold = time.Second, trailingEntries
+		member, err := startMember(config, filepath.Join(folder, fmt.Sprint(group, ".db")), addresses[1:], emptyState{}, raft.NewInmemSnapshotStore())
 		if err != nil {
 			return err
 		}
@@ -42,16 +46,18 @@ func serveLogs(folder string, node int, groups []string, serve frontEnd) error {
 	return <-failed
 }
 
-func startMember(file string, peers []string, node int, leads bool) (*raft.Raft, error) {
+func memberConfig(address string, leads bool) *raft.Config {
 	config := raft.DefaultConfig()
-	config.LocalID, config.LogLevel = raft.ServerID(peers[node]), "warn"
+	config.LocalID, config.LogLevel, config.TrailingLogs = raft.ServerID(address), "warn", trailingEntries
 	config.BatchApplyCh, config.CommitTimeout, config.LeaderLeaseTimeout = true, 100*time.Millisecond, time.Second
-	// The log is cut often, since new pages of a file are slower to write than reused ones.
-	config.SnapshotInterval, config.SnapshotThreshold, config.TrailingLogs = time.Second, 256, 256
 	if !leads {
 		config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
 	}
-	transport, err := raft.NewTCPTransport(peers[node], nil, 3, 5*time.Second, os.Stderr)
+	return config
+}
+
+func startMember(config *raft.Config, file string, peers []string, state raft.FSM, snapshots raft.SnapshotStore) (*raft.Raft, error) {
+	transport, err := raft.NewTCPTransport(string(config.LocalID), nil, 3, 5*time.Second, os.Stderr)
 	if err != nil {
 		return nil, err
 	}
@@ -67,11 +73,10 @@ func startMember(file string, peers []string, node int, leads bool) (*raft.Raft,
 	for _, peer := range peers {
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(peer), Address: raft.ServerAddress(peer)})
 	}
-	snapshots := raft.NewInmemSnapshotStore()
 	if err := raft.BootstrapCluster(config, cache, store, snapshots, transport, members); err != nil {
 		return nil, err
 	}
-	return raft.NewRaft(config, emptyState{}, cache, store, snapshots, transport)
+	return raft.NewRaft(config, state, cache, store, snapshots, transport)
 }
 
 // record is one request of a client.
@@ -80,15 +85,26 @@ type record struct {
 	committed chan error
 }
 
-// lead listens only once the member is elected: that tells bench that the group is ready.
-func lead(member *raft.Raft, address string, serve frontEnd) error {
+// submit passes a record on, and waits until it is committed.
+func submit(waiting chan<- *record, content []byte) error {
+	committed := make(chan error, 1)
+	waiting <- &record{content: content, committed: committed}
+	return <-committed
+}
+
+func awaitElection(member *raft.Raft) {
 	for !<-member.LeaderCh() {
 	}
+}
+
+// lead listens only once the member is elected: that tells bench that the group is ready.
+func lead(member *raft.Raft, address string, serve frontEnd) error {
+	awaitElection(member)
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
 	}
-	waiting := make(chan *record, 1<<14)
+	waiting := make(chan *record, maxWaiting)
 	go commitInGroups(member, waiting)
 	return serve(listener, waiting)
 }

@@ -4,9 +4,10 @@
 //	ceiling http ADDRESS
 //	ceiling log FOLDER NODE GROUP...
 //	ceiling http-log FOLDER NODE GROUP...
+//	ceiling store FOLDER NODE ADDRESSES STREAMS GROUP...
 //
 // NODE is 0, 1 or 2. A GROUP is four addresses with commas between: one for clients, then those of
-// the three nodes.
+// the three nodes. For store, ADDRESSES, STREAMS and each GROUP have one address for each node.
 package main
 
 import (
@@ -14,6 +15,7 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"strings"
 )
 
 func main() { log.Fatal(run(os.Args[1:])) }
@@ -32,6 +34,12 @@ func run(args []string) error {
 			serve = serveLogByHTTP
 		}
 		return serveLogs(args[1], node, args[3:], serve)
+	case len(args) >= 6 && args[0] == "store":
+		node, err := strconv.Atoi(args[2])
+		if err != nil {
+			return err
+		}
+		return serveStore(args[1], node, strings.Split(args[3], ","), strings.Split(args[4], ","), args[5:])
 	}
-	return errors.New("usage: ceiling http ADDRESS, or ceiling log|http-log FOLDER NODE GROUP [GROUP GROUP]")
+	return errors.New("bench starts this program: see 'go doc ./ceiling' for its arguments")
 }

@@ -107,6 +107,27 @@ func bareLog(program, command string, groups int, open driver.Open) System {
 	}
 }
 
+// BareStore is three processes of the program ceiling that keep values, with 1 to 3 Raft groups.
+func BareStore(program string, groups int) System {
+	return func(_ context.Context, c *Cluster) error {
+		addresses := freeAddresses(replicas)
+		var lists []string // the streams, then each group
+		for range 1 + groups {
+			lists = append(lists, strings.Join(freeAddresses(replicas), ","))
+		}
+		for i, address := range addresses {
+			folder := filepath.Join(c.folder, fmt.Sprint("n", i))
+			if err := os.Mkdir(folder, 0o700); err != nil {
+				return err
+			}
+			c.add(address, append([]string{program, "store", folder, strconv.Itoa(i), strings.Join(addresses, ",")}, lists...)...)
+		}
+		c.servesAt(driver.HTTP, addresses[:groups]...)
+		c.Library = driver.Packing
+		return nil
+	}
+}
+
 // servesAt is for systems whose leaders never change, and which are ready once they listen.
 func (c *Cluster) servesAt(open driver.Open, addresses ...string) {
 	c.Direct = open

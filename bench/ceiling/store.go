@@ -1,0 +1,144 @@
+package main
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/gorilla/mux"
+	"github.com/hashicorp/raft"
+)
+
+// storeServer does the least that a replicated store of these libraries must do: each replica keeps
+// the values in a map, a get waits for a second replica, and a put is passed on to its leader. It
+// has no order of keys, no revisions and no limits, and checks no request.
+type storeServer struct {
+	shards []*storeShard
+	reads  chan *record
+}
+
+type storeShard struct {
+	state   *mapState
+	waiting chan<- *record // for the log, or for the stream to the leader
+	leader  http.Handler   // nil: this node
+}
+
+// serveStore runs one node. Node n leads group n. Each node has an address for clients, and one
+// for streams.
+func serveStore(folder string, node int, addresses, streams, groups []string) error {
+	peers, err := net.Listen("tcp", streams[node])
+	if err != nil {
+		return err
+	}
+	own := make(chan *record, maxWaiting)
+	go serveStreams(peers, own)
+	s := &storeServer{reads: make(chan *record, maxWaiting)}
+	go confirmInRounds(s.reads, openStream(streams[(node+1)%len(streams)]))
+	var led *raft.Raft
+	for group, list := range groups {
+		shard := &storeShard{state: newMapState(), waiting: own}
+		member, err := shard.state.startMember(filepath.Join(folder, fmt.Sprint(group)), strings.Split(list, ","), node, group == node)
+		if err != nil {
+			return err
+		}
+		if group == node {
+			led = member
+		} else {
+			shard.waiting = openStream(streams[group])
+			shard.leader = httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addresses[group]})
+		}
+		s.shards = append(s.shards, shard)
+	}
+	if led != nil {
+		awaitElection(led)
+		go commitInGroups(led, own)
+	}
+	router := mux.NewRouter()
+	router.HandleFunc("/v1/kv/{key}", s.get).Methods(http.MethodGet)
+	router.HandleFunc("/v1/kv/{key}", s.put).Methods(http.MethodPut)
+	router.HandleFunc("/v1/batch", s.batch).Methods(http.MethodPost)
+	return http.ListenAndServe(addresses[node], router)
+}
+
+// confirmInRounds lets all gets that wait share one message to one other replica. A linearizable
+// read that trusts no clock needs at least this.
+func confirmInRounds(reads chan *record, other chan<- *record) {
+	for first := range reads {
+		round := []*record{first}
+		for runtime.Gosched(); len(reads) > 0; runtime.Gosched() {
+			for len(reads) > 0 {
+				round = append(round, <-reads)
+			}
+		}
+		err := submit(other, nil)
+		for _, r := range round {
+			r.committed <- err
+		}
+	}
+}
+
+func (s *storeServer) shardOf(key []byte) *storeShard {
+	return s.shards[int(key[len(key)-1])%len(s.shards)]
+}
+
+func (s *storeServer) get(w http.ResponseWriter, r *http.Request) {
+	key := mux.Vars(r)["key"]
+	shard := s.shardOf([]byte(key))
+	if shard.leader != nil { // not measured: the generator checks its puts
+		shard.leader.ServeHTTP(w, r)
+		return
+	}
+	exitOn(submit(s.reads, nil))
+	value, found := shard.state.get(key)
+	if !found {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Kvorum-Outcome", "applied")
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_, _ = io.WriteString(w, value)
+}
+
+func (s *storeServer) put(w http.ResponseWriter, r *http.Request) {
+	key := []byte(mux.Vars(r)["key"])
+	if value, ok := readBody(w, r); ok {
+		exitOn(submit(s.shardOf(key).waiting, appendPair(nil, key, value)))
+		w.Header().Set("Kvorum-Outcome", "applied")
+	}
+}
+
+// batch understands only the lines that the generator sends.
+func (s *storeServer) batch(w http.ResponseWriter, r *http.Request) {
+	body, ok := readBody(w, r)
+	if !ok {
+		return
+	}
+	records, count := map[*storeShard][]byte{}, 0
+	for line := range bytes.Lines(body) {
+		key, value, _ := bytes.Cut(line[len(`{"op":"put","key":"`):len(line)-len("\"}\n")], []byte(`","value":"`))
+		shard := s.shardOf(key)
+		if records[shard] == nil {
+			records[shard] = make([]byte, 0, len(body))
+		}
+		records[shard] = appendPair(records[shard], key, value)
+		count++
+	}
+	for shard, content := range records {
+		exitOn(submit(shard.waiting, content))
+	}
+	_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", count))
+}
+
+func appendPair(to, key, value []byte) []byte {
+	to = binary.BigEndian.AppendUint16(to, uint16(len(key)))
+	to = binary.BigEndian.AppendUint16(to, uint16(len(value)))
+	return append(append(to, key...), value...)
+}
