@@ -48,7 +48,7 @@ var memberCalls = []memberCall{
 	{"POST", wire.PathNewReplica, `{"shard":#,"configuration":#,"members":[` + someMember + `,` + someMember + `]}`},
 	{"POST", wire.PathNewReplica, `{"shard":#,"parent":#}`},
 	{"POST", "/v1/node/cluster", `{"created":!,"plan":{"id":"$","shard_count":#,"slot_function":"hash","nodes":[{"name":"$","disk":"$"}],"shards":[["$"]]},"table":{"version":#,"slots":[#]}}`},
-	{"POST", replica.PathWrites, `[{"d":!,"k":"^","v":"^","c":#,"r":#,"i":"$"}]`},
+	{"POST", replica.PathWrites, "\x00\x07\x00\x00\x00\x01\x00b1"},
 	{"POST", replica.PathBatch, `{"op":"put","key":"$","value":"$","ttl_ms":#}` + "\n" + `{"op":"restore","key":"$","value":"","revision":#,"slot_revision":#}`},
 	{"POST", replica.PathPack, `{"op":"increment","key":"$","by":#}` + "\n" + `{"op":"get","key":"$"}`},
 	{"POST", replica.PathTransaction + "?waits", ""}, // see transactionStep

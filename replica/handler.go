@@ -28,7 +28,7 @@ const (
 func (r *Replica) routes() http.Handler {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
 	m.MatcherFunc(httpapi.KeyRoute).HandlerFunc(r.serveKey)
-	m.Path(PathWrites).Handler(r.writesHandler())
+	m.Path(PathWrites).HandlerFunc(r.serveWrites)
 	m.Path(PathRows).Handler(r.serve("rows", http.MethodGet, r.serveRows))
 	m.Path(PathBatch).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.Path(PathPack).Handler(r.serve("batch", http.MethodPost, r.serveBatch))

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"bufio"
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -10,46 +12,22 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// PathWrites takes the writes of several clients, which a router forwards in one request: a JSON
-// list of ForwardedWrite. The reply is a list of ForwardedResult, in the same order.
-const PathWrites = "/v1/shard/writes"
+// PathWrites takes the writes that a router forwards. The request is a stream of ForwardedWrite.
+// The reply begins at once, and is a stream of ForwardedResult in the same order.
+const PathWrites = "/v1/shard/write-stream"
 
-// ForwardedWrite is a put or a delete. Its names in JSON are short, as decoding takes most of the
-// time.
-type ForwardedWrite struct {
-	Delete         bool            `json:"d,omitempty"`
-	Key            []byte          `json:"k"`
-	Value          []byte          `json:"v,omitempty"`
-	Condition      store.Condition `json:"c,omitempty"`
-	Revision       store.Revision  `json:"r,omitempty"`
-	IdempotencyKey string          `json:"i,omitempty"`
-}
+const (
+	// WriteStreamIdle is how long a router keeps a stream without writes. A replica waits
+	// longer: a write that is on its way when it closes the stream would be unknown.
+	WriteStreamIdle = 10 * time.Second
+	// maxUnanswered writes of a stream are under way at most. The next ones are not read yet.
+	maxUnanswered = 4096
+)
 
-// ForwardedWriteOf returns a request as PathWrites takes it. ok is false for all other requests.
-func ForwardedWriteOf(req *httpapi.Request) (w ForwardedWrite, ok bool) {
-	w = ForwardedWrite{req.Operation == httpapi.Delete, req.Key, req.Value, req.Condition, req.Revision, req.IdempotencyKey}
-	return w, (w.Delete || req.Operation == httpapi.Put) && !req.NeedsRead && req.TTL == 0
-}
-
-// EncodedBytes is an upper bound of the write's size in JSON.
-func (w *ForwardedWrite) EncodedBytes() int {
-	return (len(w.Key)+len(w.Value))*4/3 + 6*len(w.IdempotencyKey) + 80
-}
-
-// ForwardedResult says what became of one ForwardedWrite.
-type ForwardedResult struct {
-	// SendAlone proves that the write was not applied. It needs a request of its own, because it
-	// would make the others wait, or because it is refused and the reply must say why.
-	SendAlone bool        `json:"alone,omitempty"`
-	Err       *wire.Error `json:"error,omitempty"`
-
-	// Without one of those: the result of the state machine.
-	Code     store.Code     `json:"c"`
-	Revision store.Revision `json:"r,omitempty"`
-	Replayed bool           `json:"p,omitempty"`
-	Epoch    store.Epoch    `json:"e"`
-	Term     uint64         `json:"t"`
-	Index    uint64         `json:"i"`
+// streamedWrite is a write of a stream that waits for its result.
+type streamedWrite struct {
+	proposal *controller.Proposal // nil: it was not started
+	arrived  time.Duration        // since the stream began
 }
 
 // Reply is what the replica of this shard and node would have replied to the request alone.
@@ -59,20 +37,68 @@ func (f *ForwardedResult) Reply(req *httpapi.Request, node string, shard uint32)
 	return reply
 }
 
-func (r *Replica) writesHandler() http.Handler {
-	return posted(r, "writes", func(ctx context.Context, writes []ForwardedWrite) (any, error) {
-		proposals := make([]*controller.Proposal, len(writes))
-		for i := range writes {
-			if command, valid := r.forwardedCommand(&writes[i]); valid && !r.controller.NoEffect(&command) {
-				proposals[i] = r.controller.Start(command)
-			}
+// serveWrites starts the writes of a stream. A second goroutine sends their results.
+func (r *Replica) serveWrites(w http.ResponseWriter, req *http.Request) {
+	control, began := http.NewResponseController(w), time.Now()
+	err := httpapi.Allow(w, req, http.MethodPost)
+	if err == nil {
+		err = control.EnableFullDuplex()
+	}
+	if err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
+	started, answered := make(chan streamedWrite, maxUnanswered), make(chan struct{})
+	go func() {
+		defer close(answered)
+		r.answerWrites(req.Context(), w, began, started)
+	}()
+	defer func() {
+		close(started)
+		<-answered
+	}()
+	for frames, extended := bufio.NewReaderSize(req.Body, FrameReaderBytes), (time.Time{}); ; {
+		if time.Since(extended) > time.Second {
+			extended = time.Now()
+			_ = control.SetReadDeadline(extended.Add(2*WriteStreamIdle + r.opt.RequestTimeout)) // else the read fails
 		}
-		results := make([]ForwardedResult, len(writes))
-		for i, proposal := range proposals {
-			results[i] = r.awaitForwarded(ctx, proposal)
+		write, err := ReadForwardedWrite(frames)
+		if err != nil {
+			return // the router takes all writes without a result as unknown
 		}
-		return results, nil
-	})
+		next := streamedWrite{arrived: time.Since(began)}
+		if command, valid := r.forwardedCommand(&write); valid && !r.controller.NoEffect(&command) {
+			next.proposal = r.controller.Start(command)
+		}
+		started <- next
+	}
+}
+
+// answerWrites sends what it has before it waits, so that the results of one log entry share a
+// packet. If the connection fails, ctx ends.
+func (r *Replica) answerWrites(ctx context.Context, w http.ResponseWriter, began time.Time, started <-chan streamedWrite) {
+	control := http.NewResponseController(w)
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_ = control.Flush()
+	var frame []byte
+	for write := range started {
+		var result ForwardedResult
+		arrived := began.Add(write.arrived)
+		if write.proposal == nil || write.proposal.HasEnded() {
+			result = r.awaitForwarded(ctx, write.proposal)
+		} else {
+			_ = control.Flush()
+			bounded, cancel := context.WithDeadline(ctx, arrived.Add(r.opt.RequestTimeout))
+			result = r.awaitForwarded(bounded, write.proposal)
+			cancel()
+		}
+		frame = result.AppendFrame(frame[:0])
+		_, _ = w.Write(frame)
+		if len(started) == 0 {
+			_ = control.Flush()
+		}
+		r.countForwarded(&result, arrived)
+	}
 }
 
 // forwardedCommand checks a write. An invalid command in the log would stop all replicas.
@@ -108,5 +134,15 @@ func (r *Replica) awaitForwarded(ctx context.Context, proposal *controller.Propo
 		SendAlone: result.Code == store.Locked,
 		Code:      result.Code, Revision: result.Revision, Replayed: result.Replayed,
 		Epoch: receipt.Epoch, Term: receipt.Term, Index: receipt.Index,
+	}
+}
+
+// countForwarded leaves out a write that will come again alone.
+func (r *Replica) countForwarded(result *ForwardedResult, arrived time.Time) {
+	switch {
+	case result.Err != nil:
+		r.metrics.observe("writes", string(result.Err.Outcome()), string(result.Err.Code), arrived)
+	case !result.SendAlone:
+		r.metrics.observe("writes", string(wire.Applied), "ok", arrived)
 	}
 }

@@ -1,6 +1,7 @@
 package shardrouter_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -138,36 +139,44 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 	case other != nil:
 		other(w, r)
 	case r.URL.Path == replica.PathWrites:
-		n.handleWrites(w, r)
+		answerStream(n.answerWrite)(w, r)
 	default:
 		refuse(wire.CodeNotReady, "")(w, r)
 	}
 }
 
-// handleWrites answers each write of a group as the node would answer it alone.
-func (n *fakeNode) handleWrites(w http.ResponseWriter, r *http.Request) {
-	var writes []replica.ForwardedWrite
-	_ = json.NewDecoder(r.Body).Decode(&writes)
-	results := make([]replica.ForwardedResult, len(writes))
-	for i, write := range writes {
-		method, code := "PUT", store.Replaced
-		if write.Delete {
-			method, code = "DELETE", store.Deleted
-		}
-		alone := httptest.NewRequestWithContext(r.Context(), method, keyPath(string(write.Key)), bytes.NewReader(write.Value))
-		alone.Header = r.Header
-		answer := httptest.NewRecorder()
-		n.handle(answer, alone)
-		h := answer.Header()
-		w.Header()["Connection"] = h["Connection"]
-		epoch, _ := strconv.Atoi(h.Get(wire.HeaderEpoch))
-		results[i] = replica.ForwardedResult{Code: code, Revision: 3, Epoch: store.Epoch(epoch), Term: 1, Index: 7}
-		if p := (wire.Problem{}); json.Unmarshal(answer.Body.Bytes(), &p) == nil {
-			movedTo, _ := strconv.Atoi(h.Get(wire.HeaderMovedTo))
-			results[i].Err = &wire.Error{Code: p.Code, Detail: p.Detail, Leader: h.Get(wire.HeaderLeader), MovedTo: uint32(movedTo)}
+// answerStream makes a handler of replica.PathWrites. answer returns the frame of a result.
+func answerStream(answer func(*http.Request, replica.ForwardedWrite) []byte) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		control, frames := http.NewResponseController(w), bufio.NewReaderSize(r.Body, replica.FrameReaderBytes)
+		for _ = control.EnableFullDuplex(); control.Flush() == nil; {
+			write, err := replica.ReadForwardedWrite(frames)
+			if err != nil {
+				return
+			}
+			_, _ = w.Write(answer(r, write))
 		}
 	}
-	_ = json.NewEncoder(w).Encode(results)
+}
+
+// answerWrite answers a write of a stream as the node would answer it alone.
+func (n *fakeNode) answerWrite(r *http.Request, write replica.ForwardedWrite) []byte {
+	method, code := "PUT", store.Replaced
+	if write.Delete {
+		method, code = "DELETE", store.Deleted
+	}
+	alone := httptest.NewRequestWithContext(r.Context(), method, keyPath(string(write.Key)), bytes.NewReader(write.Value))
+	alone.Header = r.Header
+	answer := httptest.NewRecorder()
+	n.handle(answer, alone)
+	h := answer.Header()
+	epoch, _ := strconv.Atoi(h.Get(wire.HeaderEpoch))
+	result := replica.ForwardedResult{Code: code, Revision: 3, Epoch: store.Epoch(epoch), Term: 1, Index: 7}
+	if p := (wire.Problem{}); json.Unmarshal(answer.Body.Bytes(), &p) == nil {
+		movedTo, _ := strconv.Atoi(h.Get(wire.HeaderMovedTo))
+		result.Err = &wire.Error{Code: p.Code, Detail: p.Detail, Leader: h.Get(wire.HeaderLeader), MovedTo: uint32(movedTo)}
+	}
+	return result.AppendFrame(nil)
 }
 
 // ownedSlots are the slots of a shard; without a table there is one shard.

@@ -1,9 +1,9 @@
 package shardrouter_test
 
 import (
+	"bufio"
+	"bytes"
 	"context"
-	"encoding/json"
-	"io"
 	"net/http"
 	"testing"
 	"time"
@@ -14,9 +14,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-func TestInvalidWritesOfAGroupDoNotReachTheLog(t *testing.T) {
+func TestInvalidWritesOfAStreamDoNotReachTheLog(t *testing.T) {
 	c := sharedCluster(t)
-	key := []byte("grouped-a")
+	key := []byte("streamed-a")
 	writes := []replica.ForwardedWrite{
 		{Key: key, Value: []byte("valid")},
 		{},
@@ -26,15 +26,14 @@ func TestInvalidWritesOfAGroupDoNotReachTheLog(t *testing.T) {
 		{Key: key, Revision: 1},
 		{Key: key, IdempotencyKey: "\x00"},
 	}
-	body, _ := json.Marshal(writes)
-	r := askPeer(t, c.leader(t, 'a'%3), "POST", replica.PathWrites, body)
-	var results []replica.ForwardedResult
-	if err := json.Unmarshal(r.body, &results); err != nil || len(results) != len(writes) {
-		t.Fatalf("%s: %v", r.body, err)
+	var body []byte
+	for _, write := range writes {
+		body = write.AppendFrame(body)
 	}
-	for i, result := range results {
-		if result.SendAlone != (i > 0) {
-			t.Errorf("write %d: %+v", i, result)
+	results := bufio.NewReader(bytes.NewReader(askPeer(t, c.leader(t, 'a'%3), "POST", replica.PathWrites, body).body))
+	for i := range writes {
+		if result, err := replica.ReadForwardedResult(results); err != nil || result.SendAlone != (i > 0) {
+			t.Errorf("write %d: %+v, %v", i, result, err)
 		}
 	}
 	if got := c.get(t, c.front(), string(key)); string(got.body) != "valid" {
@@ -65,10 +64,11 @@ func testForwardedWriteEndsWithItsClient(t *testing.T) {
 	defer disconnect()
 	n, ended := f.nodes[0], make(chan struct{})
 	n.set(func() {
-		n.other = map[string]http.HandlerFunc{replica.PathWrites: func(_ http.ResponseWriter, r *http.Request) {
-			_, _ = io.Copy(io.Discard, r.Body)
-			disconnect()
-			<-r.Context().Done()
+		n.other = map[string]http.HandlerFunc{replica.PathWrites: func(w http.ResponseWriter, r *http.Request) {
+			answerStream(func(*http.Request, replica.ForwardedWrite) []byte {
+				disconnect()
+				return nil
+			})(w, r)
 			close(ended)
 		}}
 	})
@@ -81,38 +81,40 @@ func testForwardedWriteEndsWithItsClient(t *testing.T) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(20 * time.Second):
+	case <-time.After(replica.WriteStreamIdle / 2):
 		t.Error("the request to the leader goes on")
 	}
 }
 
-func TestWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt(t *testing.T) {
-	memnet.Test(t, testWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt)
+func TestWriteIsSentAloneOnlyIfItsStreamDidNotApplyIt(t *testing.T) {
+	memnet.Test(t, testWriteIsSentAloneOnlyIfItsStreamDidNotApplyIt)
 }
 
-func testWriteIsSentAloneOnlyIfItsGroupDidNotApplyIt(t *testing.T) {
-	answer := func(text string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(text)) }
+func testWriteIsSentAloneOnlyIfItsStreamDidNotApplyIt(t *testing.T) {
+	answer := func(frame []byte) http.HandlerFunc {
+		return answerStream(func(*http.Request, replica.ForwardedWrite) []byte { return frame })
 	}
+	alone := (&replica.ForwardedResult{SendAlone: true}).AppendFrame(nil)
+	cut := answerStream(func(*http.Request, replica.ForwardedWrite) []byte { panic(http.ErrAbortHandler) })
 	for name, c := range map[string]struct {
-		group     http.HandlerFunc
+		stream    http.HandlerFunc
 		cutsAlone bool
 		alone     int64
 		outcome   wire.Outcome
 	}{
 		"older release":       {refuse(wire.CodeNoSuchPath, ""), false, 1, wire.Applied},
-		"asked for":           {answer(`[{"alone":true}]`), false, 1, wire.Applied},
-		"asked for, and lost": {answer(`[{"alone":true}]`), true, 1, wire.Unknown},
-		"too few results":     {answer(`[]`), false, 0, wire.Unknown},
-		"cut reply":           {answer(`[{"alone":true`), false, 0, wire.Unknown},
-		"unknown error":       {answer(`[{"error":{"Code":"new"}}]`), false, 0, wire.Unknown},
-		"unknown result":      {answer(`[{"c":250}]`), false, 0, wire.Unknown},
+		"asked for":           {answer(alone), false, 1, wire.Applied},
+		"asked for, and lost": {answer(alone), true, 1, wire.Unknown},
+		"malformed result":    {answer([]byte{0, 1, 9}), false, 0, wire.Unknown},
+		"cut reply":           {cut, false, 0, wire.Unknown},
+		"unknown error":       {answer((&replica.ForwardedResult{Err: wire.Errorf("new", "")}).AppendFrame(nil)), false, 0, wire.Unknown},
+		"unknown result":      {answer((&replica.ForwardedResult{Code: 250}).AppendFrame(nil)), false, 0, wire.Unknown},
 	} {
 		f := newFakeCluster(t, 1, patientRouter)
 		f.lead(0)
 		n := f.nodes[0]
 		n.set(func() {
-			n.key, n.other = n.accept, map[string]http.HandlerFunc{replica.PathWrites: c.group}
+			n.key, n.other = n.accept, map[string]http.HandlerFunc{replica.PathWrites: c.stream}
 			if c.cutsAlone {
 				n.key = cutConnection
 			}

@@ -2,6 +2,7 @@ package shardrouter
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -94,8 +95,8 @@ func (k *keyRequest) attempt(ctx context.Context, to target) error {
 	if to.local != nil {
 		return k.answerLocally(ctx, to.local)
 	}
-	if write, ok := replica.ForwardedWriteOf(k.req); ok && write.EncodedBytes() <= largestGroupedWrite {
-		return k.forwardInGroup(ctx, to, write)
+	if write, ok := replica.ForwardedWriteOf(k.req); ok {
+		return k.forwardInStream(ctx, to, write)
 	}
 	return k.forward(ctx, to)
 }
@@ -115,6 +116,22 @@ func (k *keyRequest) answer(reply *httpapi.Reply) {
 	k.router.metrics.countKey(k.req.Operation, reply.Outcome, reply.Code, k.start)
 	reply.Receipt.Fingerprint = k.router.routing().fingerprint
 	reply.Write(k.w, k.req)
+}
+
+// forwardInStream is forward for a write that can share a request with others.
+func (k *keyRequest) forwardInStream(ctx context.Context, to target, write replica.ForwardedWrite) error {
+	result, err := k.router.streams.forward(ctx, to, write)
+	isOlderRelease := errors.Is(err, &wire.Error{Code: wire.CodeNoSuchPath})
+	if isOlderRelease || err == nil && result.SendAlone {
+		return k.forward(ctx, to)
+	}
+	k.router.metrics.countForward(err)
+	if err != nil {
+		return err
+	}
+	k.router.noteEpoch(uint64(result.Epoch))
+	k.answer(result.Reply(k.req, to.node, to.shard))
+	return nil
 }
 
 // forward sends the request to another node, and its reply to the client unless it is a refusal.

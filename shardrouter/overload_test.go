@@ -122,9 +122,9 @@ func testRequestsBeyondTheLimitsAreRefused(t *testing.T) {
 		}
 	})
 	done := make(chan reply, 2)
-	for range 2 {
+	for range 2 { // with a ttl each has its own request: the fake takes the writes of a stream in turn
 		go func() {
-			r, _ := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: []byte("v")})
+			r, _ := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x?ttl=1h", body: []byte("v")})
 			done <- r
 		}()
 		<-arrived

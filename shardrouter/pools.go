@@ -13,6 +13,7 @@ const (
 	poolOfRequests pool = iota
 	poolOfRows          // listings and backups
 	poolOfWatches
+	poolOfWrites // streams of forwarded writes
 	poolCount
 )
 

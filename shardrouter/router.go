@@ -131,7 +131,7 @@ type Router struct {
 	metrics    *metrics
 	transports [poolCount]*http.Transport
 	watches    remoteWatches
-	groups     forwardGroups
+	streams    writeStreams
 	directory
 	auth         authentication
 	clusterID    atomic.Pointer[string] // see SetCluster
@@ -168,7 +168,7 @@ func New(cfg Config) *Router {
 	r.auth.init(cfg.Access)
 	r.leaders.init()
 	r.unresponsive.init()
-	r.groups.send, r.groups.queues = r.sendWrites, map[target]*forwardQueue{}
+	r.streams.open = r.openWriteStream
 	first := newTransport(r.identity, cfg.Security, cfg.Dial)
 	for pool := range r.transports {
 		r.transports[pool] = first.Clone() // all share its limit of handshakes

@@ -40,6 +40,7 @@ func (r *Router) Run(ctx context.Context) error {
 		running.Go(func() { r.keepTimingFindings(ctx) })
 	}
 	running.Wait()
+	r.streams.close()
 	for _, transport := range r.transports {
 		transport.CloseIdleConnections()
 	}

@@ -79,6 +79,9 @@ func (p *Proposal) Wait(ctx context.Context) (Applied, error) {
 	return p.ended()
 }
 
+// HasEnded reports whether Wait would return at once.
+func (p *Proposal) HasEnded() bool { return len(p.done) > 0 }
+
 // ended returns the result of a proposal that has one.
 func (p *Proposal) ended() (Applied, error) {
 	applied, err := p.applied, p.err
