@@ -247,7 +247,8 @@ func (n *fakeNode) accept(w http.ResponseWriter, r *http.Request) {
 }
 
 // acceptOnce accepts and closes the connection. Otherwise the next request might be sent on it
-// before its end is seen, and its outcome would be unknown.
+// before its end is seen, and its outcome would be unknown. It cannot close a stream: send it a put
+// with a ttl.
 func (n *fakeNode) acceptOnce(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	n.accept(w, r)

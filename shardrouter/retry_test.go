@@ -158,7 +158,7 @@ func testWriteWaitsForNextLeader(t *testing.T) {
 		f.nodes[0].key = f.nodes[0].acceptOnce
 	})
 	f.nodes[1].set(func() { f.nodes[1].key = f.nodes[1].accept })
-	wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), 200, wire.Applied)
+	wantStatus(t, f.do(t, "PUT", "/v1/kv/x?ttl=1h", nil), 200, wire.Applied)
 	f.nodes[0].stop()
 	f.nodes[1].afterStatuses(5, func() {
 		f.nodes[1].set(func() { f.nodes[1].role, f.nodes[1].term = "leader", 2 })
@@ -250,7 +250,7 @@ func testRequestsToUnreachableShardAreNotApplied(t *testing.T) {
 	f := newFakeCluster(t, 3, nil)
 	f.lead(0)
 	f.nodes[0].set(func() { f.nodes[0].key = f.nodes[0].acceptOnce })
-	wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), 200, wire.Applied)
+	wantStatus(t, f.do(t, "PUT", "/v1/kv/x?ttl=1h", nil), 200, wire.Applied)
 	for _, n := range f.nodes {
 		n.stop()
 	}
