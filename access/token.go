@@ -52,7 +52,10 @@ func IsOfCluster(token string) bool { return TokenID(token) == clusterID }
 // Matches reports whether hash is that of the token. The time that it takes says nothing about
 // either.
 func Matches(token, hash string) bool {
-	return subtle.ConstantTimeCompare([]byte(HashToken(token)), []byte(hash)) == 1
+	// HashToken without allocations, as this runs for each request.
+	var text [128]byte
+	sum := sha256.Sum256(append(text[:0], token...))
+	return subtle.ConstantTimeCompare(hex.AppendEncode(text[:0], sum[:]), []byte(hash)) == 1
 }
 
 // TokenOf reads the token of a request: that of bearer authentication (RFC 6750), or the password

@@ -123,8 +123,8 @@ func (o *options) overloadScenario() scenario {
 	for _, clients := range []int{o.sizes.ManyClients / 12, o.sizes.ManyClients / 3} {
 		sides = append(sides, o.side(load.Put, clients).atAnyNode().as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
 	}
-	few, many := o.side(load.Put, o.sizes.ManyClients/12).as("few"), o.side(load.Put, o.sizes.ManyClients)
-	return scenario{"overload", inLongRounds, slices.Concat(sides, many.atAnyNode().on("kvorum", "etcd"), few.on("http-log"), many.on("http-log"))}
+	many := o.side(load.Put, o.sizes.ManyClients).atAnyNode()
+	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd", "store"))}
 }
 
 func (o *options) keyScenario(exponent int) scenario {
