@@ -169,6 +169,9 @@ type Controller struct {
 	draining       atomic.Bool // not ready any more, still serving
 	closing        atomic.Bool // writes are refused
 
+	// the last member that has refused this node for its disk
+	diskRefusedBy atomic.Pointer[string]
+
 	failure struct {
 		sync.Mutex
 		err error

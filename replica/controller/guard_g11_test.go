@@ -54,7 +54,8 @@ func testG11WipedNodeIsRefused(t *testing.T) {
 	s.mustPut("k", "the others go on")
 }
 
-// TestG11WipedNodeIsRefusedByAnyone: also by a member that has never met it.
+// TestG11WipedNodeIsRefusedByAnyone: also by a member that has never met it. As one member may be
+// faulty, only the second refusal ends the node.
 func TestG11WipedNodeIsRefusedByAnyone(t *testing.T) {
 	memnet.Test(t, testG11WipedNodeIsRefusedByAnyone)
 }
@@ -71,9 +72,20 @@ func testG11WipedNodeIsRefusedByAnyone(t *testing.T) {
 	s.wipe(0)
 	s.start(1)
 	s.start(0)
-	if _, err := s.nodes[0].dialMember(t.Context(), peer.Control, s.members[1].ID); err == nil {
-		t.Fatal("it was let in")
+	refusedBy := func(i int) {
+		if _, err := s.nodes[0].dialMember(t.Context(), peer.Control, s.members[i].ID); err == nil {
+			t.Fatal("it was let in")
+		}
 	}
+	refusedBy(1)
+	refusedBy(1)
+	select {
+	case err := <-s.nodes[0].Fatal():
+		t.Fatal("one member has ended the node:", err)
+	default:
+	}
+	s.start(2)
+	refusedBy(2)
 	if text := fatalWithin(t, s.nodes[0]); !strings.Contains(text, "wiped or swapped") {
 		t.Fatal(text)
 	}

@@ -17,8 +17,7 @@ func (c *Controller) notStartedDetail() string {
 }
 
 // dialMember connects to a member of this shard, and stores its disk id when it is met first. It
-// fails if the member has another disk than before. If the member says that this node has another
-// disk, the whole node fails.
+// fails if the member has another disk than before.
 func (c *Controller) dialMember(ctx context.Context, kind peer.Kind, id string) (net.Conn, error) {
 	m := c.Locate(id)
 	if m.PeerAddress == "" {
@@ -28,7 +27,7 @@ func (c *Controller) dialMember(ctx context.Context, kind peer.Kind, id string) 
 	if err != nil {
 		var refusal *peer.Refusal
 		if errors.As(err, &refusal) && refusal.Reason == peer.DiskChanged {
-			c.fail(fmt.Errorf("member %s refuses this node: %s", id, refusal.Detail))
+			c.noteDiskRefusal(id, refusal)
 		}
 		return nil, err
 	}
@@ -36,6 +35,18 @@ func (c *Controller) dialMember(ctx context.Context, kind peer.Kind, id string) 
 		return nil, errors.Join(err, conn.Close())
 	}
 	return conn, nil
+}
+
+// noteDiskRefusal is called when a member says that this node has another disk than before. One
+// member may be faulty, so the node fails only when a second one says so, or there is no second.
+// Until then the guard holds by the refusal itself.
+func (c *Controller) noteDiskRefusal(id string, refusal *peer.Refusal) {
+	first := c.diskRefusedBy.Swap(&id)
+	if first != nil && *first != id || len(c.servers()) <= 2 {
+		c.fail(fmt.Errorf("member %s refuses this node: %s", id, refusal.Detail))
+	} else if first == nil {
+		c.log.Error("a member refuses this node: the node ends if a second one does", "member", id, "reason", refusal.Detail)
+	}
 }
 
 // admit decides about incoming connections of other replicas. It stores the disk id of one that is
