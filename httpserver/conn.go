@@ -69,6 +69,7 @@ type conn struct {
 
 	readDeadline atomic.Int64 // the point in time that net/http set; 0: none
 	wholeRequest atomic.Bool  // net/http has read the request to its end
+	replyBegun   atomic.Bool  // something was written for this request
 	bodyBytes    atomic.Int64 // of this request, as far as they did not come with its head
 	bodySince    atomic.Int64 // the point in time when the first of them was waited for; 0: not yet
 	writesSince  atomic.Int64 // the point in time when the present Write began; 0: none is under way
@@ -102,6 +103,7 @@ func (c *conn) expectRequest() {
 	c.expecting = true
 	c.head = head{}
 	c.wholeRequest.Store(false)
+	c.replyBegun.Store(false)
 	if c.waitsSince.Load() != evicted {
 		c.waitsSince.Store(now())
 	}
@@ -245,7 +247,8 @@ func (c *conn) Write(p []byte) (int, error) {
 	}
 	c.writesSince.Store(now())
 	defer c.writesSince.Store(0)
-	if !c.wholeRequest.Load() {
+	// Only the first piece of a reply is net/http's own: later ones may be any bytes of a value.
+	if !c.replyBegun.Swap(true) && !c.wholeRequest.Load() {
 		if better := explain(p); better != nil {
 			_, err := c.Conn.Write(better)
 			return len(p), err

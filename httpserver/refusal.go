@@ -68,11 +68,11 @@ const bareHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: 
 // have. It returns nil for any other text.
 func explain(reply []byte) []byte {
 	const begin = "HTTP/1.1 "
-	if len(reply) < len(begin)+3 || len(reply) > 1000 || reply[len(begin)] < '4' {
+	if len(reply) < len(begin)+3 || len(reply) > 1000 || string(reply[:len(begin)]) != begin || reply[len(begin)] < '4' {
 		return nil
 	}
-	line, text, bare := strings.Cut(string(reply), bareHeaders)
-	status, err := strconv.Atoi(line[len(begin):][:3])
+	_, text, bare := strings.Cut(string(reply), bareHeaders)
+	status, err := strconv.Atoi(string(reply[len(begin):][:3]))
 	if err != nil || !bare && status != http.StatusExpectationFailed { // no handler sends that one
 		return nil
 	}

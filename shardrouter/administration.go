@@ -1,6 +1,7 @@
 package shardrouter
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -54,6 +55,7 @@ func (r *Router) logAdministration(who *caller, operation, what string, req *htt
 		if by == "" && err != nil { // anybody can send such requests, as many as they like
 			return
 		}
+		by = cmp.Or(by, "everybody")
 	}
 	r.log.Info("administration", "operation", operation, "path", req.URL.EscapedPath(), "what", what, "by", by, "from", req.RemoteAddr, "request", request, "outcome", outcome,
 		"admin", who == nil || who.rights.Admin)

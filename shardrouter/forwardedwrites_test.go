@@ -125,3 +125,42 @@ func testWriteIsSentAloneOnlyIfItsStreamDidNotApplyIt(t *testing.T) {
 		}
 	}
 }
+
+func TestStreamThatBreaksAtOnceDelaysNoWrite(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, patientRouter)
+		f.lead(0)
+		n := f.nodes[0]
+		n.set(func() {
+			n.key, n.other = n.accept, map[string]http.HandlerFunc{replica.PathWrites: func(w http.ResponseWriter, _ *http.Request) {
+				n.set(func() { n.other = nil })
+				conn, _, _ := http.NewResponseController(w).Hijack()
+				conn.Close()
+			}}
+		})
+		wantStatus(t, f.do(t, "PUT", "/v1/kv/x?ttl=1h", nil), http.StatusOK, wire.Applied) // finds the leader
+		began := time.Now()
+		wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), http.StatusOK, wire.Applied)
+		if took := time.Since(began); took > time.Second { // of virtual time
+			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestWriteOfAStreamHasAllOfItsTime(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, patientRouter)
+		f.lead(0)
+		n := f.nodes[0]
+		n.set(func() { n.key = n.accept })
+		wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), http.StatusOK, wire.Applied)
+		time.Sleep(replica.WriteStreamIdle - time.Second)
+		n.set(func() {
+			n.key = func(w http.ResponseWriter, r *http.Request) {
+				time.Sleep(8 * time.Second)
+				n.accept(w, r)
+			}
+		})
+		wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), http.StatusOK, wire.Applied)
+	})
+}

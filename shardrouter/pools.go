@@ -13,7 +13,6 @@ const (
 	poolOfRequests pool = iota
 	poolOfRows          // listings and backups
 	poolOfWatches
-	poolOfWrites // streams of forwarded writes
 	poolCount
 )
 

@@ -135,7 +135,6 @@ type call struct {
 	header        http.Header
 	body          []byte
 	lines         [][]byte      // in place of body, each without its newline
-	stream        io.Reader     // in place of body: it is read while the reply comes
 	headerTimeout time.Duration // for the reply to begin; 0: as long as the context
 	pool          pool
 }
@@ -189,10 +188,6 @@ func (c call) request(ctx context.Context, to target) *http.Request {
 
 func setBody(request *http.Request, c call) {
 	switch {
-	case c.stream != nil:
-		// Without Close, a server that refuses the request would first wait for its end.
-		request.ContentLength, request.Body, request.Close = -1, io.NopCloser(c.stream), true
-		return
 	case len(c.lines) > 0:
 		request.ContentLength = linesBody{lines: c.lines}.bytes()
 		request.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(&linesBody{lines: c.lines}), nil }

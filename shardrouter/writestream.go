@@ -34,7 +34,7 @@ type streamedWrite struct {
 }
 
 // writeStream is one request to replica.PathWrites. It is the body of that request: Read gives the
-// writes to http.Transport, but only after the reply has begun.
+// writes, but only after the reply has begun.
 type writeStream struct {
 	to     target
 	ctx    context.Context // ends with the stream
@@ -163,13 +163,12 @@ func popFirst(list *[]*streamedWrite) *streamedWrite {
 }
 
 // run makes the request, and returns when all writes of the stream have ended.
-func (s *writeStream) run(open func(context.Context, target, io.Reader) (io.ReadCloser, error)) {
+func (s *writeStream) run(open func(context.Context, target, io.Reader) (io.Reader, error)) {
 	silence := time.AfterFunc(streamOpenTimeout, func() { s.cancel(errStreamSilent) })
 	results, err := open(s.ctx, s.to, s)
 	silence.Stop()
 	if err == nil {
 		err = s.receive(bufio.NewReaderSize(results, replica.FrameReaderBytes))
-		_ = results.Close()
 	} else if errors.Is(err, &wire.Error{Code: wire.CodeNoSuchPath}) {
 		s.refuseAll(err)
 	}

@@ -43,7 +43,7 @@ func withHeldStreams(t *testing.T, test func(*heldStreams)) {
 	})
 }
 
-func (h *heldStreams) hold(ctx context.Context, _ target, writes io.Reader) (io.ReadCloser, error) {
+func (h *heldStreams) hold(ctx context.Context, _ target, writes io.Reader) (io.Reader, error) {
 	reply, results := io.Pipe()
 	r := &heldRequest{ctx, make(chan error), make(chan replica.ForwardedWrite, 1000), results}
 	context.AfterFunc(ctx, func() { results.Close() })
@@ -112,7 +112,7 @@ func TestEachWriteOfAStreamGetsItsOwnResult(t *testing.T) {
 
 func TestWriteOfAStreamIsUnknownUnlessItWasNotSent(t *testing.T) {
 	withHeldStreams(t, func(h *heldStreams) {
-		for _, failure := range []error{&transportError{sent: true, err: errors.New("reset")}, wire.Errorf(wire.CodeInternal, "")} {
+		for _, failure := range []error{errors.New("reset"), wire.Errorf(wire.CodeInternal, "")} {
 			h.write(1, time.Hour, writeRetriable)
 			r := <-h.requests
 			if r.begin <- failure; len(r.writes) > 0 {

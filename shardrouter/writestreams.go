@@ -1,6 +1,7 @@
 package shardrouter
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -18,7 +19,7 @@ import (
 // write".
 type writeStreams struct {
 	// open starts the request of a stream, and returns the body of its reply. ctx ends the request.
-	open func(ctx context.Context, to target, writes io.Reader) (results io.ReadCloser, err error)
+	open func(ctx context.Context, to target, writes io.Reader) (results io.Reader, err error)
 
 	mu      sync.Mutex
 	current map[target]*writeStream // the streams that take new writes
@@ -74,19 +75,26 @@ func (s *writeStreams) close() {
 	}
 }
 
-// openWriteStream is writeStreams.open.
-func (r *Router) openWriteStream(ctx context.Context, to target, writes io.Reader) (io.ReadCloser, error) {
-	response, err := r.send(ctx, to, call{method: http.MethodPost, url: url.URL{Path: replica.PathWrites}, header: http.Header{}, stream: writes, pool: poolOfWrites})
+// openWriteStream is writeStreams.open. It does not use RoundTrip, which cannot report a broken
+// connection while it waits for the body of the request.
+func (r *Router) openWriteStream(ctx context.Context, to target, writes io.Reader) (io.Reader, error) {
+	conn, err := r.transports[poolOfRequests].DialContext(ctx, "", to.host())
 	if err != nil {
 		return nil, err
 	}
-	if err := refusalOf(response); err != nil {
-		_ = response.Body.Close()
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	request := call{method: http.MethodPost, url: url.URL{Path: replica.PathWrites}, header: http.Header{}}.request(ctx, to)
+	// Without Close, a server that refuses the request would first wait for its end.
+	request.ContentLength, request.Body, request.Close = -1, io.NopCloser(writes), true
+	go func() {
+		_ = request.Write(bufio.NewWriterSize(conn, replica.FrameReaderBytes)) // it ends only by an error
+		_ = conn.Close()
+	}()
+	response, err := http.ReadResponse(bufio.NewReader(conn), request)
+	if err != nil {
 		return nil, err
 	}
-	// send does not let ctx end the body.
-	context.AfterFunc(ctx, func() { response.Body.(*watchedBody).cancel(context.Cause(ctx)) })
-	return response.Body, nil
+	return response.Body, refusalOf(response)
 }
 
 // olderReleaseFor is how long a node that knows no streams is not asked for one again.
@@ -97,10 +105,6 @@ func errorOfUnsent(to target, cause error) error {
 	var refusal *wire.Error
 	if errors.As(cause, &refusal) && refusal.Outcome() == wire.NotApplied {
 		return refusal
-	}
-	var noReply *transportError
-	if errors.As(cause, &noReply) {
-		cause = noReply.err
 	}
 	return &transportError{to: to, err: cause}
 }

@@ -24,7 +24,7 @@ func advice(err error, line commandLine) string {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "; name the authority of the server's certificate with --ca-cert ('" + commandText([]string{"secret", "ca", "FILE"}) + "' prints that of a secret)"
 	case e.Code == wire.CodeUnauthorized:
-		return "; this command takes its token from --token-file, KVORUM_TOKEN or --secret-file"
+		return "; this command takes its token from --token-file, KVORUM_TOKEN or --secret-file, and sends none over plain HTTP to another machine"
 	case e.Status == 0 && e.Outcome == wire.NotApplied && errors.Is(err, client.ErrUnavailable):
 		if strings.HasSuffix(e.Detail, " "+defaultAddress) {
 			return "; is a node running there? give another address with --endpoint, or start one with '" + commandText([]string{"dev"}) + "'"

@@ -74,7 +74,7 @@ type commands struct {
 	Cluster clusterCmd `cmd:"" group:"operation" help:"Inspect and change the cluster."`
 	Secret  secretCmd  `cmd:"" group:"operation" help:"Make the secret by which the nodes of a cluster know each other."`
 	Token   tokenCmd   `cmd:"" group:"operation" help:"Manage the tokens of clients."`
-	Health  healthCmd  `cmd:"" group:"operation" help:"Exit with 0 if a health URL answers 200, for containers without a shell."`
+	Health  healthCmd  `cmd:"" group:"operation" help:"Exit with 0 if a health URL answers 200, for containers without a shell. It accepts any certificate."`
 	Version versionCmd `cmd:"" group:"operation" help:"Print the version."`
 
 	Completion completionCmd `cmd:"" group:"operation" help:"Print a shell completion script."`
