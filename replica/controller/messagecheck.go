@@ -105,6 +105,10 @@ func checkConfiguration(encoded []byte) (err error) {
 			err = fmt.Errorf("%v", reason)
 		}
 	}()
+	lengths := valueScanner{longest: int64(len(encoded))}
+	if _, _, err := lengths.scan(encoded); err != nil {
+		return err
+	}
 	voters, seen := 0, map[raft.ServerID]bool{}
 	for _, member := range raft.DecodeConfiguration(encoded).Servers {
 		if member.ID == "" || member.Address == "" || seen[member.ID] {

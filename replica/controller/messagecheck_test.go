@@ -2,6 +2,7 @@ package controller
 
 import (
 	"bytes"
+	runtimemetrics "runtime/metrics"
 	"testing"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -76,8 +77,14 @@ func testFaultyMemberEndsNobody(t *testing.T) {
 	s.allSee("k", "still here")
 }
 
+func allocatedBytes() uint64 {
+	sample := []runtimemetrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	runtimemetrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
 // FuzzRaftMessage decodes bytes as raft's messages, as they come from another node. Raft must not
-// panic at what the check lets pass.
+// panic at what the checks let pass, and must not take much memory.
 func FuzzRaftMessage(f *testing.F) {
 	good := store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{{Kind: store.CommandPut, Key: []byte("k"), Value: []byte("v")}}})
 	for kind, request := range []any{
@@ -90,7 +97,20 @@ func FuzzRaftMessage(f *testing.F) {
 		}
 		f.Add(byte(kind), encoded.Bytes())
 	}
+	const longTime = "\xaaAppendedAt\xdb\xf0\x00\x00\x00"
+	f.Add(byte(0), []byte("\x81\xa7Entries\x91\x81"+longTime))
+	f.Add(byte(1), []byte("\x81\xa1x\xc9\xc9\xc9\xcd\xff\xff")) // an unknown field that is a time
+	f.Add(byte(2), []byte("\x82\xafSnapshotVersion\x01\xadConfiguration\xa9\x81\xa1x\xc9\xc9\xc9\xcd\xff\xff"))
 	f.Fuzz(func(t *testing.T, kind byte, b []byte) {
+		defer func(before uint64) {
+			if taken := allocatedBytes() - before; taken > 1<<30 {
+				t.Errorf("%d bytes took %d bytes of memory", len(b), taken)
+			}
+		}(allocatedBytes())
+		shape := messageShape{requests: true, values: valueScanner{longest: spareMessageBytes}}
+		if shape.check(append([]byte{kind % 3}, b...)) != nil {
+			return
+		}
 		request := []any{new(raft.AppendEntriesRequest), new(raft.RequestVoteRequest), new(raft.InstallSnapshotRequest)}[kind%3]
 		if codec.NewDecoder(bytes.NewReader(b), &codec.MsgpackHandle{}).Decode(request) != nil {
 			return

@@ -45,6 +45,7 @@ type raftConn struct {
 	layer    *streamLayer
 	accepted bool
 	received messageSize
+	shape    messageShape
 }
 
 // Read implements net.Conn. It closes a connection that misses the deadline of setReadDeadline.
@@ -54,6 +55,9 @@ func (c *raftConn) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	c.received.bytes.Add(int64(n))
+	if refusal := c.shape.check(b[:n]); refusal != nil {
+		return 0, refusal
+	}
 	if c.accepted && errors.Is(err, os.ErrDeadlineExceeded) {
 		c.Conn.Close()
 	}
@@ -76,6 +80,7 @@ func (c *raftConn) Close() error {
 
 func (s *streamLayer) keep(conn net.Conn, accepted bool) (net.Conn, error) {
 	c := &raftConn{Conn: conn, layer: s, accepted: accepted}
+	c.shape = messageShape{requests: accepted, values: valueScanner{longest: s.limit.bytes}}
 	s.mu.Lock()
 	over := s.done.Err() != nil
 	if !over {
