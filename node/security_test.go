@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/access"
@@ -44,6 +46,34 @@ func TestUnprotectedAddressesAreRefused(t *testing.T) {
 		err := test.security.check(listenerAt{address: test.api}, listenerAt{address: test.peers})
 		if (err == nil) != test.allowed {
 			t.Errorf("API %s, peers %s, %+v: got %v, want allowed %v", test.api, test.peers, test.security, err, test.allowed)
+		}
+	}
+}
+
+func TestUnprotectedStartIsRefused(t *testing.T) {
+	const loopback, all = "127.0.0.1:0", "0.0.0.0:0"
+	type server interface{ Close(context.Context) error }
+	node := func(api, peers string) (server, error) {
+		return Open(t.Context(), Config{
+			Cluster: "c", Node: "n1", ShardCount: 1, DataDir: t.TempDir(),
+			Listen: api, PeerListen: peers, AdvertiseAPI: "192.0.2.1:8080", AdvertisePeer: "192.0.2.1:7080",
+		})
+	}
+	for name, test := range map[string]struct {
+		flag  string
+		start func() (server, error)
+	}{
+		"API of a node": {"--listen", func() (server, error) { return node(all, loopback) }},
+		"peer port":     {"--peer-listen", func() (server, error) { return node(loopback, all) }},
+		"router": {"--listen", func() (server, error) {
+			return OpenRouter(t.Context(), RouterConfig{Cluster: "c", Seeds: []string{"127.0.0.1:1"}, Listen: all})
+		}},
+	} {
+		started, err := test.start()
+		if err == nil {
+			t.Errorf("%s: it starts, and ends with %v", name, started.Close(t.Context()))
+		} else if !strings.HasPrefix(err.Error(), test.flag) || !strings.Contains(err.Error(), secretAdvice) {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

@@ -3,8 +3,12 @@ package node
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
+	"net"
+	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +25,7 @@ type virtualCluster struct {
 	hosts   []string
 	nodes   []*Node
 	errors  syncBuffer // of the logs
+	links   links
 }
 
 // newVirtualCluster starts a node on each IP address, and waits until all have joined.
@@ -52,7 +57,7 @@ func (c *virtualCluster) start(i int, security Security) {
 	name := fmt.Sprintf("n%d", i+1)
 	cfg := Config{
 		Cluster: "virtual", Node: name, ShardCount: 2, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(), CreateAfter: 1,
-		Security: security, Logger: slog.New(slog.NewTextHandler(&c.errors, &slog.HandlerOptions{Level: slog.LevelError})), dial: c.network.Dial,
+		Security: security, Logger: slog.New(slog.NewTextHandler(&c.errors, &slog.HandlerOptions{Level: slog.LevelError})), dial: c.dialFrom(c.hosts[i]),
 	}
 	for _, host := range c.hosts {
 		cfg.Join = append(cfg.Join, host+":7080")
@@ -119,4 +124,25 @@ func (c *virtualCluster) must(err error) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+}
+
+// send makes one request over TLS, without the retries of a client. It returns the reply and its
+// body.
+func (c *virtualCluster) send(config client.Config, method, host, path, body string) (*http.Response, string) {
+	c.t.Helper()
+	request, err := http.NewRequestWithContext(c.t.Context(), method, "https://"+host+":8080"+path, strings.NewReader(body))
+	c.must(err)
+	if config.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+config.Token)
+	}
+	transport := http.Transport{
+		TLSClientConfig: config.TLS, DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return c.network.Dial(ctx, address) },
+	}
+	response, err := transport.RoundTrip(request)
+	c.must(err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	c.must(err)
+	return response, string(text)
 }

@@ -200,3 +200,19 @@ func TestLongHandshakeIsNotRead(t *testing.T) {
 		t.Errorf("the node has read %d bytes, and then: %v", taken, err)
 	}
 }
+
+// TestOlderTLSIsRefused: the other end has the right secret.
+func TestOlderTLSIsRefused(t *testing.T) {
+	secrets := []access.Secret{access.NewSecret()}
+	current, older := NewSecurity(secrets), NewSecurity(secrets)
+	older.config.MinVersion, older.config.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
+	if err := exchangeBytes(t, serveSecured(t, older), older); err != nil {
+		t.Fatalf("both with TLS 1.2: %v", err)
+	}
+	if exchangeBytes(t, serveSecured(t, current), older) == nil {
+		t.Error("a node accepts TLS 1.2")
+	}
+	if exchangeBytes(t, serveSecured(t, older), current) == nil {
+		t.Error("a node dials with TLS 1.2")
+	}
+}
