@@ -16,7 +16,8 @@ type rowTree struct {
 	generation uint64
 	// finger is the leaf of this generation that got the last row, or nil. Keys that are written
 	// together are often neighbours, and then no search from the root is needed (finger search).
-	finger *rowNode
+	finger       *rowNode
+	fingerIsLast bool // of all leaves, so that all greater keys belong in it
 }
 
 // Number of rows in a node. The root and the last nodes after writes in ascending order can have
@@ -94,6 +95,7 @@ func (t *rowTree) last() row {
 
 // search returns the index of the row of key, or of the child in which it belongs.
 func (n *rowNode) search(key []byte) (i int, found bool) {
+	n.prefetch()
 	low, high := 0, n.count
 	for low < high {
 		middle := int(uint(low+high) / 2)
@@ -107,6 +109,18 @@ func (n *rowNode) search(key []byte) (i int, found bool) {
 		}
 	}
 	return low, false
+}
+
+// prefetch reads a byte of each key. The processor waits for these at the same time, whereas a
+// binary search waits for one row after the other. If it were inlined, the compiler would leave it
+// out.
+//
+//go:noinline
+func (n *rowNode) prefetch() (unused byte) {
+	for _, r := range n.rows[:n.count] {
+		unused |= r[rowHead-1]
+	}
+	return unused
 }
 
 // writable makes *p a node that the current generation may change, and returns it.
@@ -126,14 +140,8 @@ func (t *rowTree) writable(p **rowNode) *rowNode {
 // locate returns where the row of key is stored; there is nil if the key is new. The caller must
 // store a row with this key there before it uses the tree again.
 func (t *rowTree) locate(key []byte) *row {
-	if n := t.finger; n != nil && n.spans(key) {
-		i, found := n.search(key)
-		if found {
-			return &n.rows[i]
-		}
-		if n.count < maxRows {
-			return t.insert(n, i)
-		}
+	if place := t.locateInFinger(key); place != nil {
+		return place
 	}
 	if t.root == nil {
 		t.root = &rowNode{generation: t.generation}
@@ -142,10 +150,11 @@ func (t *rowTree) locate(key []byte) *row {
 		t.root = &rowNode{generation: t.generation, children: &[maxRows + 1]*rowNode{n}}
 		t.split(t.root, 0, key)
 	}
-	for n := t.root; ; {
+	t.finger = nil // its leaf may be split
+	for n, isLast := t.root, true; ; {
 		i, found := n.search(key)
 		if n.children == nil {
-			t.finger = n
+			t.finger, t.fingerIsLast = n, isLast
 		}
 		if found {
 			return &n.rows[i]
@@ -160,8 +169,30 @@ func (t *rowTree) locate(key []byte) *row {
 			t.split(n, i, key)
 			continue
 		}
-		n = child
+		n, isLast = child, isLast && i == n.count
 	}
+}
+
+// locateInFinger is locate for a key that belongs in the finger, and fits. Otherwise it returns nil.
+func (t *rowTree) locateInFinger(key []byte) *row {
+	n := t.finger
+	if n == nil {
+		return nil
+	}
+	i, found := n.count, false
+	if bytes.Compare(key, n.rows[n.count-1].key()) > 0 {
+		if !t.fingerIsLast {
+			return nil
+		}
+	} else if bytes.Compare(key, n.rows[0].key()) < 0 {
+		return nil
+	} else if i, found = n.search(key); found {
+		return &n.rows[i]
+	}
+	if n.count == maxRows {
+		return nil
+	}
+	return t.insert(n, i)
 }
 
 // insert adds an empty place for a row to a leaf of this generation that is not full.
@@ -171,12 +202,6 @@ func (t *rowTree) insert(n *rowNode, i int) *row {
 	n.count++
 	t.rows++
 	return &n.rows[i]
-}
-
-// spans reports whether key is between the first and the last row, so that it belongs in n if n is
-// a leaf.
-func (n *rowNode) spans(key []byte) bool {
-	return bytes.Compare(key, n.rows[0].key()) >= 0 && bytes.Compare(key, n.rows[n.count-1].key()) <= 0
 }
 
 // split divides the full child i of n, because key must be added. Both nodes are of this

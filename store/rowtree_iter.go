@@ -43,6 +43,7 @@ func (it *rowIter) next() bool {
 	for n := at.n.children[at.i]; ; n = n.children[0] {
 		it.path = append(it.path, rowStep{n, 0})
 		if n.children == nil {
+			n.prefetch()
 			return true
 		}
 	}
