@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 )
 
 // How much the heap may grow before the next garbage collection. With little data, live memory is
@@ -30,6 +31,7 @@ func gcPercent(live uint64) int {
 func TuneCollector(ctx context.Context) {
 	if os.Getenv("GOGC") == "" {
 		followLiveHeap(ctx, 0)
+		go releaseInPauses(ctx)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(int64(min(PlanMemory(AvailableMemory()).Heap, math.MaxInt64)))
@@ -41,12 +43,55 @@ func followLiveHeap(ctx context.Context, present int) {
 	if ctx.Err() != nil {
 		return
 	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	wanted := gcPercent(live[0].Value.Uint64())
+	wanted := gcPercent(readHeap().live)
 	if wanted != present { // setting it stops all goroutines for a moment
 		debug.SetGCPercent(wanted)
 	}
 	// The next collection frees this object. A smaller one might share its memory with others.
 	runtime.AddCleanup(new([32]byte), func(set int) { followLiveHeap(ctx, set) }, wanted)
+}
+
+// heapState has sizes of the heap, in bytes.
+type heapState struct {
+	live      uint64 // after the last collection
+	allocated uint64 // since the start
+}
+
+func readHeap() heapState {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(samples)
+	return heapState{live: samples[0].Value.Uint64(), allocated: samples[1].Value.Uint64()}
+}
+
+// A process pauses if it allocates less than pauseBytes in pauseTime.
+const (
+	pauseTime  = 500 * time.Millisecond
+	pauseBytes = 1 << 20
+)
+
+// releaseInPauses gives garbage and free memory back to the system after much data was loaded or
+// deleted. The runtime would keep them for minutes. It returns when ctx ends.
+func releaseInPauses(ctx context.Context) {
+	var before, released heapState
+	for ticks := time.Tick(pauseTime); ; {
+		select {
+		case <-ticks:
+		case <-ctx.Done():
+			return
+		}
+		now := readHeap()
+		if shouldRelease(now, before, released) {
+			debug.FreeOSMemory()
+			released = readHeap()
+		}
+		before = now
+	}
+}
+
+// shouldRelease compares the heap with that of pauseTime before, and with that after the last
+// release. If the data keeps its size, the memory stays: the next requests would need it again, and
+// new pages are slow.
+func shouldRelease(now, before, released heapState) bool {
+	change := max(now.live, released.live) - min(now.live, released.live)
+	return now.allocated-before.allocated < pauseBytes && change >= max(garbageBytes, released.live/4)
 }

@@ -64,3 +64,22 @@ func TestCollectorFollowsAGrowingHeap(t *testing.T) {
 	}
 	runtime.KeepAlive(data)
 }
+
+func TestMemoryIsReleasedInAPauseAfterTheDataChanged(t *testing.T) {
+	const mib = 1 << 20
+	for name, c := range map[string]struct {
+		liveAtRelease, live, allocated uint64
+		want                           bool
+	}{
+		"loaded":              {0, 200 * mib, 0, true},
+		"deleted":             {200 * mib, 10 * mib, 0, true},
+		"still loading":       {0, 200 * mib, 2 * mib, false},
+		"overwritten":         {200 * mib, 230 * mib, 0, false},
+		"little of much data": {10_000 * mib, 10_200 * mib, 0, false},
+	} {
+		now := heapState{live: c.live, allocated: 1<<30 + c.allocated}
+		if got := shouldRelease(now, heapState{allocated: 1 << 30}, heapState{live: c.liveAtRelease}); got != c.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
