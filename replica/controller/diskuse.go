@@ -32,7 +32,10 @@ func (c *Controller) logBounds() (due, trailing uint64) {
 // itself only counts entries, and only every SnapshotInterval.
 func (c *Controller) boundDiskUse() {
 	due, _ := c.logBounds()
-	isDue := c.stores.Log.Size.Between(c.use.snapshot.Load(), c.View().Index()) >= due
+	logged := c.stores.Log.Size.Between(c.use.snapshot.Load(), c.View().Index())
+	// A pause is the cheapest time for a snapshot, and a restart is faster with it.
+	isEarly := logged >= c.cfg.Tuning.SnapshotBytes/2 && c.caughtUp.Load() && !c.fsm.isBusy()
+	isDue := logged >= due || isEarly
 	// before it has caught up the node does not know the size of the data
 	hasFreed := c.use.freed.Load() && c.caughtUp.Load()
 	if !isDue && !hasFreed || !c.use.busy.CompareAndSwap(false, true) {
@@ -48,6 +51,9 @@ func (c *Controller) boundDiskUse() {
 			if _, err := c.Snapshot(ctx); err != nil {
 				c.log.Debug("snapshot by log size not taken", "error", err)
 			}
+		}
+		if isEarly { // while writes go on, they would map the pages again
+			c.stores.ReleasePages()
 		}
 		if c.caughtUp.Load() && c.use.freed.Swap(false) {
 			c.freeDiskSpace()

@@ -62,3 +62,14 @@ func testDiskUseFollowsData(t *testing.T) {
 		t.Errorf("%d keys", s.nodes[0].View().Keys())
 	}
 }
+
+func TestSnapshotIsTakenEarlyInAPause(t *testing.T) { memnet.Test(t, testSnapshotIsTakenEarlyInAPause) }
+
+func testSnapshotIsTakenEarlyInAPause(t *testing.T) {
+	s := newTestShard(t, 1, func(_ int, cfg *Config) {
+		cfg.Tuning.SnapshotBytes, cfg.Tuning.LogLeastBytes, cfg.Tuning.SnapshotThreshold = 1<<20, 1<<20, 1<<20
+	})
+	s.mustPut("k", strings.Repeat("v", 600<<10))
+	c := s.nodes[s.leader()]
+	eventually(t, "a snapshot before it is due", func() bool { return c.use.snapshot.Load() > 0 })
+}

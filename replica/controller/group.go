@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -67,7 +68,7 @@ func (c *Controller) startGroup(s *raftstore.Store) (*group, error) {
 		defer g.relay.Done()
 		g.transport.relay(g.stop)
 	}()
-	r, err := newRaft(config, c.fsm, g.guardedLog(), s, g.transport)
+	r, err := newRaft(config, c.fsm, g.guardedLog(), s.Votes, groupSnapshots{s.Snapshots, g}, g.transport)
 	if err != nil {
 		close(g.stop)
 		g.relay.Wait()
@@ -81,7 +82,7 @@ func (c *Controller) startGroup(s *raftstore.Store) (*group, error) {
 // newRaft starts raft and turns a panic into an error. All stores were checked, but the disk may
 // return something else the second time. If raft then can't read the newest snapshot, it takes an
 // older one, to which the log does not reach back, and panics. No goroutine runs yet at that point.
-func newRaft(config *raft.Config, fsm raft.FSM, log raft.LogStore, s *raftstore.Store, transport raft.Transport) (r *raft.Raft, err error) {
+func newRaft(config *raft.Config, fsm raft.FSM, log raft.LogStore, votes raft.StableStore, snapshots raft.SnapshotStore, transport raft.Transport) (r *raft.Raft, err error) {
 	defer func() {
 		p := recover()
 		if _, ours := p.(runtime.Error); ours {
@@ -91,7 +92,22 @@ func newRaft(config *raft.Config, fsm raft.FSM, log raft.LogStore, s *raftstore.
 			r, err = nil, fmt.Errorf("log and snapshots do not fit together (%v): the disk gave something else than when it was checked; start the node again, and if it says this again, %s", p, raftstore.DamageAdvice)
 		}
 	}()
-	return raft.NewRaft(config, fsm, log, s.Votes, s.Snapshots, transport)
+	return raft.NewRaft(config, fsm, log, votes, snapshots, transport)
+}
+
+// groupSnapshots shortens the start of raft. The snapshot that it opens then goes to fsm.Restore,
+// which verifies all of it.
+type groupSnapshots struct {
+	*raftstore.Snapshots
+	g *group
+}
+
+// Open implements raft.SnapshotStore.
+func (s groupSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if s.g.raft() == nil {
+		return s.OpenForRestore(id)
+	}
+	return s.Snapshots.Open(id)
 }
 
 // bootstrap writes the initial members into an empty log; all members write the same. Raft writes

@@ -1,6 +1,10 @@
 package controller
 
 import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -9,6 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
 )
 
 // TestMissingEntriesBehindSnapshotAreAnError: raft panics if entries are missing between its
@@ -27,8 +32,35 @@ func testMissingEntriesBehindSnapshotAreAnError(t *testing.T) {
 	address, transport := raft.NewInmemTransport("")
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = raft.ServerID(address), hclog.NewNullLogger()
-	r, err := newRaft(config, emptyFSM{}, stores.Log, stores, transport)
+	r, err := newRaft(config, emptyFSM{}, stores.Log, stores.Votes, stores.Snapshots, transport)
 	if r != nil || err == nil || !strings.Contains(err.Error(), "log not found") || !strings.Contains(err.Error(), raftstore.DamageAdvice) {
 		t.Fatalf("%v, %v", r, err)
+	}
+}
+
+func TestDamagedSnapshotIsNeitherSentNorRestored(t *testing.T) {
+	memnet.Test(t, testDamagedSnapshotIsNeitherSentNorRestored)
+}
+
+func testDamagedSnapshotIsNeitherSentNorRestored(t *testing.T) {
+	s := newTestShard(t, 1, nil)
+	s.mustPut("k", "the value")
+	c := s.nodes[s.leader()]
+	_, err := c.Snapshot(t.Context())
+	must(t, err)
+	list, err := c.stores.Snapshots.List()
+	must(t, err)
+	path := filepath.Join(s.folders[0], "snapshots", list[0].ID, "state.bin")
+	content, err := os.ReadFile(path)
+	must(t, err)
+	must(t, os.WriteFile(path, bytes.Replace(content, []byte("the value"), []byte("the valud"), 1), 0o600))
+
+	if _, _, err := (groupSnapshots{c.stores.Snapshots, c.group.Load()}).Open(list[0].ID); err == nil {
+		t.Error("a running raft can open it")
+	}
+	_, state, err := groupSnapshots{c.stores.Snapshots, new(group)}.Open(list[0].ID)
+	must(t, err)
+	if err := c.fsm.Restore(state); !errors.Is(err, store.ErrSnapshot) {
+		t.Errorf("restored by a starting raft: %v", err)
 	}
 }

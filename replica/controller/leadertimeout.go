@@ -65,7 +65,7 @@ func (c *Controller) lookForLeaderAfterRestart() {
 		return
 	}
 	rank = (rank + int(c.cfg.Shard)) % len(all)
-	timeout, pause := c.cfg.Tuning.HeartbeatTimeout, c.tick()/4
+	timeout, pause := c.cfg.Tuning.HeartbeatTimeout, c.tick()/20
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
 	for wait := pause + time.Duration(rank)*timeout/staggerDivisor; ; wait = pause {

@@ -66,18 +66,25 @@ func (c *Controller) superviseLeadership() {
 // after its start.
 func (c *Controller) catchUp() {
 	for {
+		leaderChanged := c.LeaderChanged()
 		ctx, cancel := context.WithTimeout(c.ctx, 2*c.cfg.Tuning.ElectionTimeout)
 		_, receipt, err := c.Read(ctx, ReadOptions{Consistency: wire.Linearizable})
 		cancel()
 		if err == nil {
 			c.caughtUp.Store(true)
 			c.log.Info("caught up", "index", receipt.Index, "took", time.Since(c.started))
+			c.stores.ReleasePages() // the start has read the whole log
 			return
+		}
+		again := c.tick()
+		if c.Leader() != "" { // nothing announces that it has applied an entry of its term
+			again /= 10
 		}
 		select {
 		case <-c.closed:
 			return
-		case <-time.After(c.tick()):
+		case <-leaderChanged:
+		case <-time.After(again):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // Layout of a bbolt page (little endian): id 8, flags 2, count 2, overflow 4; then count elements
@@ -29,6 +30,9 @@ type boltTree struct {
 	file io.ReaderAt
 	meta boltMeta
 	seen map[uint64]bool
+	// buffers of pages that are checked. All leaves use the same one, which stays in the processor's
+	// cache.
+	spare [][]byte
 }
 
 func checkBoltTree(file io.ReaderAt, meta boltMeta) error {
@@ -53,7 +57,8 @@ func (t *boltTree) page(id uint64) error {
 	if binary.LittleEndian.Uint64(head) != id || overflow >= t.meta.pages-id {
 		return fmt.Errorf("page %d has the head of another", id)
 	}
-	content := make([]byte, (int64(overflow)+1)*t.meta.pageSize)
+	content := t.buffer(int64(overflow+1) * t.meta.pageSize)
+	defer func() { t.spare = append(t.spare, content) }()
 	if _, err := t.file.ReadAt(content, int64(id)*t.meta.pageSize); err != nil {
 		return err
 	}
@@ -61,6 +66,14 @@ func (t *boltTree) page(id uint64) error {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	return nil
+}
+
+// buffer returns a spare buffer or a new one, with any content.
+func (t *boltTree) buffer(size int64) (b []byte) {
+	if n := len(t.spare); n > 0 {
+		b, t.spare = t.spare[n-1], t.spare[:n-1]
+	}
+	return slices.Grow(b[:0], int(size))[:size]
 }
 
 // elements checks the elements of a page, or of a bucket's page inside a value.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -81,6 +82,24 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, errors.Join(fmt.Errorf("snapshot %s is damaged: %w", id, err), state.Close())
 	}
 	return meta, state, nil
+}
+
+// OpenForRestore is Open for a caller that verifies the state while it reads it. Open reads the
+// whole state once more before that, for raft's checksum.
+func (s *Snapshots) OpenForRestore(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	list, err := s.List()
+	if err != nil {
+		return nil, nil, err
+	}
+	i := slices.IndexFunc(list, func(m *raft.SnapshotMeta) bool { return m.ID == id })
+	if i < 0 || id == firstStateID {
+		return s.Open(id)
+	}
+	state, err := os.Open(filepath.Join(s.folder, id, "state.bin"))
+	if err != nil {
+		return nil, nil, err
+	}
+	return list[i], state, nil
 }
 
 // List implements raft.SnapshotStore. One damaged snapshot makes it fail: the log does not reach
