@@ -173,7 +173,7 @@ func (t *rowTree) locate(key []byte) *row {
 	}
 }
 
-// locateInFinger is locate for a key that belongs in the finger, and fits. Otherwise it returns nil.
+// locateInFinger is locate for a key that belongs in the finger and fits. Otherwise it returns nil.
 func (t *rowTree) locateInFinger(key []byte) *row {
 	n := t.finger
 	if n == nil {

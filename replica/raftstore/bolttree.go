@@ -30,8 +30,8 @@ type boltTree struct {
 	file io.ReaderAt
 	meta boltMeta
 	seen map[uint64]bool
-	// buffers of pages that are checked. All leaves use the same one, which stays in the processor's
-	// cache.
+	// buffers of pages that are checked. All leaves use the same one, which stays in the
+	// processor's cache.
 	spare [][]byte
 }
 
