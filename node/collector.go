@@ -28,9 +28,16 @@ func gcPercent(live uint64) int {
 // TuneCollector sets the garbage collector for a server process. Until ctx ends the collector runs
 // as gcPercent says, and as often as necessary above the plan's Heap. GOGC and GOMEMLIMIT in the
 // environment have priority. Only main functions and benchmarks call it.
-func TuneCollector(ctx context.Context) {
+func TuneCollector(ctx context.Context) { TuneCollectorFor(ctx, "") }
+
+// TuneCollectorFor is TuneCollector for a process that will open the node in this data folder.
+func TuneCollectorFor(ctx context.Context, dataDir string) {
 	if os.Getenv("GOGC") == "" {
-		followLiveHeap(ctx, 0)
+		if dataDir != "" && prepareHeap(dataDir) {
+			followAfterCollection(ctx, 0)
+		} else {
+			followLiveHeap(ctx, 0)
+		}
 		go releaseInPauses(ctx)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
@@ -47,8 +54,13 @@ func followLiveHeap(ctx context.Context, present int) {
 	if wanted != present { // setting it stops all goroutines for a moment
 		debug.SetGCPercent(wanted)
 	}
+	followAfterCollection(ctx, wanted)
+}
+
+// followAfterCollection calls followLiveHeap after the next collection.
+func followAfterCollection(ctx context.Context, present int) {
 	// The next collection frees this object. A smaller one might share its memory with others.
-	runtime.AddCleanup(new([32]byte), func(set int) { followLiveHeap(ctx, set) }, wanted)
+	runtime.AddCleanup(new([32]byte), func(set int) { followLiveHeap(ctx, set) }, present)
 }
 
 // heapState has sizes of the heap, in bytes.

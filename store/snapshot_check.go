@@ -14,3 +14,15 @@ func CheckSnapshot(r io.Reader) (index uint64, id *Identity, err error) {
 	}
 	return b.state.index, b.state.identity, nil
 }
+
+// SnapshotDataBytes returns View.DataBytes of a snapshot. It reads and verifies only the header.
+func SnapshotDataBytes(r io.Reader) (uint64, error) {
+	b := &builder{frames: newFrameReader(r), state: new(state)}
+	if err := b.frames.magic(); err != nil {
+		return 0, err
+	}
+	if err := b.readHeader(); err != nil {
+		return 0, err
+	}
+	return b.header.dataBytes, nil
+}

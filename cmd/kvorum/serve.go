@@ -127,7 +127,7 @@ func (c *serveCmd) Run(p *program) error {
 		return err
 	}
 	config.Logger, config.Metrics = p.server.logger(), p.server.metrics()
-	node.TuneCollector(p.ctx)
+	node.TuneCollectorFor(p.ctx, config.DataDir)
 	opened, err := node.Open(p.ctx, config)
 	if err != nil {
 		return err

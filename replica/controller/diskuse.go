@@ -45,15 +45,16 @@ func (c *Controller) boundDiskUse() {
 	go func() {
 		defer c.joined.Done()
 		defer c.use.busy.Store(false)
+		if isEarly { // while writes go on, they would map the pages again
+			c.stores.ReleasePages()
+			defer c.stores.ReleasePages() // deleting entries reads them
+		}
 		if isDue {
 			ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
 			defer cancel()
 			if _, err := c.Snapshot(ctx); err != nil {
 				c.log.Debug("snapshot by log size not taken", "error", err)
 			}
-		}
-		if isEarly { // while writes go on, they would map the pages again
-			c.stores.ReleasePages()
 		}
 		if c.caughtUp.Load() && c.use.freed.Swap(false) {
 			c.freeDiskSpace()

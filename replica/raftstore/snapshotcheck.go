@@ -32,9 +32,7 @@ func newestSnapshot(folder string) (index, term uint64, err error) {
 	if err != nil || len(list) == 0 {
 		return 0, 0, err
 	}
-	newest := slices.MaxFunc(list, func(a, b storedSnapshot) int {
-		return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), cmp.Compare(a.ID, b.ID))
-	})
+	newest := slices.MaxFunc(list, compareSnapshots)
 	f, err := os.Open(filepath.Join(folder, newest.ID, "state.bin"))
 	if err != nil {
 		return 0, 0, err
@@ -51,6 +49,22 @@ func newestSnapshot(folder string) (index, term uint64, err error) {
 		return 0, 0, fmt.Errorf("snapshot %s: %w", newest.ID, err)
 	}
 	return newest.Index, newest.Term, nil
+}
+
+// compareSnapshots orders snapshots as raft does, the newest last.
+func compareSnapshots(a, b storedSnapshot) int {
+	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), cmp.Compare(a.ID, b.ID))
+}
+
+// OpenNewestState opens the state of the newest snapshot in a replica's data folder, without a
+// check of its content. It returns fs.ErrNotExist if there is no snapshot.
+func OpenNewestState(folder string) (*os.File, error) {
+	folder = filepath.Join(folder, snapshotFolder)
+	list, err := listSnapshots(folder)
+	if err != nil || len(list) == 0 {
+		return nil, cmp.Or(err, fs.ErrNotExist)
+	}
+	return os.Open(filepath.Join(folder, slices.MaxFunc(list, compareSnapshots).ID, "state.bin"))
 }
 
 // listSnapshots returns the finished snapshots. It leaves out those whose meta.json can not be
