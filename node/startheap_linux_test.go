@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -62,5 +64,27 @@ func TestCollectorWaitsOnceForTheSnapshots(t *testing.T) {
 		if time.Since(began) > time.Minute {
 			t.Fatalf("GOGC is still %d", presentPercent())
 		}
+	}
+}
+
+// Each operation gets 200 MiB from the system and writes to each page: what a node with a million
+// keys must do at its start, however it reads them.
+func BenchmarkNewMemory(b *testing.B) {
+	for name, advice := range map[string]int{"page-by-page": unix.MADV_NORMAL, "in-one-call": unix.MADV_POPULATE_WRITE} {
+		b.Run(name, func(b *testing.B) {
+			for range b.N {
+				memory, err := unix.Mmap(-1, 0, 200<<20, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+				if err != nil {
+					b.Fatal(err)
+				}
+				b.Cleanup(func() { _ = unix.Munmap(memory) })
+				if err := unix.Madvise(memory, advice); err != nil {
+					b.Skip(err)
+				}
+				for i := 0; i < len(memory); i += os.Getpagesize() {
+					memory[i] = 1
+				}
+			}
+		})
 	}
 }
