@@ -65,6 +65,7 @@ var (
 		kinds := []CommandKind{CommandPut, CommandPut, CommandPut, CommandPut, CommandPut, CommandDelete, CommandDelete,
 			CommandIncrement, CommandIncrement, CommandIncrement, CommandSetExpiry, CommandSetExpiry, CommandDeletePrefix, CommandTick,
 			CommandTransact, CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish, CommandFinish, CommandForget,
+			CommandCommit, CommandCommit,
 			CommandPut, CommandDelete, CommandTermStart, CommandRegisterShard, CommandInit, CommandRestore, CommandRestore, CommandPrepareRestore,
 			CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart}
 		c := Command{Kind: rapid.SampledFrom(kinds).Draw(t, "kind")}
@@ -86,9 +87,12 @@ var (
 			c.Revision = Revision(rapid.IntRange(0, 3).Draw(t, "revision"))
 			c.Value = []byte(rapid.SampledFrom([]string{"", "1"}).Draw(t, "value"))
 			c.TTL = genTTL.Draw(t, "time to live")
-		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget:
+		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 			c.Key, c.Transaction = genKey.Draw(t, "home"), genTransaction.Draw(t, "transaction")
-			if c.Kind < CommandFinish {
+			if c.Kind == CommandCommit {
+				c.Transaction.Deadline = rapid.SampledFrom([]uint64{maxTime, maxTime, maxTime, 1000, 0}).Draw(t, "deadline")
+			}
+			if c.Kind < CommandFinish || c.Kind == CommandCommit {
 				c.IdempotencyKey = rapid.SampledFrom([]string{"", "", "i0", "i1"}).Draw(t, "idempotency key")
 			}
 		case CommandDeletePrefix:
@@ -133,6 +137,7 @@ func (r *modelTest) apply(t *rapid.T) {
 	if e.Stopwatch.Elapsed > 5 && rapid.Bool().Draw(t, "out of order") {
 		e.Stopwatch.Elapsed -= 5
 	}
+	e.ExpiryLimit = rapid.SampledFrom([]uint64{0, 0, 1, 2, math.MaxUint64}).Draw(t, "expiry limit")
 	if r.model.id == nil && rapid.IntRange(0, 3).Draw(t, "init first") > 0 {
 		id := genIdentity.Draw(t, "identity")
 		e.Commands = append(e.Commands, Command{Kind: CommandInit, Identity: &id})
