@@ -32,7 +32,10 @@ func (c *Controller) logBounds() (due, trailing uint64) {
 // itself only counts entries, and only every SnapshotInterval.
 func (c *Controller) boundDiskUse() {
 	due, _ := c.logBounds()
-	isDue := c.stores.Log.Size.Between(c.use.snapshot.Load(), c.View().Index()) >= due
+	logged := c.stores.Log.Size.Between(c.use.snapshot.Load(), c.View().Index())
+	// A pause is the cheapest time for a snapshot, and a restart is faster with it.
+	isEarly := logged >= c.cfg.Tuning.SnapshotBytes/2 && c.caughtUp.Load() && !c.fsm.isBusy()
+	isDue := logged >= due || isEarly
 	// before it has caught up the node does not know the size of the data
 	hasFreed := c.use.freed.Load() && c.caughtUp.Load()
 	if !isDue && !hasFreed || !c.use.busy.CompareAndSwap(false, true) {
@@ -42,6 +45,10 @@ func (c *Controller) boundDiskUse() {
 	go func() {
 		defer c.joined.Done()
 		defer c.use.busy.Store(false)
+		if isEarly { // while writes go on, they would map the pages again
+			c.stores.ReleasePages()
+			defer c.stores.ReleasePages() // deleting entries reads them
+		}
 		if isDue {
 			ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
 			defer cancel()
