@@ -18,14 +18,11 @@ const (
 	garbageBytes    = 64 << 20
 	smallestPercent = 30
 	largestPercent  = 300
-	// Each collection must read the stack of each goroutine, which takes long with many clients.
-	garbagePerGoroutine = 32 << 10
 )
 
 // gcPercent is the value of GOGC for a heap with so many live bytes.
-func gcPercent(live uint64, goroutines int) int {
-	garbage := max(garbageBytes, garbagePerGoroutine*uint64(goroutines))
-	return int(min(max(100*garbage/max(live, 1), smallestPercent), largestPercent))
+func gcPercent(live uint64) int {
+	return int(min(max(100*garbageBytes/max(live, 1), smallestPercent), largestPercent))
 }
 
 // TuneCollector sets the garbage collector for a server process. Until ctx ends the collector runs
@@ -53,7 +50,7 @@ func followLiveHeap(ctx context.Context, present int) {
 	if ctx.Err() != nil {
 		return
 	}
-	wanted := gcPercent(readHeap().live, runtime.NumGoroutine())
+	wanted := gcPercent(readHeap().live)
 	if wanted != present { // setting it stops all goroutines for a moment
 		debug.SetGCPercent(wanted)
 	}

@@ -10,12 +10,9 @@ import (
 
 func TestGarbageIsBoundedByTheLiveHeap(t *testing.T) {
 	for live, want := range map[uint64]int{0: 300, 4 << 20: 300, 64 << 20: 100, 128 << 20: 50, 1 << 40: 30} {
-		if got := gcPercent(live, 100); got != want {
+		if got := gcPercent(live); got != want {
 			t.Errorf("%d live bytes: %d %%, want %d", live, got, want)
 		}
-	}
-	if got := gcPercent(128<<20, 8192); got != 200 {
-		t.Errorf("with many clients: %d %%", got)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -15,7 +16,17 @@ import (
 
 	"github.com/gorilla/mux"
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/wire"
 )
+
+// headersOfGet are those that kvorum's API promises, with values that never change.
+var headersOfGet = http.Header{
+	"Content-Type": {"application/octet-stream"}, "Cache-Control": {"no-store"}, "X-Content-Type-Options": {"nosniff"}, "Etag": {`"1000"`},
+	wire.HeaderOutcome: {"applied"}, wire.HeaderRequestID: {"0123456789abcdef-1000"}, wire.HeaderSession: {"0:1000.0123456789ab"},
+	wire.HeaderNode: {"n0"}, wire.HeaderShard: {"0"}, wire.HeaderEpoch: {"1"}, wire.HeaderTerm: {"2"}, wire.HeaderIndex: {"1000"},
+	wire.HeaderConsistency: {"linearizable"},
+}
 
 // storeServer does the least that a replicated store of these libraries must do: each replica keeps
 // the values in a map, a get waits for a second replica, and a put is passed on to its leader. It
@@ -102,8 +113,7 @@ func (s *storeServer) get(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	w.Header().Set("Kvorum-Outcome", "applied")
-	w.Header().Set("Content-Type", "application/octet-stream")
+	maps.Copy(w.Header(), headersOfGet)
 	_, _ = io.WriteString(w, value)
 }
 
