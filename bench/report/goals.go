@@ -117,10 +117,14 @@ func keyRows() (rows []row) {
 	return rows
 }
 
-// rows returns those for which kvorum was measured.
+// rows returns those for which kvorum was measured, unless they only compare it with a bare server
+// that was not.
 func (r *Results) rows() []row {
 	all := slices.Concat(speedRows(), shardRows("64", 0.7), shardRows("256", 0.9), r.sizeRows(), keyRows())
-	return slices.DeleteFunc(all, func(w row) bool { return len(r.column(w, "kvorum").values(w.metric)) == 0 })
+	return slices.DeleteFunc(all, func(w row) bool {
+		saysNothing := w.goal.bound == 0 && w.against != etcd && len(r.find(w.scenario, w.against.side).Rounds) == 0
+		return saysNothing || len(r.column(w, "kvorum").values(w.metric)) == 0
+	})
 }
 
 func (r *Results) column(w row, system string) Series { return r.find(w.scenario, system+w.variant) }
@@ -142,6 +146,9 @@ func (r *Results) hasFullSize(scenario string) bool {
 	return true
 }
 
+// busyPercent of the machine, taken by others, is more than its kernel needs for the disk.
+const busyPercent = 25
+
 func (r *Results) verdict(w row) string {
 	ours, other := r.column(w, "kvorum"), r.find(w.scenario, w.against.side)
 	value, spoiled := ours.median(w.metric), ours.spoiled()
@@ -153,6 +160,8 @@ func (r *Results) verdict(w row) string {
 		return ""
 	case math.IsNaN(value) || !r.hasFullSize(w.scenario):
 		return "not judged"
+	case ours.median(Others) > busyPercent || other.median(Others) > busyPercent:
+		return "not judged: the machine was busy"
 	case w.goal.atMost && value > w.goal.bound, !w.goal.atMost && value < w.goal.bound:
 		return "**missed**"
 	case spoiled:
