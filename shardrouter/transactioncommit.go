@@ -16,7 +16,9 @@ import (
 func (t *transaction) homeLast(ctx context.Context, participants []*participant, deadline uint64) (wire.TransactionReply, error) {
 	home, others := participants[0], participants[1:]
 	t.lockAtOnce(ctx, others)
-	if slices.ContainsFunc(others, func(p *participant) bool { return p.step.Result.Code == store.Locked }) {
+	// If keys are locked, only "prepare" at the home shard finds out that it was executed before.
+	mayBeRepeated := t.request.IdempotencyKey != ""
+	if !mayBeRepeated && slices.ContainsFunc(others, func(p *participant) bool { return p.step.Result.Code == store.Locked }) {
 		return t.decideAndFinish(ctx, participants, others)
 	}
 	if commit, isPossible := commitOf(home, others, deadline); isPossible {
@@ -27,7 +29,7 @@ func (t *transaction) homeLast(ctx context.Context, participants []*participant,
 			return t.finish(ctx, participants, result.Transaction.Decision), nil
 		case home.err != nil && wire.AsError(finalError(home.err)).Outcome() != wire.NotApplied:
 			return wire.TransactionReply{}, home.err // whoever meets the locks finds out
-		case home.endsAttempt():
+		case home.endsAttempt(mayBeRepeated):
 			return t.decideAndFinish(ctx, participants, participants)
 		}
 	}
@@ -37,11 +39,11 @@ func (t *transaction) homeLast(ctx context.Context, participants []*participant,
 
 // endsAttempt reports whether the refusal of a commit ends the attempt. After Aborted it must:
 // the other shards may have given up their locks.
-func (p *participant) endsAttempt() bool {
+func (p *participant) endsAttempt(mayBeRepeated bool) bool {
 	if p.err != nil { // with CodeInvalidRequest a shard says that it takes no commits
 		return wire.AsError(finalError(p.err)).Code != wire.CodeInvalidRequest
 	}
-	return p.step.Result.Code == store.Aborted || p.step.Result.Code == store.Locked
+	return p.step.Result.Code == store.Aborted || p.step.Result.Code == store.Locked && !mayBeRepeated
 }
 
 // commitOf returns what the home shard needs to commit. That is possible if the others have locked

@@ -170,3 +170,18 @@ func testCommitNeedsAllMembers(t *testing.T) {
 		t.Errorf("with a member that has not answered: %v", err)
 	}
 }
+
+// Later attempts lock the shards in the order of their numbers, and may never reach the home shard.
+func TestRepeatedTransactionIsRecognizedDespiteLocks(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const homeInSecondShard = `{"then":[{"op":"increment","key":"a"},{"op":"increment","key":"b"}]}`
+		shards, base := runMachineShards(t)
+		shards[1].takesCommit.Store(true)
+		(&cluster{}).transact(t, base, homeInSecondShard, "Idempotency-Key", "i")
+		other := store.Transaction{ID: store.TransactionID{7}, Then: []store.Command{{Kind: store.CommandGet, Key: []byte("b")}}}
+		shards[0].apply(store.Command{Kind: store.CommandPrepare, Key: []byte("other-a"), Transaction: &other})
+		if r, done := (&cluster{}).transact(t, base, homeInSecondShard, "Idempotency-Key", "i"); !done.Replayed {
+			t.Errorf("%d %s", r.status, r.body)
+		}
+	})
+}

@@ -106,7 +106,7 @@ func (b *proposer) enqueue(p *Proposal) {
 		p.finish(Applied{}, newError(wire.CodeOverloaded, "too many writes are waiting: slow down and try again"))
 		return
 	}
-	if p.command.Kind.EndsTransaction() {
+	if b.isUrgent(p) {
 		b.mu.urgent = append(b.mu.urgent, p)
 	} else {
 		b.mu.queue = append(b.mu.queue, p)
@@ -114,6 +114,16 @@ func (b *proposer) enqueue(p *Proposal) {
 	b.mu.bytes += p.size
 	b.signal()
 	b.mu.Unlock()
+}
+
+// isUrgent reports whether a write comes before all others. A commit has the values of a client, so
+// many or large ones could take all entries. The caller holds mu.
+func (b *proposer) isUrgent(p *Proposal) bool {
+	t := &b.c.cfg.Tuning
+	if p.command.Kind == store.CommandCommit && b.mu.hold.id == "" {
+		return len(b.mu.urgent) < t.BatchOperations/2 && p.size <= t.BatchBytes/t.BatchOperations
+	}
+	return p.command.Kind.EndsTransaction()
 }
 
 func (b *proposer) queued() (operations, bytes int) {

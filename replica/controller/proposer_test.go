@@ -198,3 +198,17 @@ func TestRaftErrorOutcomes(t *testing.T) {
 		}
 	}
 }
+
+func TestCommitsLeaveRoomForOtherWrites(t *testing.T) {
+	b := newProposer(&Controller{cfg: Config{Tuning: DefaultTuning()}})
+	of := func(kind store.CommandKind, size int) *Proposal {
+		return &Proposal{command: store.Command{Kind: kind}, size: size}
+	}
+	if !b.isUrgent(of(store.CommandCommit, 200)) || b.isUrgent(of(store.CommandCommit, 100_000)) {
+		t.Error("only a small commit comes first")
+	}
+	b.mu.urgent = make([]*Proposal, b.c.cfg.Tuning.BatchOperations)
+	if b.isUrgent(of(store.CommandCommit, 200)) || !b.isUrgent(of(store.CommandFinish, 200)) {
+		t.Error("when many wait, only steps without values come first")
+	}
+}
