@@ -15,7 +15,8 @@ import (
 
 func requestBytes(kind byte, request any) []byte {
 	var encoded []byte
-	handle := &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}} // as raft's
+	handle := &codec.MsgpackHandle{}
+	handle.TimeNotBuiltin = true // as in raft
 	codec.NewEncoderBytes(&encoded, handle).MustEncode(request)
 	return append([]byte{kind}, encoded...)
 }
