@@ -27,7 +27,7 @@ const (
 // streamedWrite is a write of a stream that waits for its result.
 type streamedWrite struct {
 	proposal *controller.Proposal // nil: it was not started
-	arrived  time.Duration        // since the stream began
+	arrived  time.Time
 }
 
 // Reply is what the replica of this shard and node would have replied to the request alone.
@@ -39,7 +39,7 @@ func (f *ForwardedResult) Reply(req *httpapi.Request, node string, shard uint32)
 
 // serveWrites starts the writes of a stream. A second goroutine sends their results.
 func (r *Replica) serveWrites(w http.ResponseWriter, req *http.Request) {
-	control, began := http.NewResponseController(w), time.Now()
+	control := http.NewResponseController(w)
 	err := httpapi.Allow(w, req, http.MethodPost)
 	if err == nil {
 		err = control.EnableFullDuplex()
@@ -51,7 +51,7 @@ func (r *Replica) serveWrites(w http.ResponseWriter, req *http.Request) {
 	started, answered := make(chan streamedWrite, maxUnanswered), make(chan struct{})
 	go func() {
 		defer close(answered)
-		r.answerWrites(req.Context(), w, began, started)
+		r.answerWrites(req.Context(), w, started)
 	}()
 	defer func() {
 		close(started)
@@ -66,7 +66,7 @@ func (r *Replica) serveWrites(w http.ResponseWriter, req *http.Request) {
 		if err != nil {
 			return // the router takes all writes without a result as unknown
 		}
-		next := streamedWrite{arrived: time.Since(began)}
+		next := streamedWrite{arrived: time.Now()}
 		if command, valid := r.forwardedCommand(&write); valid && !r.controller.NoEffect(&command) {
 			next.proposal = r.controller.Start(command)
 		}
@@ -76,19 +76,18 @@ func (r *Replica) serveWrites(w http.ResponseWriter, req *http.Request) {
 
 // answerWrites sends what it has before it waits, so that the results of one log entry share a
 // packet. If the connection fails, ctx ends.
-func (r *Replica) answerWrites(ctx context.Context, w http.ResponseWriter, began time.Time, started <-chan streamedWrite) {
+func (r *Replica) answerWrites(ctx context.Context, w http.ResponseWriter, started <-chan streamedWrite) {
 	control := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "application/octet-stream")
 	_ = control.Flush()
 	var frame []byte
 	for write := range started {
 		var result ForwardedResult
-		arrived := began.Add(write.arrived)
 		if write.proposal == nil || write.proposal.HasEnded() {
 			result = r.awaitForwarded(ctx, write.proposal)
 		} else {
 			_ = control.Flush()
-			bounded, cancel := context.WithDeadline(ctx, arrived.Add(r.opt.RequestTimeout))
+			bounded, cancel := context.WithDeadline(ctx, write.arrived.Add(r.opt.RequestTimeout))
 			result = r.awaitForwarded(bounded, write.proposal)
 			cancel()
 		}
@@ -97,7 +96,7 @@ func (r *Replica) answerWrites(ctx context.Context, w http.ResponseWriter, began
 		if len(started) == 0 {
 			_ = control.Flush()
 		}
-		r.countForwarded(&result, arrived)
+		r.countForwarded(&result, write.arrived)
 	}
 }
 

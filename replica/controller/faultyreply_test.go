@@ -43,7 +43,7 @@ func testReplyCannotUseUpTheTerms(t *testing.T) {
 // be longer than the limit.
 func TestEndlessMessageIsCutOff(t *testing.T) {
 	v := newVictim(t)
-	v.running().stream.limit.bytes = 1 << 20
+	v.running().stream.maxMessageBytes = 1 << 20
 	long := make([]byte, 2<<20)
 	rest := bytes.NewReader(long)
 	v.receive(io.MultiReader(strings.NewReader("\x00\x81\xa6Leader\xc6\x40\x00\x00\x00"), rest))

@@ -105,7 +105,7 @@ func checkConfiguration(encoded []byte) (err error) {
 			err = fmt.Errorf("%v", reason)
 		}
 	}()
-	lengths := valueScanner{longest: int64(len(encoded))}
+	lengths := valueScanner{maxBytes: int64(len(encoded))}
 	if _, _, err := lengths.scan(encoded); err != nil {
 		return err
 	}

@@ -107,7 +107,7 @@ func FuzzRaftMessage(f *testing.F) {
 				t.Errorf("%d bytes took %d bytes of memory", len(b), taken)
 			}
 		}(allocatedBytes())
-		shape := messageShape{requests: true, values: valueScanner{longest: spareMessageBytes}}
+		shape := messageShape{requests: true, values: valueScanner{maxBytes: spareMessageBytes}}
 		if shape.check(append([]byte{kind % 3}, b...)) != nil {
 			return
 		}

@@ -9,6 +9,9 @@ import (
 )
 
 const (
+	// spareMessageBytes is what a message may have besides one full log entry. A transaction needs
+	// 4 MiB, and the sender may have other limits than this node.
+	spareMessageBytes = 16 << 20
 	// maxMessageValues bounds the numbers, strings and lists in one message. 1,024 log entries have
 	// a fifth of that. Each may take a hundred bytes of memory for one byte of the message.
 	maxMessageValues = 1 << 16
@@ -16,15 +19,16 @@ const (
 	installSnapshotType = 2
 )
 
-// valueScanner follows MessagePack (https://msgpack.org) without decoding it. Raft's decoder
-// believes the lengths that it reads: 15 bytes could make it take 4 GiB of memory.
+// valueScanner follows MessagePack (https://msgpack.org) without decoding it. Raft's decoder has
+// no limits, and allocates by the lengths that it reads: 15 bytes could make it take 4 GiB.
 type valueScanner struct {
-	longest int64 // string, in bytes
+	maxBytes int64 // of an outermost value
 
 	head        valueHead // of the value whose length is being read
 	payload     int64     // bytes of a string or number that are still to come
 	missing     int64     // values that the present outermost one still needs, itself included
 	valuesSoFar int64     // in the present outermost one
+	bytesSoFar  int64     // of it, with the payload that is still to come
 }
 
 // valueHead says what follows the first byte of a value.
@@ -70,7 +74,7 @@ func (s *valueScanner) scan(b []byte) (n int, ended bool, err error) {
 			n++
 		}
 		if s.payload == 0 && s.head.lengthBytes == 0 && s.missing == 0 {
-			s.valuesSoFar = 0
+			s.valuesSoFar, s.bytesSoFar = 0, 0
 			return n, true, nil
 		}
 	}
@@ -78,6 +82,7 @@ func (s *valueScanner) scan(b []byte) (n int, ended bool, err error) {
 }
 
 func (s *valueScanner) takeByteOfHead(b byte) (err error) {
+	s.bytesSoFar++
 	if s.head.lengthBytes > 0 {
 		s.head.lengthBytes, s.head.length = s.head.lengthBytes-1, s.head.length<<8|int64(b)
 	} else if s.head, err = headOf(b); err != nil {
@@ -91,8 +96,8 @@ func (s *valueScanner) takeByteOfHead(b byte) (err error) {
 		s.payload = s.head.length
 	}
 	s.missing, s.valuesSoFar = max(s.missing, 1)-1+inner, s.valuesSoFar+inner
-	if s.payload > s.longest || s.valuesSoFar > maxMessageValues {
-		return fmt.Errorf("a message has more than %d bytes or %d values: its sender is faulty, or has a much higher --max-value-bytes or --batch-bytes", s.longest, maxMessageValues)
+	if s.bytesSoFar += s.payload; s.bytesSoFar > s.maxBytes || s.valuesSoFar > maxMessageValues {
+		return fmt.Errorf("a message has more than %d bytes or %d values: its sender is faulty, or has a much higher --max-value-bytes or --batch-bytes", s.maxBytes, maxMessageValues)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func requestBytes(kind byte, request any) []byte {
 // Correct messages pass however they are cut into pieces, and the check finds the end of each.
 func TestShapeOfCorrectMessages(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		shape := messageShape{requests: true, values: valueScanner{longest: 1 << 17}}
+		shape := messageShape{requests: true, values: valueScanner{maxBytes: 1 << 18}}
 		for range 3 {
 			data := slices.Repeat([]byte{0xc9}, rapid.SampledFrom([]int{0, 31, 32, 255, 256, 1 << 16}).Draw(t, "bytes"))
 			entry := &raft.Log{Index: rapid.Uint64().Draw(t, "index"), Term: math.MaxUint64, AppendedAt: time.Now()}
@@ -61,6 +61,16 @@ func TestLengthsAreCheckedBeforeRaftDecodes(t *testing.T) {
 				t.Errorf("raft got %q, %v", got, err)
 			}
 			layer.Close()
+		}
+	}
+}
+
+func TestManyShortStringsCountAgainstTheLimit(t *testing.T) {
+	message := requestBytes(0, slices.Repeat([]string{"0123456789"}, 100))
+	for limit, isRefused := range map[int]bool{len(message) - 1: false, len(message) - 2: true} {
+		shape := messageShape{requests: true, values: valueScanner{maxBytes: int64(limit)}}
+		if err := shape.check(slices.Repeat(message, 2)); (err != nil) != isRefused {
+			t.Errorf("a value of %d bytes, with a limit of %d: %v", len(message)-1, limit, err)
 		}
 	}
 }

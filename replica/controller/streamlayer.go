@@ -23,7 +23,8 @@ type streamLayer struct {
 	accept chan net.Conn
 	done   context.Context // ends with the layer, and with it every dial
 	end    context.CancelFunc
-	limit  messageLimit
+	// Snapshots may be longer, as they go to the disk.
+	maxMessageBytes int64
 
 	mu struct {
 		sync.Mutex
@@ -33,7 +34,7 @@ type streamLayer struct {
 
 func newStreamLayer(c *Controller) *streamLayer {
 	s := &streamLayer{c: c, accept: make(chan net.Conn)}
-	s.limit.bytes = spareMessageBytes + int64(c.cfg.Tuning.BatchBytes) + c.cfg.MaxValueBytes
+	s.maxMessageBytes = spareMessageBytes + int64(c.cfg.Tuning.BatchBytes) + c.cfg.MaxValueBytes
 	s.done, s.end = context.WithCancel(context.Background())
 	s.mu.conns = map[*raftConn]struct{}{}
 	return s
@@ -44,17 +45,12 @@ type raftConn struct {
 	net.Conn
 	layer    *streamLayer
 	accepted bool
-	received messageSize
 	shape    messageShape
 }
 
 // Read implements net.Conn. It closes a connection that misses the deadline of setReadDeadline.
 func (c *raftConn) Read(b []byte) (int, error) {
-	if err := c.layer.limit.check(&c.received); err != nil {
-		return 0, err
-	}
 	n, err := c.Conn.Read(b)
-	c.received.bytes.Add(int64(n))
 	if refusal := c.shape.check(b[:n]); refusal != nil {
 		return 0, refusal
 	}
@@ -62,12 +58,6 @@ func (c *raftConn) Read(b []byte) (int, error) {
 		c.Conn.Close()
 	}
 	return n, err
-}
-
-// Write implements net.Conn.
-func (c *raftConn) Write(b []byte) (int, error) {
-	c.received.bytes.Store(0)
-	return c.Conn.Write(b)
 }
 
 // Close implements net.Conn.
@@ -80,7 +70,7 @@ func (c *raftConn) Close() error {
 
 func (s *streamLayer) keep(conn net.Conn, accepted bool) (net.Conn, error) {
 	c := &raftConn{Conn: conn, layer: s, accepted: accepted}
-	c.shape = messageShape{requests: accepted, values: valueScanner{longest: s.limit.bytes}}
+	c.shape = messageShape{requests: accepted, values: valueScanner{maxBytes: s.maxMessageBytes}}
 	s.mu.Lock()
 	over := s.done.Err() != nil
 	if !over {

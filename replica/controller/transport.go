@@ -61,7 +61,6 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 		case <-stop:
 			return
 		case rpc := <-inner:
-			rpc.Reader = t.g.stream.limit.exempt(rpc.Reader)
 			if t.refuseNonsense(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) {
 				continue
 			}
