@@ -2,14 +2,8 @@
 # The command line is given bytes that are no UTF-8 (a Latin-1 name, a binary id). Keys are "1-1024 bytes, any", so they
 # must be stored as given, or be refused; never as others, under which two keys become one.
 # Right: 0. Wrong: 1.
-K=${KVORUM:-kvorum}; command -v "$K" >/dev/null || { echo "no kvorum: set KVORUM"; exit 2; }; exec 2>/dev/null
-T=$(mktemp -d); say() { echo "command-line-changes-bytes: $*"; }
-end() { [ -n "$p" ] && kill -9 $p; wait; rm -rf "$T"; }; trap end EXIT
-api=$((20000 + RANDOM % 6000 * 2)); peer=$((api + 1)); export KVORUM_ENDPOINT=127.0.0.1:$api
-"$K" serve --cluster case --shards 1 --name a \
-	--listen 127.0.0.1:$api --peer-listen 127.0.0.1:$peer --data "$T/a" >"$T/log" 2>&1 & p=$!
-for _ in $(seq 60); do "$K" put k 0 >/dev/null && break; sleep 0.5; done
-[ "$("$K" get k)" = 0 ] || { say "no node"; exit 2; }
+. "$(dirname "$0")/node.bash"
+start_node
 "$K" put $'A\xe8' one >/dev/null && one=$("$K" get $'A\xe8')
 "$K" put $'A\xe9' two >/dev/null && now=$("$K" get $'A\xe8')
 "$K" put value $'caf\xe9' >/dev/null && value=$(curl -s "http://127.0.0.1:$api/v1/kv/value" | od -An -tx1 | tr -d ' \n')

@@ -2,15 +2,9 @@
 # A client that has sent its whole request says that it will send no more (shutdown for writing; nc -N does, and some
 # proxies), and waits for the reply. Its writes and listings must be served as those of others are.
 # Right: 0. Wrong: 1.
-K=${KVORUM:-kvorum}; command -v "$K" >/dev/null || { echo "no kvorum: set KVORUM"; exit 2; }; exec 2>/dev/null
+. "$(dirname "$0")/node.bash"
 command -v python3 >/dev/null || { echo "no python3"; exit 2; }
-T=$(mktemp -d); say() { echo "half-closed-connection-refused: $*"; }
-end() { [ -n "$p" ] && kill -9 $p; wait; rm -rf "$T"; }; trap end EXIT
-api=$((20000 + RANDOM % 6000 * 2)); peer=$((api + 1)); export KVORUM_ENDPOINT=127.0.0.1:$api
-"$K" serve --cluster case --shards 1 --name a \
-	--listen 127.0.0.1:$api --peer-listen 127.0.0.1:$peer --data "$T/a" >"$T/log" 2>&1 & p=$!
-for _ in $(seq 60); do "$K" put k 0 >/dev/null && break; sleep 0.5; done
-[ "$("$K" get k)" = 0 ] || { say "no node"; exit 2; }
+start_node
 cat >"$T/ask.py" <<'P'
 import socket, sys
 for request in ["PUT /v1/kv/k HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\n1", "GET /v1/kv HTTP/1.1\r\nHost: h\r\n\r\n"] * 5:

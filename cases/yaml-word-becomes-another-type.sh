@@ -3,10 +3,7 @@
 # it, and "name: 1" names a node as --name 1 does. What the command line takes must do in the file too, not become false or a
 # number that is then refused.
 # Right: 0. Wrong: 1.
-K=${KVORUM:-kvorum}; command -v "$K" >/dev/null || { echo "no kvorum: set KVORUM"; exit 2; }; exec 2>/dev/null
-T=$(mktemp -d); say() { echo "yaml-word-becomes-another-type: $*"; }
-end() { [ -n "$p" ] && kill -9 $p; wait; rm -rf "$T"; }; trap end EXIT
-api=$((20000 + RANDOM % 6000 * 2)); peer=$((api + 1)); export KVORUM_ENDPOINT=127.0.0.1:$api
+. "$(dirname "$0")/node.bash"
 printf 'cluster: case\nshards: 1\n' >"$T/shared.yaml"
 try() { # LINE FLAG...: with this line in the file
 	{ cat "$T/shared.yaml"; echo "$1"; } >"$T/c.yaml"; shift
