@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/kvorum/kvorum/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/disk"
@@ -81,7 +83,7 @@ func (w *Simulation) goroutines(name string, startCount int) *rand.Rand {
 
 func newSimulation(s *schedule.Schedule, o Options) *Simulation {
 	t := &timeline.Timeline{}
-	w := &Simulation{Schedule: s, options: o, timeline: t, trace: machine.NewTrace(o.Trace), reached: map[string]int{}, failed: map[string]int{}, starts: map[string][]int64{}, found: map[string]bool{}, memoryHash: sha256.New(), leaders: map[int]*Node{}}
+	w := &Simulation{Schedule: s, options: o, timeline: t, trace: machine.NewTrace(o.Trace), reached: map[string]int{}, failed: map[string]int{}, starts: map[string][]int64{}, found: map[string]bool{}, memoryHash: xxh3.New(), leaders: map[int]*Node{}}
 	w.network = vnet.New(t, w.stream("network", 0).Uint64())
 	w.history = newHistory(w)
 	for i := range s.Nodes + s.Spares {

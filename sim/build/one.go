@@ -13,10 +13,19 @@ import (
 
 	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/sim/optimize"
 )
 
 // Program builds one main package of the module for WebAssembly.
 func Program(ctx context.Context, c Config, pkg string) ([]byte, error) {
+	linked, err := link(ctx, c, pkg)
+	if err != nil {
+		return nil, err
+	}
+	return optimize.Program(linked)
+}
+
+func link(ctx context.Context, c Config, pkg string) ([]byte, error) {
 	overlay, err := c.toolchain(ctx)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"runtime"
 	"strconv"
 	"strings"
@@ -70,6 +71,9 @@ type program struct {
 
 // Main runs the command and ends the process. The engine runs the machines; nil means wazero.
 func Main(engine lab.NewEngine) {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(300) // the heap is small, and most of it is messages that live briefly
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	p := &program{ctx, startedAs(os.Args[0]), engine, os.Stdout, os.Stderr}

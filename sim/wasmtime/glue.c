@@ -14,6 +14,7 @@ wasm_engine_t *new_engine(void) {
   wasmtime_config_async_support_set(config, true);
   wasmtime_config_max_wasm_stack_set(config, MOST_STACK);
   wasmtime_config_async_stack_size_set(config, MOST_STACK + HOST_STACK);
+  use_huge_pages(config);
   return wasm_engine_new_with_config(config); // also frees the configuration
 }
 

@@ -35,6 +35,7 @@ typedef struct {
   size_t memory_size;
 } execution;
 
+void use_huge_pages(wasm_config_t *config);
 wasm_engine_t *new_engine(void);
 wasmtime_error_t *define(wasmtime_linker_t *linker, const char *module, const char *name, const char *params, const char *results, uint32_t number);
 
