@@ -22,6 +22,7 @@ type raftSink struct{ log *slog.Logger }
 func (s raftSink) Accept(name string, level hclog.Level, message string, args ...any) {
 	to := slog.LevelDebug
 	switch {
+	case message == "found temporary snapshot": // the one that is being written
 	case level >= hclog.Error:
 		to = slog.LevelWarn
 	case level >= hclog.Warn:

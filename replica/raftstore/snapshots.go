@@ -36,10 +36,12 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	}
 	sink, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, transport)
 	if err != nil {
+		s.removeBegun(index, term)
 		return nil, err
 	}
 	s.newest.Store(max(s.newest.Load(), index)) // raft makes one at a time
 	folder := filepath.Join(s.folder, sink.ID()+".tmp")
+	sink = &syncingSink{SnapshotSink: sink, path: filepath.Join(folder, "state.bin")}
 	described := raft.SnapshotMeta{
 		Version: version, ID: sink.ID(), Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}
@@ -52,7 +54,18 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	if err := syncFolder(folder); err != nil {
 		return nil, errors.Join(fmt.Errorf("make the snapshot's files durable: %w", err), sink.Cancel())
 	}
-	return &syncingSink{SnapshotSink: sink, path: filepath.Join(folder, "state.bin")}, nil
+	return sink, nil
+}
+
+// removeBegun removes what is left when raft could not create a snapshot. The name of its folder
+// ends with a time, which only raft knows.
+func (s *Snapshots) removeBegun(index, term uint64) {
+	entries, _ := os.ReadDir(s.folder) // see removeUnfinished
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), fmt.Sprintf("%d-%d-", term, index)) && strings.HasSuffix(e.Name(), ".tmp") {
+			removeUnfinished(filepath.Join(s.folder, e.Name()))
+		}
+	}
 }
 
 // checkOrder refuses a snapshot with more entries but an earlier term than the newest one, and the

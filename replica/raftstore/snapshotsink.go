@@ -3,6 +3,7 @@ package raftstore
 import (
 	"errors"
 	"os"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
 )
@@ -11,7 +12,8 @@ import (
 const snapshotSyncBytes = 4 << 20
 
 // syncingSink syncs a snapshot in pieces. Raft alone syncs it at its end, and each write to the log
-// would then wait until the disk has taken the whole snapshot.
+// would then wait until the disk has taken the whole snapshot. It also removes a snapshot that has
+// failed: raft leaves it if the disk is full, and so the disk would stay full.
 type syncingSink struct {
 	raft.SnapshotSink
 	path     string // of the file that the inner sink writes
@@ -30,4 +32,24 @@ func (s *syncingSink) Write(p []byte) (int, error) {
 		return n, err
 	}
 	return n, errors.Join(syncData(f), f.Close())
+}
+
+// Close implements raft.SnapshotSink.
+func (s *syncingSink) Close() error { return s.removeAfter(s.SnapshotSink.Close()) }
+
+// Cancel implements raft.SnapshotSink.
+func (s *syncingSink) Cancel() error { return s.removeAfter(s.SnapshotSink.Cancel()) }
+
+func (s *syncingSink) removeAfter(err error) error {
+	if err != nil {
+		removeUnfinished(filepath.Dir(s.path))
+	}
+	return err
+}
+
+// removeUnfinished removes the temporary folder of a snapshot, if it is still there. If that fails,
+// the next start removes it.
+func removeUnfinished(folder string) {
+	_ = os.Truncate(filepath.Join(folder, "state.bin"), 0) // raft may have left it open
+	_ = os.RemoveAll(folder)
 }
