@@ -2,13 +2,18 @@ package shardrouter_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // TestWatchEndsAtAReplicaThatIsCutOff: the replica cannot tell whether the others have stopped or
@@ -43,4 +48,42 @@ func testWatchEndsAtAReplicaThatIsCutOff(t *testing.T) {
 	if text, err := io.ReadAll(response.Body); err != nil || !strings.Contains(string(text), "event: end") {
 		t.Errorf("the watch did not end: %v, after %s", err, text)
 	}
+}
+
+// TestGapIsReportedAlthoughReplicasHang: a client that gives up before it gets this reply asks for
+// the same position for ever.
+func TestGapIsReportedAlthoughReplicasHang(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var asked atomic.Int32
+		answer := func(w http.ResponseWriter, r *http.Request) {
+			if _, _ = io.Copy(io.Discard, r.Body); asked.Add(1) == 1 {
+				refuse(wire.CodeWatchGap, "")(w, r)
+				return
+			}
+			<-r.Context().Done()
+		}
+		nodes := []*fakeNode{newFakeNode(t, "a", 0), newFakeNode(t, "b", 0), newFakeNode(t, "c", 0)}
+		members := map[uint32][]wire.Member{0: {member(nodes[0]), member(nodes[1]), member(nodes[2])}}
+		for _, n := range nodes {
+			n.set(func() {
+				n.key, n.table = n.accept, fakeTable(4, func(int) uint32 { return 0 }, members)
+				n.other = map[string]http.HandlerFunc{replica.PathWatch: answer}
+			})
+		}
+		base := runRouter(t, shardrouter.Config{Seeds: []string{nodes[0].address}})
+		get := func(path string) (reply, error) {
+			return (&cluster{}).try(request{method: http.MethodGet, base: base, path: path})
+		}
+		eventually(t, "the table is known", func() error {
+			if r, err := get("/v1/kv/k"); err != nil || r.status != http.StatusOK {
+				return fmt.Errorf("%d %v", r.status, err)
+			}
+			return nil
+		})
+		start := time.Now()
+		r, err := get("/v1/watch?key=k&from=now")
+		if took := time.Since(start); err != nil || !strings.Contains(string(r.body), string(wire.CodeWatchGap)) || took > time.Second || asked.Load() != 3 {
+			t.Errorf("after %v of virtual time and %d replicas: %d %s %v", took, asked.Load(), r.status, r.body, err)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
@@ -34,12 +35,19 @@ func (k *keyWatch) open(ctx context.Context) error {
 	return nil
 }
 
+// gapPatience is how long a replica may take when another has said that it lacks changes. Most
+// likely all lack them, and the client must learn this before it gives up and asks again.
+const gapPatience = 400 * time.Millisecond
+
 // openShard watches one shard at any replica that has all changes since the position.
 func (k *keyWatch) openShard(ctx context.Context, shard uint32, query replica.WatchQuery) error {
 	var gap error
-	gaps, replicas := 0, len(k.router.targets(shard))
+	asked, replicas, patience := 0, len(k.router.targets(shard)), k.router.cfg.ReadAttempt
 	full := map[string]bool{} // nodes to which no connection is left
 	err := k.router.read(ctx, shard, false, func(ctx context.Context, to target) error {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		asked++
 		watching, err := k.openAt(ctx, to, query)
 		if err == nil {
 			k.shards = append(k.shards, watching)
@@ -51,14 +59,14 @@ func (k *keyWatch) openShard(ctx context.Context, shard uint32, query replica.Wa
 			}
 			return wire.Errorf(wire.CodeOverloaded, "this node has no replica of shard %d, and no connection left for one more watch there: watch at a node that has a replica, or try again later", shard)
 		}
-		if wire.AsError(err).Code != wire.CodeWatchGap {
-			return err
+		if wire.AsError(err).Code == wire.CodeWatchGap {
+			gap, patience = err, min(patience, gapPatience)
+			err = wire.Errorf(wire.CodeNotReady, "%v", err) // another replica may have them
 		}
-		gap = err
-		if gaps++; gaps >= replicas {
+		if gap != nil && asked >= replicas {
 			return gap
 		}
-		return wire.Errorf(wire.CodeNotReady, "%v", err) // another replica may have them
+		return err
 	})
 	if err != nil && gap != nil {
 		return gap
@@ -80,7 +88,7 @@ func (k *keyWatch) openAt(ctx context.Context, to target, query replica.WatchQue
 		return shardWatch{}, errWatchesFull
 	}
 	stream, _, err := k.router.openLines(ctx, to, call{pool: poolOfWatches, method: http.MethodPost, header: http.Header{}, body: body,
-		headerTimeout: k.router.cfg.ReadAttempt, url: url.URL{Path: replica.PathWatch}})
+		url: url.URL{Path: replica.PathWatch}})
 	if err != nil {
 		k.router.watches.leave(to.node)
 		return shardWatch{}, err
