@@ -185,3 +185,16 @@ func TestRepeatedTransactionIsRecognizedDespiteLocks(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedTransactionInOneShardIsRecognizedDespiteLocks(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const incrementOne = `{"then":[{"op":"increment","key":"b"}]}`
+		shards, base := runMachineShards(t)
+		(&cluster{}).transact(t, base, incrementOne, "Idempotency-Key", "i")
+		other := store.Transaction{ID: store.TransactionID{7}, Then: []store.Command{{Kind: store.CommandGet, Key: []byte("b")}}}
+		shards[0].apply(store.Command{Kind: store.CommandPrepare, Key: []byte("other-a"), Transaction: &other})
+		if r, done := (&cluster{}).transact(t, base, incrementOne, "Idempotency-Key", "i"); !done.Replayed {
+			t.Errorf("%d %s", r.status, r.body)
+		}
+	})
+}

@@ -87,7 +87,7 @@ func (m *Machine) write(c *Command) Result {
 	case c.Kind == CommandForget:
 		return m.forgetDecision(c, r)
 	case c.Kind == CommandTransact && !m.mayLock(c, &r):
-		return r
+		return m.unlessRepeated(c, r)
 	case c.Kind != CommandTransact && m.state.slots[r.Slot].isLocked(c.Key):
 		r.Code = Locked
 		return r

@@ -37,6 +37,19 @@ func (m *Machine) executeOnce(c *Command, r Result) Result {
 	return r
 }
 
+// unlessRepeated returns the refusal of a transaction whose keys are locked, or the result that it
+// had before. Other writes wait for the keys, and get that result then.
+func (m *Machine) unlessRepeated(c *Command, refusal Result) Result {
+	if refusal.Code != Locked || c.IdempotencyKey == "" {
+		return refusal
+	}
+	first := m.state.slots[refusal.Slot].idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
+	if first == nil || first.check() != m.hasher.fingerprint(c) {
+		return refusal
+	}
+	return first.replay(refusal, m.state.inherited)
+}
+
 // checkNumber returns why a write can't be executed under a key that was used before, or 0 if it
 // can. Only numbered writes can share a key, each with a higher number than the last one. If the
 // client sends them in the order of their numbers, one row is enough to execute each of them at

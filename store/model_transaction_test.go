@@ -48,6 +48,9 @@ func (m *model) transaction(c Command) Result {
 		if refused, ok := m.mayLock(t, false); !ok {
 			if refused.Code == Locked {
 				refused.Slot = home
+				if tried := m.clone().once(c, home); tried.Replayed {
+					return tried
+				}
 			}
 			return refused
 		}
