@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -72,4 +73,14 @@ func testSnapshotIsTakenEarlyInAPause(t *testing.T) {
 	s.mustPut("k", strings.Repeat("v", 600<<10))
 	c := s.nodes[s.leader()]
 	eventually(t, "a snapshot before it is due", func() bool { return c.use.snapshot.Load() > 0 })
+}
+
+func TestLargeShardsTakeSnapshotsLessOften(t *testing.T) {
+	for _, c := range []struct{ distance, dataBytes, want uint64 }{
+		{8192, 0, 8192}, {8192, 511 << 20, 8192}, {8192, 512 << 20, 16384}, {128 << 20, 2 << 30, 1 << 30}, {math.MaxUint64, 512 << 20, math.MaxUint64 - 1},
+	} {
+		if got := stretch(c.distance, c.dataBytes); got != c.want {
+			t.Errorf("%d with %d bytes of data: got %d, want %d", c.distance, c.dataBytes, got, c.want)
+		}
+	}
 }
