@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -54,7 +55,7 @@ func listen(_ context.Context, address string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", address, err)
 	}
-	return listener{l, namedAddr(net.JoinHostPort(host, strconv.Itoa(int(bound))))}, nil
+	return &listener{Listener: l, address: namedAddr(net.JoinHostPort(host, strconv.Itoa(int(bound))))}, nil
 }
 
 func dial(ctx context.Context, address string) (net.Conn, error) {
@@ -119,10 +120,25 @@ func opError(op, address string, negative int32) error {
 // listener gives the bound address, which a WASI descriptor does not know.
 type listener struct {
 	net.Listener
+	closed  atomic.Bool
 	address namedAddr
 }
 
-func (l listener) Addr() net.Addr { return l.address }
+// Accept reports a closed listener as other systems do. Otherwise servers would try again.
+func (l *listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil && l.closed.Load() {
+		err = net.ErrClosed
+	}
+	return conn, err
+}
+
+func (l *listener) Close() error {
+	l.closed.Store(true)
+	return l.Listener.Close()
+}
+
+func (l *listener) Addr() net.Addr { return l.address }
 
 type namedAddr string
 

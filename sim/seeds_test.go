@@ -124,7 +124,7 @@ func seedRange(t *testing.T) (from, to uint64) {
 
 // TestSchedulesOfFixedBugsPass runs every schedule that once found a bug. With later versions of
 // kvorum, such a schedule may no longer find it, so each bug also has a unit test.
-// log-store-wal.json found none: it is there because no seed draws that store.
+// log-store-wal.json found none: it is there because few seeds draw that store.
 func TestSchedulesOfFixedBugsPass(t *testing.T) {
 	longtest.Skip(t)
 	names, err := filepath.Glob("testdata/regressions/*.json")

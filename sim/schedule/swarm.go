@@ -79,7 +79,22 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 		s.Faults = append(s.Faults, d.Grow(&Drawer{grows, s})...)
 		sortFaults(s.Faults)
 	}
+	if store := rand.New(rand.NewPCG(seed, 0x3a1)); store.IntN(walIn) == 0 {
+		useWAL(s)
+	}
 	return s
+}
+
+// useWAL selects the second log store. Faults that wait for an access to the log wait for its files.
+func useWAL(s *Schedule) {
+	s.Flags = append(s.Flags, "--log-store=wal")
+	for i := range s.Faults {
+		for e := s.Faults[i].On; e != nil; e = e.Then {
+			if e.Match == "raft.db" {
+				e.Match = ".wal"
+			}
+		}
+	}
 }
 
 func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
@@ -113,6 +128,9 @@ const sharedIn = 9
 
 // securedIn: in one seed in this many, all connections use TLS, and clients need a token.
 const securedIn = 4
+
+// walIn: in one seed in this many, the nodes use the second log store.
+const walIn = 8
 
 // SecretFile is on the disk of each node.
 const SecretFile = "/secret"
