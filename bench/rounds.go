@@ -83,7 +83,9 @@ func (o *options) startRunners(ctx context.Context, s scenario) (runners []*runn
 		r.cluster = owners[r.setup].cluster
 		if err == nil && owners[r.setup] == r {
 			progress("  loading %d keys into %s", r.keys, r.name())
-			err = fill(ctx, r.cluster, r.data)
+			if err = fill(ctx, r.cluster, r.data); err == nil {
+				err = r.cluster.AwaitCalm(ctx)
+			}
 		}
 	}
 	return runners, func() {

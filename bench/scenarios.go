@@ -88,12 +88,12 @@ func (o *options) scenarios() []scenario {
 		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
 		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
 		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
-		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare", "store")},
-		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare", "store")},
-		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal", "store")},
+		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare", "store", "tree")},
+		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare", "store", "tree")},
+		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal", "store", "tree")},
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
 		{"batch", inShortRounds, slices.Concat(
-			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log", "store"))},
+			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log", "store", "tree"))},
 		o.shardScenario(64), o.shardScenario(256),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum", "bare"), reads.while(writersSaturate).on("kvorum", "etcd", "bare"))},
@@ -124,7 +124,7 @@ func (o *options) overloadScenario() scenario {
 		sides = append(sides, o.side(load.Put, clients).atAnyNode().as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
 	}
 	many := o.side(load.Put, o.sizes.ManyClients).atAnyNode()
-	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd", "store"))}
+	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd", "store", "tree"))}
 }
 
 func (o *options) keyScenario(exponent int) scenario {

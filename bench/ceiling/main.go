@@ -5,20 +5,28 @@
 //	ceiling log FOLDER NODE GROUP...
 //	ceiling http-log FOLDER NODE GROUP...
 //	ceiling store FOLDER NODE ADDRESSES STREAMS GROUP...
+//	ceiling tree FOLDER NODE ADDRESSES STREAMS GROUP...
 //
 // NODE is 0, 1 or 2. A GROUP is four addresses with commas between: one for clients, then those of
-// the three nodes. For store, ADDRESSES, STREAMS and each GROUP have one address for each node.
+// the three nodes. For store and tree, ADDRESSES, STREAMS and each GROUP have one address for each
+// node.
 package main
 
 import (
+	"context"
 	"errors"
 	"log"
 	"os"
 	"strconv"
 	"strings"
+
+	kvorum "github.com/kvorum/kvorum/node"
 )
 
-func main() { log.Fatal(run(os.Args[1:])) }
+func main() {
+	kvorum.TuneCollector(context.Background()) // or the comparison would be unfair
+	log.Fatal(run(os.Args[1:]))
+}
 
 func run(args []string) error {
 	switch {
@@ -34,12 +42,16 @@ func run(args []string) error {
 			serve = serveLogByHTTP
 		}
 		return serveLogs(args[1], node, args[3:], serve)
-	case len(args) >= 6 && args[0] == "store":
+	case len(args) >= 6 && (args[0] == "store" || args[0] == "tree"):
 		node, err := strconv.Atoi(args[2])
 		if err != nil {
 			return err
 		}
-		return serveStore(args[1], node, strings.Split(args[3], ","), strings.Split(args[4], ","), args[5:])
+		newTable := newMapTable
+		if args[0] == "tree" {
+			newTable = newTreeTable
+		}
+		return serveStore(newTable, args[1], node, strings.Split(args[3], ","), strings.Split(args[4], ","), args[5:])
 	}
 	return errors.New("bench starts this program: see 'go doc ./ceiling' for its arguments")
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"maps"
@@ -29,22 +28,22 @@ var headersOfGet = http.Header{
 }
 
 // storeServer does the least that a replicated store of these libraries must do: each replica keeps
-// the values in a map, a get waits for a second replica, and a put is passed on to its leader. It
-// has no order of keys, no revisions and no limits, and checks no request.
+// the values in a table, a get waits for a second replica, and a put is passed on to its leader.
+// It has no revisions and no limits, and checks no request.
 type storeServer struct {
 	shards []*storeShard
 	reads  chan *record
 }
 
 type storeShard struct {
-	state   *mapState
+	state   *state
 	waiting chan<- *record // for the log, or for the stream to the leader
 	leader  http.Handler   // nil: this node
 }
 
 // serveStore runs one node. Node n leads group n. Each node has an address for clients, and one
 // for streams.
-func serveStore(folder string, node int, addresses, streams, groups []string) error {
+func serveStore(newTable func() table, folder string, node int, addresses, streams, groups []string) error {
 	peers, err := net.Listen("tcp", streams[node])
 	if err != nil {
 		return err
@@ -55,7 +54,7 @@ func serveStore(folder string, node int, addresses, streams, groups []string) er
 	go confirmInRounds(s.reads, openStream(streams[(node+1)%len(streams)]))
 	var led *raft.Raft
 	for group, list := range groups {
-		shard := &storeShard{state: newMapState(), waiting: own}
+		shard := &storeShard{state: newState(newTable()), waiting: own}
 		member, err := shard.state.startMember(filepath.Join(folder, fmt.Sprint(group)), strings.Split(list, ","), node, group == node)
 		if err != nil {
 			return err
@@ -108,13 +107,13 @@ func (s *storeServer) get(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	exitOn(submit(s.reads, nil))
-	value, found := shard.state.get(key)
+	stored, found := shard.state.get(key)
 	if !found {
 		http.NotFound(w, r)
 		return
 	}
 	maps.Copy(w.Header(), headersOfGet)
-	_, _ = io.WriteString(w, value)
+	_, _ = io.WriteString(w, stored.value())
 }
 
 func (s *storeServer) put(w http.ResponseWriter, r *http.Request) {
@@ -145,10 +144,4 @@ func (s *storeServer) batch(w http.ResponseWriter, r *http.Request) {
 		exitOn(submit(shard.waiting, content))
 	}
 	_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", count))
-}
-
-func appendPair(to, key, value []byte) []byte {
-	to = binary.BigEndian.AppendUint16(to, uint16(len(key)))
-	to = binary.BigEndian.AppendUint16(to, uint16(len(value)))
-	return append(append(to, key...), value...)
 }

@@ -112,6 +112,19 @@ func (c *Cluster) CPU() (sum time.Duration) {
 	return sum
 }
 
+// AwaitCalm returns when the nodes have finished the snapshots and collections that a load has
+// caused, or after three minutes.
+func (c *Cluster) AwaitCalm(ctx context.Context) error {
+	const period, calm = 400 * time.Millisecond, 60 * time.Millisecond
+	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); {
+		before := c.CPU()
+		if err := load.Sleep(ctx, period); err != nil || c.CPU()-before < calm {
+			return err
+		}
+	}
+	return nil
+}
+
 // Leaders returns a target that sends each key to its leader. It waits up to 2 minutes for them.
 func (c *Cluster) Leaders(ctx context.Context) (driver.Target, error) {
 	var addresses []string

@@ -108,7 +108,8 @@ func bareLog(program, command string, groups int, open driver.Open) System {
 }
 
 // BareStore is three processes of the program ceiling that keep values, with 1 to 3 Raft groups.
-func BareStore(program string, groups int) System {
+// command is "store" or "tree".
+func BareStore(program, command string, groups int) System {
 	return func(_ context.Context, c *Cluster) error {
 		addresses := freeAddresses(replicas)
 		var lists []string // the streams, then each group
@@ -120,7 +121,7 @@ func BareStore(program string, groups int) System {
 			if err := os.Mkdir(folder, 0o700); err != nil {
 				return err
 			}
-			c.add(address, append([]string{program, "store", folder, strconv.Itoa(i), strings.Join(addresses, ",")}, lists...)...)
+			c.add(address, append([]string{program, command, folder, strconv.Itoa(i), strings.Join(addresses, ",")}, lists...)...)
 		}
 		c.servesAt(driver.HTTP, addresses[:groups]...)
 		c.Library = driver.Packing

@@ -35,6 +35,7 @@ var (
 	bareLog  = reference{"log", "bare log"}
 	httpLog  = reference{"http-log", "bare server on bare log"}
 	store    = reference{"store", "bare store"}
+	tree     = reference{"tree", "bare store with trees"}
 )
 
 func speedRows() []row {
@@ -54,16 +55,19 @@ func speedRows() []row {
 		rows = append(rows,
 			row{"get, " + n + " clients", "get-" + n, "", Rate, etcd, goal{}},
 			row{"get, " + n + " clients", "get-" + n, "", Rate, bareHTTP, atLeast(0.8)},
-			row{"get, " + n + " clients", "get-" + n, "", Rate, store, goal{}})
+			row{"get, " + n + " clients", "get-" + n, "", Rate, store, goal{}},
+			row{"get, " + n + " clients", "get-" + n, "", Rate, tree, goal{}})
 	}
 	return append(rows,
 		row{"get, 64 clients: servers' CPU for one", "get-64", "", ServerCPU, etcd, atMost(0.4)},
 		row{"one Go client, 256 goroutines: put", "client-put", "", Rate, etcd, atLeast(4)},
 		row{"one Go client, 256 goroutines: put", "client-put", "", Rate, store, goal{}},
+		row{"one Go client, 256 goroutines: put", "client-put", "", Rate, tree, goal{}},
 		row{"one Go client, 256 goroutines: get", "client-get", "", Rate, etcd, atLeast(4)},
 		row{"puts in batches of 128, 16 clients", "batch", "", Rate, etcd, atLeast(2.5)},
 		row{"puts in batches of 128, 16 clients", "batch", "", Rate, bareLog, atLeast(0.8)},
-		row{"puts in batches of 128, 16 clients", "batch", "", Rate, store, goal{}})
+		row{"puts in batches of 128, 16 clients", "batch", "", Rate, store, goal{}},
+		row{"puts in batches of 128, 16 clients", "batch", "", Rate, tree, goal{}})
 }
 
 func shardRows(clients string, share float64) []row {
@@ -87,6 +91,7 @@ func (r *Results) sizeRows() []row {
 		{clients + "put", "overload", "", Rate, reference{r.peakSide(), "peak"}, atLeast(0.8)},
 		{clients + "p99", "overload", "", P99, etcd, limit(1000)},
 		{clients + "p99", "overload", "", P99, store, goal{}},
+		{clients + "p99", "overload", "", P99, tree, goal{}},
 		{clients + "p99 of refusals", "overload", "", RefusalP99, etcd, limit(1000)},
 		{clients + "resident", "overload", "", Resident, etcd, goal{}},
 		{"p99 of gets while puts saturate", "reads-beside-writes", "", P99, without, atMost(1.5)},

@@ -85,7 +85,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	return s
 }
 
-// useWAL selects the second log store. Faults that wait for an access to the log wait for its files.
+// useWAL selects the second log store. Faults that wait for the log now wait for its files.
 func useWAL(s *Schedule) {
 	s.Flags = append(s.Flags, "--log-store=wal")
 	for i := range s.Faults {
