@@ -3,7 +3,6 @@ module github.com/kvorum/kvorum/bench
 go 1.26.0
 
 require (
-	github.com/google/btree v1.1.3
 	github.com/gorilla/mux v1.8.1
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1

@@ -15,6 +15,9 @@ import (
 // leastLogBytes must be written before a snapshot is due, as in kvorum.
 const leastLogBytes = 16 << 20
 
+// rowOverhead is what kvorum adds for each key to the size of the data, in bytes.
+const rowOverhead = 96
+
 // pair is a key and its value in one allocation, as appendPair writes them.
 type pair string
 
@@ -29,7 +32,7 @@ func appendPair(to, key, value []byte) []byte {
 	return append(append(to, key...), value...)
 }
 
-// table keeps pairs. Any goroutine may call get, and one all other methods.
+// table keeps pairs. Any goroutine may call get. Only one may call the others.
 type table interface {
 	// put stores pairs, and returns the number of keys afterwards.
 	put(pairs iter.Seq[pair]) int
@@ -78,7 +81,7 @@ func (s *state) ApplyBatch(entries []*raft.Log) []any {
 			}
 		}
 	})
-	if s.logBytes > max(keys*size, leastLogBytes) && len(s.due) == 0 {
+	if s.logBytes > max(keys*(size-pairHead+rowOverhead), leastLogBytes) && len(s.due) == 0 {
 		s.logBytes = 0
 		s.due <- struct{}{}
 	}

@@ -1,22 +1,28 @@
 package main
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 )
 
-func TestTablesKeepPairsAndSnapshots(t *testing.T) {
-	pairOf := func(key, value string) pair { return pair(appendPair(nil, []byte(key), []byte(value))) }
-	for name, pairs := range map[string]table{"map": newMapTable(), "tree": newTreeTable()} {
-		first := []pair{pairOf("a", "1"), pairOf("b", "1")}
-		pairs.put(slices.Values(first))
-		frozen := pairs.frozen()
-		keys := pairs.put(slices.Values([]pair{pairOf("a", "2"), pairOf("ca", "2")}))
-		if p, found := pairs.get("a"); !found || p.value() != "2" || keys != 3 {
-			t.Errorf("%s: a is %q, and there are %d keys", name, p, keys)
+func TestTreeAgreesWithMap(t *testing.T) {
+	tree, model, random := newTreeTable(), newMapTable(), rand.New(rand.NewPCG(1, 1))
+	for round := range 100 {
+		frozen, before := tree.frozen(), slices.Sorted(model.frozen())
+		var pairs []pair
+		for range 100 {
+			pairs = append(pairs, pair(appendPair(nil, fmt.Append(nil, random.IntN(5000), "a"), fmt.Append(nil, round))))
 		}
-		if got := slices.Sorted(frozen); !slices.Equal(got, first) {
-			t.Errorf("%s: the snapshot has %q", name, got)
+		if got, want := tree.put(slices.Values(pairs)), model.put(slices.Values(pairs)); got != want {
+			t.Fatalf("round %d: %d keys, want %d", round, got, want)
+		}
+		if p, _ := tree.get(pairs[0].key()); p != pairs[0] {
+			t.Fatalf("round %d: got %q, want %q", round, p, pairs[0])
+		}
+		if !slices.Equal(slices.Sorted(frozen), before) {
+			t.Fatalf("round %d: a snapshot has changed", round)
 		}
 	}
 }
