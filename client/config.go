@@ -83,7 +83,7 @@ type Client struct {
 	config    Config
 	endpoints []*url.URL
 	transport *http.Transport
-	preferred atomic.Uint32 // endpoint that answered last
+	preferred atomic.Uint32 // endpoint that answered last, or the one after a silent one
 	routes    routes
 	session   session
 	packer    packer

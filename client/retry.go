@@ -36,7 +36,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 			endpoints = c.candidates(ctx, r)
 		}
 		endpoint, next := endpoints[n%len(endpoints)], endpoints[(n+1)%len(endpoints)]
-		begun := time.Now()
+		begun, hadTime := time.Now(), ctx.Err() == nil
 		result, failure := c.attemptShared(ctx, r, endpoint)
 		if failure == nil {
 			c.answered(r, endpoint, result.receipt)
@@ -44,6 +44,9 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 		}
 		failure.Attempts = n + 1
 		c.failed(failure)
+		if failure.Status == 0 && hadTime && ctx.Err() != context.Canceled {
+			c.avoid(endpoint) // calls with a short deadline would never get to another one
+		}
 		final := past.prepareRetry(ctx, failedAttempt{
 			failure: failure, took: time.Since(begun), otherNext: next != endpoint, triedAll: n+1 >= len(endpoints),
 		})

@@ -147,3 +147,10 @@ func (c *Client) failed(e *Error) {
 		c.routes.stale.Store(true)
 	}
 }
+
+// avoid lets later calls begin at the next endpoint, if they would begin at this one.
+func (c *Client) avoid(endpoint *url.URL) {
+	if i := c.preferred.Load(); c.endpoints[i] == endpoint {
+		c.preferred.CompareAndSwap(i, (i+1)%uint32(len(c.endpoints)))
+	}
+}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -176,5 +177,23 @@ func testRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
 	start = time.Now()
 	if err := put(testContext(t), c); err != nil || len(s.requests()) != 2 || time.Since(start) < time.Second {
 		t.Fatalf("%d requests in %s: %v", len(s.requests()), time.Since(start), err)
+	}
+}
+
+func TestShortCallsLeaveASilentEndpoint(t *testing.T) {
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	good := httptest.NewServer(&script{steps: []http.HandlerFunc{value("v")}})
+	defer good.Close()
+	c := connect(t, nil, silent.URL, good.URL)
+	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	for range 2 { // the second call has no time at all, and says nothing about its endpoint
+		if _, err := c.Get(short, "k"); err == nil {
+			t.Fatal("the silent endpoint has answered")
+		}
+	}
+	if first := c.candidates(t.Context(), &request{})[0]; first.Host != good.Listener.Addr().String() {
+		t.Errorf("the next call begins at %s", first)
 	}
 }

@@ -82,6 +82,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 				yield(Event{}, failure)
 				return
 			}
+			c.pauseIfRefused(ctx, &w)
 			if err := context.Cause(ctx); err != nil && !w.stopped {
 				w.failed = &Error{Operation: "watch", Key: r.key, Outcome: wire.NotApplied, Err: err}
 			}
@@ -93,6 +94,17 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 	}
 }
 
+// pauseIfRefused treats a connection that the node has ended before EventReady as a failed attempt.
+func (c *Client) pauseIfRefused(ctx context.Context, w *watcher) {
+	if !w.refused {
+		w.refusals = 0
+		return
+	}
+	c.avoid(c.endpoints[c.preferred.Load()])
+	_ = sleep(ctx, c.config.Retry.wait(w.refusals, &Error{}, false), 0) // the caller looks at ctx
+	w.refusals++
+}
+
 // watcher reads one connection after the other.
 type watcher struct {
 	yield   func(Event, error) bool
@@ -100,6 +112,9 @@ type watcher struct {
 	told    bool   // events were yielded
 	stopped bool
 	failed  *Error // that a new connection does not fix
+
+	ready, refused bool // the last connection had EventReady; it had EventEnd before that
+	refusals       int  // connections in a row that were refused
 }
 
 // read yields the events of one connection until it ends. It returns an error if it brought no
@@ -108,6 +123,7 @@ func (w *watcher) read(response *http.Response, silence *watchdog.Watchdog) erro
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(make([]byte, 4<<10), maxLine)
 	progress := false
+	w.ready, w.refused = false, false
 	kind, id := "", w.after
 	var data []byte
 	for lines.Scan() {
@@ -151,9 +167,12 @@ func (w *watcher) take(kind string, data []byte) (more bool, err error) {
 		}
 		if problem.Code == wire.CodeWatchGap {
 			w.failed = &Error{Operation: "watch", Outcome: problem.Outcome, Code: problem.Code, Status: problem.Status, Detail: problem.Detail, Problem: &problem}
+		} else {
+			w.refused = !w.ready
 		}
 		return false, nil
 	}
+	w.ready = w.ready || kind == wire.EventReady
 	var event wire.KeyEvent
 	if err := json.Unmarshal(data, &event); err != nil {
 		return false, fmt.Errorf("event of a watch: %w", err)

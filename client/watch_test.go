@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -82,5 +83,18 @@ func TestWatchGoesOnAfterAnyCut(t *testing.T) {
 		if strings.Join(got, " ") != "ready puta putb" {
 			t.Fatalf("cut after %q: %v, %d requests", after[""][:cut], got, len(script.requests()))
 		}
+	}
+}
+
+func TestWatchLeavesANodeThatEndsItAtOnce(t *testing.T) {
+	full := &script{steps: []http.HandlerFunc{value("event: end\ndata: {\"code\":\"overloaded\"}\n\n")}}
+	first, second := httptest.NewServer(full), httptest.NewServer(value("event: ready\nid: x\ndata: {}\n\n"))
+	defer first.Close()
+	defer second.Close()
+	for event, err := range connect(t, nil, first.URL, second.URL).Watch(testContext(t), WatchOptions{Key: "a"}) {
+		if err != nil || event.Kind != wire.EventReady || len(full.requests()) != 1 {
+			t.Errorf("after %d requests to the first node: %+v, %v", len(full.requests()), event, err)
+		}
+		break
 	}
 }
