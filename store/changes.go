@@ -44,7 +44,12 @@ func (c *Change) Before() (Row, bool) {
 	return c.before.public(), true
 }
 
-func (c *Change) bytes() uint64 { return changeOverhead + uint64(len(c.row)+len(c.before)) }
+func (c *Change) bytes() uint64 {
+	if c.Kind != Stored { // both are the same row
+		return changeOverhead + uint64(len(c.row))
+	}
+	return changeOverhead + uint64(len(c.row)+len(c.before))
+}
 
 const changeOverhead = 96
 
@@ -57,14 +62,23 @@ type changeLog struct {
 	blocks []*changeBlock // all, the oldest first
 	limit  uint64         // bytes; the newest block stays in any case
 	kept   uint64         // bytes of all blocks
+	views  uint64         // how many were published
 }
 
-const changeBlockSize = 128
+const (
+	// A block is full with so many changes or bytes. Blocks are dropped as a whole.
+	changeBlockSize  = 128
+	changeBlockBytes = 256 << 10
+	// The changes of the last two views may take so many times the limit. Otherwise one large entry
+	// would end all watches, as none could have passed on its changes yet.
+	recentChangesFactor = 4
+)
 
 type changeBlock struct {
 	changes [changeBlockSize]Change
 	count   int // of changes; only the machine reads and writes it
 	bytes   uint64
+	view    uint64 // changeLog.views at its last change
 	// The block before, of which the first olderCount changes count; nil: there was none (isFirst),
 	// or it was dropped.
 	older      atomic.Pointer[changeBlock]
@@ -77,15 +91,16 @@ type changeBlock struct {
 func (m *Machine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
 
 func (l *changeLog) record(c Change) {
-	if l.newest == nil || l.newest.count == changeBlockSize {
+	if l.newest == nil || l.newest.count == changeBlockSize || l.newest.bytes >= changeBlockBytes {
 		l.begin()
 	}
 	b := l.newest
 	b.changes[b.count] = c
 	b.count++
 	b.bytes += c.bytes()
+	b.view = l.views
 	l.kept += c.bytes()
-	for l.kept > l.limit && len(l.blocks) > 1 {
+	for len(l.blocks) > 1 && l.mustDrop(l.blocks[0]) {
 		l.blocks[1].older.Store(nil)
 		l.kept -= l.blocks[0].bytes
 		l.blocks[0] = nil
@@ -93,12 +108,17 @@ func (l *changeLog) record(c Change) {
 	}
 }
 
+func (l *changeLog) mustDrop(oldest *changeBlock) bool {
+	isRecent := oldest.view+2 > l.views
+	return l.kept > l.limit && (!isRecent || l.kept/recentChangesFactor > l.limit)
+}
+
 // begin adds a block.
 func (l *changeLog) begin() {
 	b, before := new(changeBlock), l.end()
 	b.older.Store(before.block)
 	b.olderCount, b.isFirst = before.count, before.block == nil
-	l.newest = b
+	l.newest, l.before = b, changeEnd{}
 	l.blocks = append(l.blocks, b)
 }
 

@@ -121,3 +121,27 @@ func TestChangesBeforeASnapshotAreNotKnown(t *testing.T) {
 		t.Errorf("since a position: %d changes, want none, as one is not known", len(changes))
 	}
 }
+
+// Watchers get the changes between two views. They must be there, whatever was dropped meanwhile.
+func TestLargeValuesLeaveAHistory(t *testing.T) {
+	m := started(t, identity(LastByte))
+	m.KeepChanges(8 << 20)
+	large := string(make([]byte, 32<<10))
+	views := []*View{m.View()}
+	var deletes []Command
+	for i := range 400 {
+		do(t, m, 1, put("k", large), put(fmt.Sprint(i), large))
+		views, deletes = append(views, m.View()), append(deletes, del(fmt.Sprint(i)))
+		if _, ok := m.View().ChangesAfter(views[max(0, i-50)]); !ok {
+			t.Fatalf("after %d entries, the last 5 MiB of changes are not kept", i+1)
+		}
+	}
+	do(t, m, 1, deletes...)
+	do(t, m, 1, put("k", "v"))
+	if _, ok := m.View().ChangesAfter(views[len(views)-1]); !ok {
+		t.Error("the changes of one large entry are not kept for a moment")
+	}
+	if do(t, m, 1, put("k", "v")); m.changes.kept > 8<<20 {
+		t.Errorf("%d bytes are still kept", m.changes.kept)
+	}
+}

@@ -38,7 +38,7 @@ func (m *Machine) executeOnce(c *Command, r Result) Result {
 }
 
 // unlessRepeated returns the refusal of a transaction whose keys are locked, or the result that it
-// had before. Other writes wait for the keys, and get that result then.
+// had before.
 func (m *Machine) unlessRepeated(c *Command, refusal Result) Result {
 	if refusal.Code != Locked || c.IdempotencyKey == "" {
 		return refusal

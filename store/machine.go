@@ -121,6 +121,7 @@ func (m *Machine) touch(s Slot) *slotContent {
 func (m *Machine) publish() {
 	v := m.view.Load().next(m.state, m.dirty)
 	v.changes, v.restores = m.changes.end(), m.restores
+	m.changes.views++
 	for _, s := range m.dirty {
 		m.touched[s] = false
 	}
