@@ -16,6 +16,10 @@ const PathWatch = "/v1/shard/watch"
 // positionInterval is how often a quiet stream gets a position, which shows that it is alive.
 const positionInterval = 5 * time.Second
 
+// BusyPositionInterval is how often a stream with changes gets a position. The changes say nothing
+// about other keys, and a watch can go on only while the changes of all keys since then are kept.
+const BusyPositionInterval = time.Second
+
 // serveWatch holds a place among the requests in flight only until the watch has begun.
 func (r *Replica) serveWatch(w http.ResponseWriter, req *http.Request) {
 	start, held, queue := time.Now(), r.opt.Budget.Holder(), NewWatchQueue()
@@ -44,7 +48,7 @@ func (r *Replica) serveWatch(w http.ResponseWriter, req *http.Request) {
 // sendNews returns when the watch has ended, or the other node has disconnected.
 func sendNews(w http.ResponseWriter, req *http.Request, watching *Watching, queue *WatchQueue) {
 	stream := httpapi.NewStream(w)
-	for {
+	for asked := time.Now(); ; {
 		if stream.Flush() != nil {
 			return
 		}
@@ -52,9 +56,9 @@ func sendNews(w http.ResponseWriter, req *http.Request, watching *Watching, queu
 		if !ok {
 			return
 		}
-		if len(news) == 0 {
+		if time.Since(asked) >= BusyPositionInterval {
+			asked = time.Now()
 			watching.TellPosition()
-			continue
 		}
 		for i := range news {
 			if stream.Line(&news[i]) != nil || news[i].Err != nil {

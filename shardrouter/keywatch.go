@@ -207,7 +207,7 @@ func (k *keyWatch) run(ctx context.Context) *wire.Error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(k.router.stopping, cancel)()
-	for {
+	for asked := time.Now(); ; {
 		if k.out.Flush() != nil {
 			return nil
 		}
@@ -218,9 +218,9 @@ func (k *keyWatch) run(ctx context.Context) *wire.Error {
 		if !ok {
 			return k.router.drainingError()
 		}
-		if len(news) == 0 {
+		if time.Since(asked) >= replica.BusyPositionInterval {
+			asked = time.Now()
 			k.tellPositions()
-			continue
 		}
 		for i := range news {
 			if err := news[i].Err; err != nil {

@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -85,5 +87,28 @@ func TestGapIsReportedAlthoughReplicasHang(t *testing.T) {
 		if took := time.Since(start); err != nil || !strings.Contains(string(r.body), string(wire.CodeWatchGap)) || took > time.Second || asked.Load() != 3 {
 			t.Errorf("after %v of virtual time and %d replicas: %d %s %v", took, asked.Load(), r.status, r.body, err)
 		}
+	})
+}
+
+// TestBusyWatchGoesOnAfterManyOtherChanges: its ids must also count the changes of other keys.
+func TestBusyWatchGoesOnAfterManyOtherChanges(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		tuning := controller.DefaultTuning()
+		tuning.WatchHistoryBytes = 1 << 20
+		c := ownClusterOn(t, atFakeHost{&fakeNetwork}, 1, 1, tuning)
+		kv, err := client.New(client.Config{Endpoints: []string{c.front()}, Dial: fakeNetwork.Dial})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer kv.Close()
+		w := watch(t, kv, client.WatchOptions{Prefix: "watched"})
+		last := w.want("ready")
+		for range 20 {
+			c.put(t, c.front(), "other-b", strings.Repeat("v", 64<<10))
+			time.Sleep(2 * time.Second) // virtual time
+			c.put(t, c.front(), "watched-a", "v")
+			last = w.event()
+		}
+		watch(t, kv, client.WatchOptions{Prefix: "watched", After: last.ID}).want("ready")
 	})
 }

@@ -60,6 +60,9 @@ func (k *keyWatch) openShard(ctx context.Context, shard uint32, query replica.Wa
 			return wire.Errorf(wire.CodeOverloaded, "this node has no replica of shard %d, and no connection left for one more watch there: watch at a node that has a replica, or try again later", shard)
 		}
 		if wire.AsError(err).Code == wire.CodeWatchGap {
+			if gap == nil {
+				asked = 1 // those that were asked before may have failed for a moment only
+			}
 			gap, patience = err, min(patience, gapPatience)
 			err = wire.Errorf(wire.CodeNotReady, "%v", err) // another replica may have them
 		}

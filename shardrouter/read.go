@@ -19,7 +19,11 @@ func (r *Router) read(ctx context.Context, shard uint32, spread bool, try attemp
 func (r *Router) readUntil(ctx context.Context, shard uint32, spread, localFailed bool, wait *waiter, try attempt) error {
 	for round := 0; ; round++ {
 		news := r.leaderNews(shard) // before the round: a change in between is not missed
-		reached, last := r.readRound(ctx, shard, spread, localFailed && round == 0, try)
+		order := r.readOrder(shard, spread)
+		if localFailed && round == 0 {
+			order = slices.DeleteFunc(order, func(to target) bool { return to.local != nil })
+		}
+		reached, last := r.askInOrder(ctx, shard, order, try)
 		if last == nil && reached {
 			return nil
 		}
@@ -35,16 +39,16 @@ func (r *Router) readUntil(ctx context.Context, shard uint32, spread, localFaile
 	}
 }
 
-// readRound asks a shard's replicas one after the other until one gives a final answer. last is nil
-// after success, the refusal if it is final, otherwise the last error: of a replica that was
+// askInOrder asks a shard's replicas one after the other until one gives a final answer. last is
+// nil after success, the refusal if it is final, otherwise the last error: of a replica that was
 // reached, if any was.
-func (r *Router) readRound(ctx context.Context, shard uint32, spread, skipLocal bool, try attempt) (reached bool, last error) {
-	for _, to := range r.readOrder(shard, spread) {
-		if to.local != nil && skipLocal {
-			continue
-		}
+func (r *Router) askInOrder(ctx context.Context, shard uint32, order []target, try attempt) (reached bool, last error) {
+	for _, to := range order {
 		err := try(ctx, to)
 		r.unresponsive.note(to.node, err)
+		if to.local != nil && err != nil && wire.AsError(err).Code == wire.CodeReadTimeout {
+			r.unresponsive.add(to.node) // its disk may be full: the next shard would wait, too
+		}
 		if err == nil || !canRetryRead(err) {
 			return true, err
 		}

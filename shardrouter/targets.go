@@ -43,13 +43,17 @@ func (r *Router) targetOf(shard uint32, node string) (target, bool) {
 
 // readOrder is the order in which a shard's replicas are asked for a read: the local one, which
 // needs no hop; the leader, which needs no second hop; the others; and last those that did not
-// answer lately. With spread the leader has no priority, and each read begins with another replica.
+// answer lately. With spread, which is for reads that need no leader, the local one is always the
+// first, and each read goes on with another replica.
 func (r *Router) readOrder(shard uint32, spread bool) []target {
-	targets := r.targets(shard)
 	leader := r.localLeader(shard)
 	if leader == "" {
 		leader = r.leaders.get(shard)
 	}
+	return r.ordered(r.targets(shard), leader, spread)
+}
+
+func (r *Router) ordered(targets []target, leader string, spread bool) []target {
 	first := 0
 	if spread && len(targets) > 0 {
 		first = int(r.nextReplica.Add(1)) % len(targets)
@@ -57,7 +61,7 @@ func (r *Router) readOrder(shard uint32, spread bool) []target {
 	ordered := make([]target, 0, len(targets))
 	rank := func(t target) int {
 		switch {
-		case t.local != nil:
+		case t.local != nil && (spread || !r.unresponsive.has(t.node)):
 			return 0
 		case r.unresponsive.has(t.node):
 			return 3

@@ -30,13 +30,19 @@ func (u *unresponsiveNodes) note(node string, err error) {
 	if noReply && errors.Is(err, context.Canceled) {
 		return
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
 	if noReply {
-		u.mu.until[node] = time.Now().Add(unresponsiveFor)
+		u.add(node)
 		return
 	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	delete(u.mu.until, node)
+}
+
+func (u *unresponsiveNodes) add(node string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.mu.until[node] = time.Now().Add(unresponsiveFor)
 }
 
 func (u *unresponsiveNodes) has(node string) bool {
