@@ -39,6 +39,10 @@ func (c *Controller) sinceApplied() time.Duration {
 // store.MaxExpirations, and other writes have their turn in between.
 const expirePause = 10 * time.Millisecond
 
+// clockInterval is the longest time without an entry while rows expire. A new leader knows only the
+// time in the log, so rows live longer by the time since the last entry.
+const clockInterval = 5 * time.Second
+
 // superviseExpiry makes the leader write an entry when a row is due to expire and no other entry
 // comes: entries bring the time with which the machine removes rows.
 func (c *Controller) superviseExpiry() {
@@ -70,8 +74,8 @@ func (c *Controller) untilExpiry() time.Duration {
 		return long
 	}
 	now := v.TimeAt(w.read(time.Now()))
-	next := v.NextExpiryBound()
-	if next <= now {
+	next, untilClockEntry := v.NextExpiryBound(), clockInterval-c.sinceApplied()
+	if next <= now || untilClockEntry <= 0 {
 		next = v.NextExpiry()
 	}
 	c.awaitedExpiry.Store(next)
@@ -81,7 +85,10 @@ func (c *Controller) untilExpiry() time.Duration {
 	if next <= now {
 		return 0
 	}
-	return time.Duration(min(next-now, uint64(long/time.Millisecond))) * time.Millisecond
+	if next == math.MaxUint64 {
+		return long
+	}
+	return min(time.Duration(min(next-now, uint64(long/time.Millisecond)))*time.Millisecond, untilClockEntry)
 }
 
 // noteExpiry makes superviseExpiry look again.

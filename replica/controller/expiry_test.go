@@ -143,3 +143,18 @@ func TestLeaderLooksAgainForRowsThatExpire(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleTimeCountsAfterAChangeOfLeader(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, nil)
+		old, command := s.leader(), put("k", "v")
+		command.TTL = uint64(time.Minute.Milliseconds())
+		applied, err := s.nodes[old].Propose(t.Context(), command)
+		must(t, err)
+		time.Sleep(40 * time.Second) // virtual time
+		must(t, s.nodes[old].TransferLeadership(t.Context(), ""))
+		if left := s.nodes[s.leader(old)].ExpiresIn(applied.Result.Expires); left > 20*time.Second+clockInterval {
+			t.Errorf("after 40 of its 60 seconds, the row lives for %s more", left)
+		}
+	})
+}

@@ -21,7 +21,8 @@ func (c *Controller) Propose(ctx context.Context, command store.Command) (Applie
 	}
 	// These must not wait: their transaction may hold keys in other shards.
 	failsAtLocks := command.Kind == store.CommandPrepare || command.Kind == store.CommandCommit
-	if failsAtLocks && c.View().Blocks(&command) && c.Leading() { // another node may know better
+	mayBeRepeated := failsAtLocks && command.IdempotencyKey != "" && c.View().Remembers(&command)
+	if failsAtLocks && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() { // another node may know better
 		return Applied{Result: store.Result{Code: store.Locked}, Node: c.cfg.Node}, nil
 	}
 	for {

@@ -150,3 +150,24 @@ func testRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedPrepareIsRecognizedDespiteLocks(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, nil)
+		key := []byte("k")
+		step := func(kind store.CommandKind, id byte, idempotencyKey string) store.Result {
+			command := store.Command{Kind: kind, Key: key, IdempotencyKey: idempotencyKey, Transaction: &store.Transaction{Then: []store.Command{put("k", "v")}}}
+			if kind == store.CommandPrepare {
+				command.Transaction.ID, command.Transaction.Keys = store.TransactionID{id}, [][]byte{key}
+			}
+			applied, err := s.nodes[s.leader()].Propose(t.Context(), command)
+			must(t, err)
+			return applied.Result
+		}
+		step(store.CommandTransact, 0, "first")
+		step(store.CommandPrepare, 1, "")
+		if result := step(store.CommandPrepare, 2, "first"); !result.Replayed {
+			t.Errorf("%+v", result)
+		}
+	})
+}
