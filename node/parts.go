@@ -122,8 +122,12 @@ func (n *Node) prepareSplit(shard, parentShard uint32) (id string, err error) {
 // firstSnapshotDelay is the time between the start of a new shard and its first snapshot.
 const firstSnapshotDelay = time.Second
 
-// firstSnapshotPause is the time between two attempts at the first snapshot of a new shard.
-const firstSnapshotPause = 100 * time.Millisecond
+// The time between two attempts at the first snapshot of a new shard. It doubles after each
+// failure, as an attempt may fill the disk for a moment.
+const (
+	firstSnapshotPause   = 100 * time.Millisecond
+	longestSnapshotPause = 10 * time.Second
+)
 
 // takeFirstSnapshot takes a snapshot of a replica that has none, so that the parent can release the
 // part. Raft takes one only when something was written to the new shard: its leader does so first.
@@ -141,17 +145,20 @@ func (n *Node) takeFirstSnapshot(c *controller.Controller) {
 	case <-c.Closed():
 		return
 	}
-	for !c.HasSnapshot() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	for pause := firstSnapshotPause; !c.HasSnapshot(); {
+		ctx, cancel := context.WithTimeout(context.Background(), controller.SnapshotTimeout)
 		_, err := c.Snapshot(ctx)
 		cancel()
 		if err != nil {
 			n.cfg.Logger.Debug("no snapshot of the new shard yet", "shard", c.Shard(), "error", err)
+			pause = min(2*pause, longestSnapshotPause)
+		} else {
+			pause = firstSnapshotPause
 		}
 		select {
 		case <-c.Closed():
 			return
-		case <-time.After(firstSnapshotPause):
+		case <-time.After(pause):
 		}
 	}
 	if err := n.member.SetIndependent(c.Shard(), c.ID()); err != nil { // the next start does it

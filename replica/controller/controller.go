@@ -111,6 +111,7 @@ func (cfg Config) withDefaults() Config {
 // end in Close, which joins them: acceptRaft, serveControl (one per member), a controlPeer per
 // member, the proposer, and supervise.
 type Controller struct {
+	fromPart  bool // see FromPart
 	cfg       Config
 	shardText string
 	log       *slog.Logger
@@ -228,6 +229,7 @@ func prepare(cfg Config, port *peer.Server) (*Controller, error) {
 	if cfg.Part != nil && !c.stores.Snapshots.OnDisk() {
 		c.fsm.machine = store.NewMachineFromPart(cfg.Part)
 	}
+	c.fromPart, c.cfg.Part = cfg.Part != nil, nil // or its rows would stay in memory for ever
 	c.fsm.machine.KeepChanges(cfg.Tuning.WatchHistoryBytes)
 	c.leaderReads = &readRounds{limit: cfg.Tuning.ReadRoundsInFlight, round: c.leaderRound, ctx: c.ctx, note: c.metrics.observeRound}
 	c.followerReads = &readRounds{limit: cfg.Tuning.ReadRoundsInFlight, round: c.followerRound, ctx: c.ctx, note: func(int) {}}

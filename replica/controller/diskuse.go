@@ -18,7 +18,14 @@ type diskUse struct {
 	freed    atomic.Bool
 	busy     atomic.Bool // a snapshot is being taken, or the log file copied
 	copiedAt uint64      // bytes that had ever been logged when the log file was last copied
+	// after a snapshot that has failed; guarded by busy
+	pause     time.Duration
+	notBefore time.Time
 }
+
+// SnapshotTimeout is longer than the snapshot of any shard takes. Who gives up earlier would ask
+// for a second one while the first is still written.
+const SnapshotTimeout = time.Hour
 
 // logBounds returns after how many bytes of log a snapshot is due, and how many bytes stay in the
 // log behind it: as much as there is data, and half of that. With more log than data, a follower
@@ -29,7 +36,7 @@ func (c *Controller) logBounds() (due, trailing uint64) {
 	return min(c.stretched(t.SnapshotBytes), data), min(t.TrailingBytes, data/2)
 }
 
-// largeShardBytes is the size of the data from which on snapshots are taken less often.
+// largeShardBytes is the unit of stretch: a distance is multiplied by the number of full units.
 const largeShardBytes = 256 << 20
 
 // stretched returns a distance between snapshots for the size of this shard.
@@ -73,16 +80,28 @@ func (c *Controller) boundDiskUse() {
 			defer c.stores.ReleasePages() // deleting entries reads them
 		}
 		if isDue {
-			ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
-			defer cancel()
-			if _, err := c.Snapshot(ctx); err != nil {
-				c.log.Debug("snapshot by log size not taken", "error", err)
-			}
+			c.takeDueSnapshot()
 		}
 		if c.caughtUp.Load() && c.use.freed.Swap(false) {
 			c.freeDiskSpace()
 		}
 	}()
+}
+
+// takeDueSnapshot waits longer after each failure: an attempt may fill the disk for a moment.
+func (c *Controller) takeDueSnapshot() {
+	if time.Now().Before(c.use.notBefore) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, SnapshotTimeout)
+	defer cancel()
+	if _, err := c.Snapshot(ctx); err != nil {
+		c.use.pause = min(max(2*c.use.pause, c.tick()), time.Minute)
+		c.use.notBefore = time.Now().Add(c.use.pause)
+		c.log.Debug("snapshot by log size not taken", "error", err, "again_in", c.use.pause)
+		return
+	}
+	c.use.pause = 0
 }
 
 // freeDiskSpace removes old snapshots and replaces the log file if they are much larger than

@@ -57,7 +57,7 @@ func (c *Controller) startGroup(s *raftstore.Store) (*group, error) {
 		Stream: g.stream, MaxPool: keptConnections, MaxRPCsInFlight: c.cfg.Tuning.MaxRPCsInFlight, Timeout: c.cfg.Tuning.RPCTimeout, Logger: config.Logger.Named("transport"),
 	})
 	g.transport = newRaftTransport(g, inner)
-	if !s.Snapshots.OnDisk() && c.cfg.Part != nil {
+	if !s.Snapshots.OnDisk() && c.fromPart {
 		config.NoSnapshotRestoreOnStart = true // the state machine has the first state, or a later one
 	}
 	if err := c.bootstrap(config, s, g.transport); err != nil {
@@ -128,7 +128,7 @@ func (c *Controller) bootstrap(config *raft.Config, s *raftstore.Store, transpor
 	if c.cfg.Joins {
 		return nil // the leader sends it everything, also who the members are
 	}
-	if c.cfg.Part != nil {
+	if c.fromPart {
 		return startBehindFirstState(s.Votes)
 	}
 	has, err := raft.HasExistingState(s.Log, s.Votes, s.Snapshots)

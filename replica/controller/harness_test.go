@@ -150,7 +150,8 @@ func (s *testShard) opened(i int, c *Controller, port *peer.Server) {
 
 // servePeers opens the peer port of a node with one replica.
 func servePeers(cfg Config, l net.Listener) *peer.Server {
-	return peer.Serve(l, func() peer.Identity { return peer.Identity{Cluster: cfg.Cluster, Node: cfg.Node} }, nil, nil)
+	self := peer.Identity{Cluster: cfg.Cluster, Node: cfg.Node}
+	return peer.Serve(l, func() peer.Identity { return self }, nil, nil)
 }
 
 // leader waits for a node that leads and has started its term.

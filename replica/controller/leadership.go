@@ -27,7 +27,7 @@ func (c *Controller) startTerm(r *raft.Raft) {
 		}})
 	}
 	commands = append(commands, store.Command{Kind: store.CommandTermStart, Node: c.cfg.Node})
-	isFirst := c.cfg.Part != nil && c.View().Index() == 1 // nothing but the first state is applied
+	isFirst := c.fromPart && c.View().Index() == 1 // nothing but the first state is applied
 	entry := c.appendEntry(nil, store.Entry{Commands: commands})
 	future := r.ApplyLog(raft.Log{Data: entry}, c.cfg.Tuning.ElectionTimeout)
 	err := c.await(future, c.cfg.Tuning.ProposalTimeout)

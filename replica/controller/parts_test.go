@@ -1,9 +1,13 @@
 package controller
 
 import (
+	"fmt"
 	"path/filepath"
+	"runtime"
 	"testing"
+	"weak"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -47,4 +51,25 @@ func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
 	if row, found := leader.View().Get([]byte("a")); !found || string(row.Value) != "1" {
 		t.Errorf("the row of the old shard: %q, %t", row.Value, found)
 	}
+}
+
+func TestFirstStateIsFreedAfterTheFirstSnapshot(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, func(_ int, cfg *Config) {
+			cfg.Shard, cfg.Part, cfg.Tuning.WatchHistoryBytes = 1, partOf(t, "n0"), 1
+		})
+		c := s.nodes[s.leader()]
+		first := func() weak.Pointer[byte] {
+			row, _ := c.View().Get([]byte("a"))
+			return weak.Make(&row.Value[0])
+		}()
+		for i := range 300 { // more than the history of changes keeps
+			s.mustPut("a", fmt.Sprint(i))
+		}
+		_, err := c.Snapshot(t.Context())
+		must(t, err)
+		if runtime.GC(); first.Value() != nil {
+			t.Error("a row that was overwritten is still in memory")
+		}
+	})
 }

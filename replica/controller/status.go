@@ -23,7 +23,7 @@ func (c *Controller) HasSnapshot() bool { return c.stores.Snapshots.OnDisk() }
 func (c *Controller) HasCaughtUp() bool { return c.caughtUp.Load() }
 
 // FromPart reports whether the replica was opened with a part, see Config.Part.
-func (c *Controller) FromPart() bool { return c.cfg.Part != nil }
+func (c *Controller) FromPart() bool { return c.fromPart }
 
 // Handover is how long the slots of a shard that was made by a split took no writes, if this
 // replica was its first leader; 0 otherwise.

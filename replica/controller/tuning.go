@@ -19,8 +19,8 @@ type Tuning struct {
 	MaxRPCsInFlight    int           `name:"max-rpcs-in-flight" default:"2" group:"raft" help:"Raft messages on the way to one follower. More was measured to be slower."`
 
 	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" group:"raft" help:"How often to check whether a snapshot is due (one to two times this, at random)."`
-	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" group:"raft" help:"A snapshot is due after this many new log entries. In a large shard, this is for each 256 MiB of data."`
-	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" group:"raft" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. After half of them it is taken when writes pause. In a large shard, this is for each 256 MiB of data."`
+	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" group:"raft" help:"A snapshot is due after this many new log entries. In a large shard it is multiplied by the number of full 256 MiB of data."`
+	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" group:"raft" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. After half of them it is taken when writes pause. In a large shard it is multiplied by the number of full 256 MiB of data."`
 	LogLeastBytes     uint64        `name:"log-least-bytes" default:"16777216" group:"raft" help:"The log may always grow to this size, however small the data is."`
 	SnapshotRetain    int           `name:"snapshot-retain" default:"2" group:"raft" help:"Snapshots to keep."`
 	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" group:"raft" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`

@@ -22,7 +22,8 @@ import (
 type Snapshots struct {
 	*raft.FileSnapshotStore
 	folder string
-	first  *FirstState // listed while there is no snapshot; nil: none
+	// listed while there is no snapshot; nil: none, or it was dropped for the sake of its memory
+	first atomic.Pointer[FirstState]
 	// the highest last index of a snapshot that was begun since the start
 	newest atomic.Uint64
 }
@@ -82,9 +83,9 @@ func (s *Snapshots) checkOrder(index, term uint64) error {
 // Open implements raft.SnapshotStore. It reads the description again, so it checks it again: a
 // snapshot that was damaged since the start is neither restored nor sent to a follower.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if id == firstStateID && s.first != nil {
-		state, size, err := s.first.Open()
-		return s.first.meta(size), state, err
+	if first := s.first.Load(); id == firstStateID && first != nil {
+		state, size, err := first.Open()
+		return first.meta(size), state, err
 	}
 	meta, state, err := s.FileSnapshotStore.Open(id)
 	if err != nil {
@@ -118,6 +119,7 @@ func (s *Snapshots) OpenForRestore(id string) (*raft.SnapshotMeta, io.ReadCloser
 // List implements raft.SnapshotStore. One damaged snapshot makes it fail: the log does not reach
 // back to an older one.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
+	first := s.first.Load() // before the list: another call may find the first snapshot in between
 	list, err := s.FileSnapshotStore.List()
 	if err != nil {
 		return nil, err
@@ -130,8 +132,10 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 			return nil, fmt.Errorf("snapshot %s is damaged: %w", m.ID, err)
 		}
 	}
-	if len(list) == 0 && s.first != nil {
-		list = append(list, s.first.meta(0)) // raft reads the size from Open
+	if len(list) > 0 {
+		s.first.Store(nil)
+	} else if first != nil {
+		list = append(list, first.meta(0)) // raft reads the size from Open
 	}
 	return list, nil
 }
@@ -165,7 +169,9 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 	if err != nil {
 		return nil, err
 	}
-	return &Snapshots{FileSnapshotStore: inner, folder: folder, first: first}, nil
+	snapshots := &Snapshots{FileSnapshotStore: inner, folder: folder}
+	snapshots.first.Store(first)
+	return snapshots, nil
 }
 
 // RemoveLarge removes old snapshots that are more than twice as large as the newest, and more than

@@ -73,6 +73,7 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	if err != nil {
 		return nil, err
 	}
+	o.First = nil   // the functions below would keep its rows in memory
 	o.Disk.Probe(0) // makes the reserve, if there is none
 	file, err := openRaftFile(path)
 	if err != nil {
