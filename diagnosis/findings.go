@@ -63,7 +63,7 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 			failedNodes[i].Remedies = nil
 		}
 	}
-	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofJoin(plan), ofPlan(plan), ofSplits(status.Table))
+	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofJoin(plan), ofPlan(plan), ofSplits(status))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
@@ -236,11 +236,27 @@ func ofPlan(plan wire.PlacementPlan) (all []Finding) {
 	return all
 }
 
-func ofSplits(table wire.Table) (all []Finding) {
-	for _, s := range table.Splits {
-		all = append(all, Finding{ID: fmt.Sprint("split/", s.NewShard), Severity: Progress, Text: fmt.Sprintf("shard %d is splitting: shard %d gets %s", s.Shard, s.NewShard, counted(s.Slots, "slot"))})
+func ofSplits(status wire.ClusterStatus) (all []Finding) {
+	for _, s := range status.Table.Splits {
+		text := fmt.Sprintf("shard %d is splitting: shard %d gets %s", s.Shard, s.NewShard, counted(s.Slots, "slot"))
+		if nodes := withoutFirstSnapshot(status, s.NewShard); len(nodes) > 0 {
+			text += ", and waits for its first snapshot on " + strings.Join(nodes, ", ")
+		}
+		all = append(all, Finding{ID: fmt.Sprint("split/", s.NewShard), Severity: Progress, Text: text})
 	}
 	return all
+}
+
+// withoutFirstSnapshot lists the nodes of a new shard that have no snapshot of it, or do not say.
+func withoutFirstSnapshot(status wire.ClusterStatus, shard uint32) (nodes []string) {
+	for _, s := range status.Shards {
+		for _, r := range s.Replicas {
+			if s.Shard == shard && (r.Status == nil || r.Status.NeedsPart) {
+				nodes = append(nodes, r.ID)
+			}
+		}
+	}
+	return nodes
 }
 
 func shardList(shards []uint32) string {

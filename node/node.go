@@ -103,7 +103,7 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 	n.port = peer.Serve(peers, n.identity, n.security, cfg.Logger)
 	n.router = shardrouter.New(shardrouter.Config{
 		Self: n.identity(), Local: &n.replicas, Waiting: n.waiting, Has: n.has, Invite: n.invite, Seeds: cfg.Join, Addresses: cfg.Addresses, ShardCount: cfg.ShardCount, SlotFunction: cfg.SlotFunction,
-		Version: cfg.Version, ReplaceAfter: cfg.ReplaceAfter, StaleJoin: n.staleJoin,
+		Version: cfg.Version, ReplaceAfter: cfg.ReplaceAfter, StaleJoin: n.staleJoin, Storage: n.storage,
 		MaxValueBytes: cfg.MaxValueBytes, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget, RequestTimeout: cfg.RequestTimeout,
 		LeaderWait: cfg.Timing.LeaderWait, ReadAttempt: cfg.Timing.ReadAttempt, AllowedHosts: cfg.AllowedHosts, OwnHosts: cfg.ownHosts(),
 		Logger: cfg.Logger, Registerer: n.registry, Gatherer: n.registry, Security: n.security, Dial: cfg.dial, Access: cfg.Security.access(),
@@ -113,6 +113,10 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 	}
 	n.start(api, certificate)
 	return n, nil
+}
+
+func (n *Node) storage() (quota uint64, diskState string) {
+	return n.cfg.MemoryQuota, n.disk.State().String()
 }
 
 // identity is what this node says of itself in handshakes for the API between nodes.

@@ -39,6 +39,7 @@ type Node struct {
 	Room      int64         // bytes that it can store in addition to what it has
 	SilentFor time.Duration // 0 if it answers
 	Draining  bool          // it shall have no replicas
+	DiskFails bool          // it keeps its replicas, but gets no new ones, and leads none
 }
 
 // Shard says where a shard is now.
@@ -98,7 +99,7 @@ func (c *Cluster) shard(number int) *Shard {
 func (n *Node) answers() bool { return n.SilentFor == 0 }
 
 // usable reports whether the node can take replicas.
-func (n *Node) usable() bool { return n.answers() && !n.Draining }
+func (n *Node) usable() bool { return n.answers() && !n.Draining && !n.DiskFails }
 
 // leaves reports whether the replicas of the node shall go to others.
 func (c *Cluster) leaves(n *Node) bool {

@@ -12,7 +12,7 @@ const gigabyte = 1 << 30
 // parse reads clusters as the tests write them. Shards have 1 GB, and nodes room for 100, unless
 // something else is said:
 //
-//	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 silent=7m", "n1 room=3" (in GB)
+//	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 disk-fails", "n1 silent=7m", "n1 room=3" (in GB)
 //	shards: "n1* n2 n3" (n1 leads), "n1* n2 n3 +n4" (n4 learns), "n1* n2 n3 bytes=5 load=900" (in GB)
 func parse(t testing.TB, nodes, shards []string) Cluster {
 	t.Helper()
@@ -27,6 +27,8 @@ func parse(t testing.TB, nodes, shards []string) Cluster {
 				n.Zone = value
 			case "drained":
 				n.Draining = true
+			case "disk-fails":
+				n.DiskFails = true
 			case "silent":
 				n.SilentFor, _ = time.ParseDuration(value)
 			case "room":

@@ -47,6 +47,27 @@ func TestRebalance(t *testing.T) {
 			shards: three,
 		},
 		{
+			name:   "a node whose disk fails gets nothing",
+			nodes:  []string{"n1", "n2", "n3 silent=7m", "n4 disk-fails", "n5"},
+			shards: []string{"n1* n2 n3 +n4"},
+			want: []string{
+				"remove the replica of shard 0 from node n4: it was begun for an earlier plan",
+				"add a replica of shard 0 on node n5: node n3 has been silent for 7m0s",
+				"remove the replica of shard 0 from node n3: the one on node n5 replaces it",
+			},
+		},
+		{
+			name:   "a node whose disk fails leads nothing",
+			nodes:  []string{"n1", "n2", "n3 disk-fails"},
+			shards: []string{"n1* n2 n3", "n1* n2 n3", "n1 n2* n3"},
+		},
+		{
+			name:    "a copy goes on although its node has missed a question",
+			nodes:   []string{"n1", "n2", "n3 drained", "n4 silent=1s", "n5"},
+			shards:  []string{"n1* n2 n3 +n4"},
+			blocked: []string{"no replica is moved in shard 0 until node n4 answers or has been silent for 10s"},
+		},
+		{
 			name:   "a second node joins",
 			nodes:  []string{"n1", "n2"},
 			shards: []string{"n1*", "n1*"},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 )
 
 const (
@@ -42,8 +43,17 @@ func (c *Cluster) waits(s *Shard) reason {
 			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, c.ReplaceAfter)}
 		}
 	}
+	for _, name := range s.Learners {
+		if n := c.node(name); !n.answers() && !c.leaves(n) && n.SilentFor < learnerPatience {
+			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, learnerPatience)}
+		}
+	}
 	return reason{}
 }
+
+// learnerPatience is how long a node may be silent before the copies to it are given up. One that
+// receives large snapshots may well miss a question.
+const learnerPatience = 10 * time.Second
 
 // target is where the replicas and leaders shall be: for each shard the names of nodes, and one of
 // them, "" if none can lead.
@@ -136,7 +146,7 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 			if n.Draining {
 				price[leaving] = 1
 			}
-			if n.answers() && (c.waits(s) == reason{} || n.Name == s.Leader) {
+			if n.answers() && (c.waits(s) == reason{} && !n.DiskFails || n.Name == s.Leader) {
 				it.choices = append(it.choices, choice{place, price})
 			}
 		}

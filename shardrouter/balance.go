@@ -99,7 +99,7 @@ func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (mo
 	plan := placement.Rebalance(o.cluster)
 	for _, step := range removalsFirst(plan.Steps, o.cluster.Shards) {
 		shard := uint32(step.Shard)
-		if busy[shard] || r.isSplitting(shard) && !o.replacesSilent() || step.Kind == placement.MoveLeader && !moves.isDue(shard, step.Node) {
+		if busy[shard] || r.isSplitting(shard) && !o.replacesNode() || step.Kind == placement.MoveLeader && !moves.isDue(shard, step.Node) {
 			continue
 		}
 		busy[shard] = true
@@ -115,17 +115,17 @@ func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (mo
 }
 
 // isSplitting reports whether a shard takes part in a split that is not finished. Its replicas stay
-// beside each other until then, unless a node is lost: a node that restarts makes its replica of
+// beside each other until then, unless a node leaves: a node that restarts makes its replica of
 // the new shard again from the one of the old shard.
 func (r *Router) isSplitting(shard uint32) bool {
 	return slices.ContainsFunc(r.routing().table.Splits, func(s wire.Split) bool { return s.Shard == shard || s.NewShard == shard })
 }
 
-// replacesSilent reports whether the replicas of a silent node are being replaced: it has been
-// silent for long, or somebody removes it.
-func (o *observed) replacesSilent() bool {
+// replacesNode reports whether the replicas of a node are being replaced: it has been silent for
+// long, or somebody drains it. A split may be waiting for just that node, if its disk is full.
+func (o *observed) replacesNode() bool {
 	return slices.ContainsFunc(o.cluster.Nodes, func(n placement.Node) bool {
-		return n.SilentFor >= o.cluster.ReplaceAfter || n.SilentFor > 0 && n.Draining
+		return n.SilentFor >= o.cluster.ReplaceAfter || n.Draining
 	})
 }
 

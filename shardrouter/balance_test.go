@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/placement"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -121,5 +122,37 @@ func TestMembersOfStartingReplicaDoNotCount(t *testing.T) {
 	d.learnMembers(wire.NodeStatus{Cluster: "c", Role: "follower", Members: before})
 	if got := d.routing().members[0]; !slices.Equal(got, before) {
 		t.Errorf("members %v, want those that a follower names, %v", got, before)
+	}
+}
+
+func TestReplicaThatLagsCannotReplaceOneThatStops(t *testing.T) {
+	leader := wire.NodeStatus{Node: "n1", CommitIndex: 10_000, Configuration: wire.ShardMembers{Voters: []string{"n1", "n2"}}}
+	for name, test := range map[string]struct {
+		leader string
+		last   uint64
+		want   bool
+	}{"follows": {"n1", 9_990, true}, "is far behind": {"n1", 2_000, false}, "is cut off": {"", 10_000, false}} {
+		replica := wire.NodeStatus{ReplicaID: "n2", Ready: true, Leader: test.leader, LastLogIndex: test.last}
+		o := observed{reports: map[string]*wire.NodeReport{"n2": {Replicas: []wire.NodeStatus{replica}}}}
+		if got := o.keepsUp(leader, "n2"); got != test.want {
+			t.Errorf("one that %s: %t, want %t", name, got, test.want)
+		}
+	}
+}
+
+func TestNewNodeHasRoomForItsQuotaOnly(t *testing.T) {
+	o := observed{reports: map[string]*wire.NodeReport{"n4": {Quota: 1000}}}
+	o.addNode(wire.Node{Name: "n4"}, o.reports["n4"], 0)
+	o.reserveForLearners(placement.Shard{Bytes: 300, Learners: []string{"n4"}})
+	if room := o.cluster.Nodes[0].Room; room != 700 {
+		t.Errorf("room for %d bytes, want 700", room)
+	}
+}
+
+func TestSplitDoesNotPreventADrain(t *testing.T) {
+	o := observed{cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{{Name: "n1"}}}}
+	before := o.replacesNode()
+	if o.cluster.Nodes[0].Draining = true; before || !o.replacesNode() {
+		t.Errorf("replicas of a shard that splits may move: %t without a drain, %t with one", before, o.replacesNode())
 	}
 }

@@ -1,6 +1,7 @@
 package shardrouter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -76,6 +77,7 @@ func (r *Router) observe(ctx context.Context) observed {
 	for i, n := range nodes {
 		o.reports[n.Name] = reports[i]
 		o.addNode(n, reports[i], r.silent.note(n.Name, reports[i] != nil, time.Now()))
+		o.cluster.Nodes[i].DiskFails = r.diskFails(n.Name, reports[i])
 		if errs[i] == errBlank {
 			o.blank = append(o.blank, n)
 		}
@@ -85,6 +87,7 @@ func (r *Router) observe(ctx context.Context) observed {
 			s := o.shard(leader)
 			s.Load = r.loads.note(leader, time.Now())
 			o.cluster.Shards = append(o.cluster.Shards, s)
+			o.reserveForLearners(s)
 			r.noteUnregistered(&o, s.Voters)
 		}
 	}
@@ -94,6 +97,36 @@ func (r *Router) observe(ctx context.Context) observed {
 		}
 	}
 	return o
+}
+
+// diskPatience is how long a disk may be full or stalled before its node gets nothing more to do.
+const diskPatience = 10 * time.Second
+
+// diskFails notes the state of a node's disk, and reports whether it has not been ok for long.
+func (r *Router) diskFails(node string, report *wire.NodeReport) bool {
+	isOK := report == nil || report.DiskState == "" || report.DiskState == "ok"
+	return r.failingDisks.note(node, isOK, time.Now()) >= diskPatience
+}
+
+// reserveForLearners takes what is still to be copied from the room of their nodes.
+func (o *observed) reserveForLearners(s placement.Shard) {
+	for i := range o.cluster.Nodes {
+		if n := &o.cluster.Nodes[i]; slices.Contains(s.Learners, n.Name) {
+			n.Room -= max(0, s.Bytes-int64(o.replicaOn(n.Name, uint32(s.Number)).Bytes))
+		}
+	}
+}
+
+// replicaOn is what a node says of its replica of a shard; the zero value if it says nothing.
+func (o *observed) replicaOn(node string, shard uint32) wire.NodeStatus {
+	if report := o.reports[node]; report != nil {
+		for _, s := range report.Replicas {
+			if s.Shard == shard {
+				return s
+			}
+		}
+	}
+	return wire.NodeStatus{}
 }
 
 // errBlank says that a node has lost its data: it has another disk, and belongs to no cluster.
@@ -146,7 +179,7 @@ func (o *observed) addNode(n wire.Node, report *wire.NodeReport, silent time.Dur
 			node.Room -= int64(s.Bytes)
 		}
 		if len(report.Replicas) == 0 {
-			node.Room = 1 << 50 // a node without replicas has not said its quota
+			node.Room = int64(cmp.Or(report.Quota, 1<<50)) // an older release does not say it
 		}
 	}
 	o.cluster.Nodes = append(o.cluster.Nodes, node)

@@ -47,6 +47,9 @@ func (r *Router) report() wire.NodeReport {
 	if r.cfg.Has != nil {
 		report.Has = r.cfg.Has()
 	}
+	if r.cfg.Storage != nil {
+		report.Quota, report.DiskState = r.cfg.Storage()
+	}
 	if r.cfg.StaleJoin != nil {
 		report.StaleJoin = r.cfg.StaleJoin()
 	}

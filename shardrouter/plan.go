@@ -99,7 +99,7 @@ func (o *observed) mayStop(node string, shards []uint32) error {
 	if err := placement.MayStop(o.cluster, node); err != nil {
 		return err
 	}
-	// A replica that has not caught up since its start cannot replace the one that stops.
+	// A replica that has not caught up cannot replace the one that stops.
 	for _, s := range o.cluster.Shards {
 		if !slices.Contains(s.Voters, node) {
 			continue
@@ -108,7 +108,7 @@ func (o *observed) mayStop(node string, shards []uint32) error {
 		for _, other := range s.Voters {
 			switch {
 			case other == node:
-			case o.isReady(uint32(s.Number), memberOn(o.leaders[uint32(s.Number)], other)):
+			case o.keepsUp(o.leaders[uint32(s.Number)], other):
 				ready++
 			default:
 				behind = other
@@ -119,4 +119,14 @@ func (o *observed) mayStop(node string, shards []uint32) error {
 		}
 	}
 	return nil
+}
+
+// maxLag is how many entries a replica may lack and still count as up to date. The nodes do not
+// answer at the same moment.
+const maxLag = 500
+
+// keepsUp reports whether a node's replica is ready, and follows this leader closely.
+func (o *observed) keepsUp(leader wire.NodeStatus, node string) bool {
+	s := o.replicaOn(node, leader.Shard)
+	return o.isReady(leader.Shard, memberOn(leader, node)) && s.Leader == leader.Node && s.LastLogIndex+maxLag >= leader.CommitIndex
 }

@@ -29,6 +29,8 @@ type Config struct {
 	Has func() map[uint32]string
 	// StaleJoin gives wire.NodeReport.StaleJoin of the local node; nil: none.
 	StaleJoin func() []string
+	// Storage gives wire.NodeReport.Quota and DiskState of the local node; nil: none.
+	Storage func() (quota uint64, diskState string)
 	// Invite tells a node that has lost its data which cluster it belongs to; nil: see Local.
 	Invite func(ctx context.Context, lost wire.Node) error
 	Seeds  []string // peer addresses, host:port, of any nodes of the cluster
@@ -137,6 +139,7 @@ type Router struct {
 	clusterID    atomic.Pointer[string] // see SetCluster
 	leaders      leaderCache
 	silent       silentNodes
+	failingDisks silentNodes // counts a disk that is not ok as silent
 	loads        loads
 	ownFindings  diagnosis.Ages // of this node and its replicas
 	overviews    overviews

@@ -151,6 +151,9 @@ type NodeReport struct {
 	Has map[uint32]string `json:"has"`
 	// StaleJoin: see PlacementNode.
 	StaleJoin []string `json:"stale_join,omitempty"`
+	// As in NodeStatus, also for a node without replicas. Older releases leave them out.
+	Quota     uint64 `json:"quota_bytes,omitempty"`
+	DiskState string `json:"disk_state,omitempty"`
 }
 
 // PathNewReplica is where a node is asked on its peer port to make a replica.
