@@ -89,10 +89,9 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 func useWAL(s *Schedule) {
 	s.Flags = append(s.Flags, "--log-store=wal")
 	for i := range s.Faults {
-		for e := s.Faults[i].On; e != nil; e = e.Then {
-			if e.Match == "raft.db" {
-				e.Match = ".wal"
-			}
+		// Not Then: after a vote it waits for term and vote, which stay in raft.db.
+		if e := s.Faults[i].On; e != nil && e.Match == "raft.db" {
+			e.Match = ".wal"
 		}
 	}
 }
