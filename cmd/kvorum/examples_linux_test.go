@@ -145,6 +145,13 @@ func TestExamplesOfHTTPPageWork(t *testing.T) {
 	startDev(t).runExamples(t, slices.Concat(blocks...))
 }
 
+func TestExamplesOfApplicationsPageWork(t *testing.T) {
+	needTools(t, "bash")
+	dev := startDev(t)
+	t.Setenv("KVORUM_ENDPOINT", dev.url)
+	dev.runExamples(t, examplesOf(readPage(t, "../../docs/applications.md"))[0])
+}
+
 // TestExamplesOfWatchPageWork watches as the first block does, and then runs the others.
 func TestExamplesOfWatchPageWork(t *testing.T) {
 	needTools(t, "bash", "curl")
