@@ -83,7 +83,7 @@ type Client struct {
 	config    Config
 	endpoints []*url.URL
 	transport *http.Transport
-	preferred atomic.Uint32 // endpoint that answered last, or the one after a silent one
+	preferred atomic.Uint32 // endpoint that answered last, or the one after one that failed
 	routes    routes
 	session   session
 	packer    packer

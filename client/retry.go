@@ -44,8 +44,8 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 		}
 		failure.Attempts = n + 1
 		c.failed(failure)
-		if failure.Status == 0 && hadTime && ctx.Err() != context.Canceled {
-			c.avoid(endpoint) // calls with a short deadline would never get to another one
+		if (failure.Status == 0 || failure.Status == http.StatusServiceUnavailable) && hadTime && ctx.Err() != context.Canceled {
+			c.avoid(endpoint) // or calls with a short deadline would never get to another one
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
 			failure: failure, took: time.Since(begun), otherNext: next != endpoint, triedAll: n+1 >= len(endpoints),

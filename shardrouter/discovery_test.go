@@ -22,6 +22,12 @@ import (
 // returns.
 func runRouter(t *testing.T, cfg shardrouter.Config) string {
 	t.Helper()
+	_, base := startRouter(t, cfg)
+	return base
+}
+
+func startRouter(t *testing.T, cfg shardrouter.Config) (*shardrouter.Router, string) {
+	t.Helper()
 	cfg.Self = peer.Identity{Cluster: "fake", Node: "router-test"}
 	cfg.Dial = fakeNetwork.Dial
 	r := shardrouter.New(cfg)
@@ -40,7 +46,7 @@ func runRouter(t *testing.T, cfg shardrouter.Config) string {
 			t.Error("Run does not end")
 		}
 	})
-	return server.URL
+	return r, server.URL
 }
 
 func fakeTable(version uint64, owner func(slot int) uint32, shards map[uint32][]wire.Member) wire.Table {

@@ -44,3 +44,8 @@ func (r *Router) FinishTransaction(ctx context.Context, d store.Decision, keys .
 	_, err := r.finishTransaction(ctx, store.TransactionID{}, d, keys)
 	return err
 }
+
+// AdvanceSplit takes the next step of a split.
+func (r *Router) AdvanceSplit(ctx context.Context, table store.Table, split store.Split) error {
+	return r.advanceSplit(ctx, table, split)
+}

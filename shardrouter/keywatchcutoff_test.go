@@ -92,23 +92,26 @@ func TestGapIsReportedAlthoughReplicasHang(t *testing.T) {
 
 // TestBusyWatchGoesOnAfterManyOtherChanges: its ids must also count the changes of other keys.
 func TestBusyWatchGoesOnAfterManyOtherChanges(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		tuning := controller.DefaultTuning()
-		tuning.WatchHistoryBytes = 1 << 20
-		c := ownClusterOn(t, atFakeHost{&fakeNetwork}, 1, 1, tuning)
-		kv, err := client.New(client.Config{Endpoints: []string{c.front()}, Dial: fakeNetwork.Dial})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer kv.Close()
-		w := watch(t, kv, client.WatchOptions{Prefix: "watched"})
-		last := w.want("ready")
-		for range 20 {
-			c.put(t, c.front(), "other-b", strings.Repeat("v", 64<<10))
-			time.Sleep(2 * time.Second) // virtual time
-			c.put(t, c.front(), "watched-a", "v")
-			last = w.event()
-		}
-		watch(t, kv, client.WatchOptions{Prefix: "watched", After: last.ID}).want("ready")
-	})
+	for _, at := range []string{"a node", "a router"} {
+		memnet.Run(t, at, func(t *testing.T) {
+			tuning := controller.DefaultTuning()
+			tuning.WatchHistoryBytes = 1 << 20
+			c := ownClusterOn(t, atFakeHost{&fakeNetwork}, 1, 1, tuning)
+			base := map[string]string{"a node": c.base(c.leader(t, 0)), "a router": c.front()}[at]
+			kv, err := client.New(client.Config{Endpoints: []string{base}, Dial: fakeNetwork.Dial})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer kv.Close()
+			w := watch(t, kv, client.WatchOptions{Prefix: "watched"})
+			last := w.want("ready")
+			for range 20 {
+				c.put(t, c.front(), "other-b", strings.Repeat("v", 100<<10))
+				time.Sleep(2 * time.Second) // virtual time
+				c.put(t, c.front(), "watched-a", "v")
+				last = w.event()
+			}
+			watch(t, kv, client.WatchOptions{Prefix: "watched", After: last.ID}).want("ready")
+		})
+	}
 }

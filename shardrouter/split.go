@@ -230,7 +230,8 @@ const prepareTimeout = 3 * time.Second
 // prepareSplit has the nodes of a shard prepare their replicas of the new one, so that its slots
 // are without a leader for as short as possible. It fails if a majority could not.
 func (r *Router) prepareSplit(ctx context.Context, members []store.Member, split store.Split) error {
-	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+	// A silent node must leave time for the split itself.
+	ctx, cancel := context.WithTimeout(ctx, min(prepareTimeout, r.cfg.RequestTimeout/3))
 	defer cancel()
 	parent := uint32(split.Parent)
 	request := wire.NewReplica{Shard: uint32(split.NewShard), Parent: &parent}
@@ -249,6 +250,14 @@ func (r *Router) prepareSplit(ctx context.Context, members []store.Member, split
 	return nil
 }
 
+// hasSplit reports whether the old shard has executed a split whose reply was lost. Then there is
+// no way back, and its nodes may have other replicas by now, which they cannot prepare.
+func (r *Router) hasSplit(ctx context.Context, table store.Table, split store.Split) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout/3)
+	defer cancel()
+	return slices.ContainsFunc(r.replicasOf(ctx, table, split.Parent), func(s *wire.NodeStatus) bool { return s.Epoch >= uint64(split.Epoch) })
+}
+
 // advanceSplit takes the next step of a split, if it can be taken already.
 func (r *Router) advanceSplit(ctx context.Context, table store.Table, split store.Split) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
@@ -256,7 +265,7 @@ func (r *Router) advanceSplit(ctx context.Context, table store.Table, split stor
 	parent, next := uint32(split.Parent), split
 	switch split.State {
 	case store.SplitPlanned:
-		if err := r.prepareSplit(ctx, table.Shards[split.Parent], split); err != nil {
+		if err := r.prepareSplit(ctx, table.Shards[split.Parent], split); err != nil && !r.hasSplit(ctx, table, split) {
 			return err
 		}
 		if _, err := r.changeSplit(ctx, parent, store.CommandSplit, split); err != nil {
