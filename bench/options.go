@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/bench/report"
 )
 
-const allSystems = "etcd,kvorum,secure,wal,baseline,bare,log,http-log,store,tree,redis"
+const allSystems = "etcd,kvorum,secure,wal,baseline,bare,log,http-log,store,tree,tree-go,redis"
 
 type options struct {
 	only, sides, systems          string

@@ -90,7 +90,7 @@ func (o *options) scenarios() []scenario {
 		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
 		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare", "store", "tree")},
 		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare", "store", "tree")},
-		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal", "store", "tree")},
+		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal", "store", "tree", "tree-go")},
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
 		{"batch", inShortRounds, slices.Concat(
 			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log", "store", "tree"))},
@@ -131,6 +131,6 @@ func (o *options) keyScenario(exponent int) scenario {
 	const few = 10_000
 	many, put, get := int(math.Pow10(exponent)), o.side(load.Put, 64), o.side(load.Get, 64)
 	return scenario{fmt.Sprint("keys-1e", exponent), inShortRounds, slices.Concat(
-		put.withKeys(few).as("put-few").on("kvorum"), put.withKeys(many).as("put").on("kvorum"),
+		put.withKeys(few).as("put-few").on("kvorum", "tree"), put.withKeys(many).as("put").on("kvorum", "tree"),
 		get.withKeys(few).as("get-few").on("kvorum"), get.withKeys(many).as("get").on("kvorum"))}
 }

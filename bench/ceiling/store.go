@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 
 	"github.com/gorilla/mux"
@@ -75,6 +77,7 @@ func serveStore(newTable func() table, folder string, node int, addresses, strea
 	router.HandleFunc("/v1/kv/{key}", s.get).Methods(http.MethodGet)
 	router.HandleFunc("/v1/kv/{key}", s.put).Methods(http.MethodPut)
 	router.HandleFunc("/v1/batch", s.batch).Methods(http.MethodPost)
+	router.HandleFunc("/v1/cluster/table", serveSlotTable).Methods(http.MethodGet)
 	return http.ListenAndServe(addresses[node], router)
 }
 
@@ -121,6 +124,7 @@ func (s *storeServer) put(w http.ResponseWriter, r *http.Request) {
 	if value, ok := readBody(w, r); ok {
 		exitOn(submit(s.shardOf(key).waiting, appendPair(nil, key, value)))
 		w.Header().Set("Kvorum-Outcome", "applied")
+		w.Header().Set("Etag", `"1000"`)
 	}
 }
 
@@ -143,5 +147,25 @@ func (s *storeServer) batch(w http.ResponseWriter, r *http.Request) {
 	for shard, content := range records {
 		exitOn(submit(shard.waiting, content))
 	}
+	if r.URL.RawQuery == wire.PackQuery {
+		_, _ = w.Write(resultsOfPack(count))
+		return
+	}
 	_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", count))
+}
+
+// resultsOfPack is the least that kvorum's Go client accepts. It has no receipts.
+func resultsOfPack(count int) []byte {
+	lines := make([]byte, 0, 80*(count+1))
+	for i := range count {
+		lines = strconv.AppendInt(append(lines, `{"index":`...), int64(i), 10)
+		lines = append(lines, `,"status":200,"outcome":"applied","revision":1000}`+"\n"...)
+	}
+	end, _ := json.Marshal(wire.End{Complete: true, Count: count}) // it cannot fail
+	return append(append(lines, end...), '\n')
+}
+
+// serveSlotTable lets kvorum's Go client pack its calls. It is right for one group only.
+func serveSlotTable(w http.ResponseWriter, _ *http.Request) {
+	_ = json.NewEncoder(w).Encode(wire.Table{Epoch: 1, Version: 1, SlotFunction: "last-byte", ShardCount: 1, Slots: make([]uint32, 256)})
 }

@@ -109,7 +109,7 @@ func bareLog(program, command string, groups int, open driver.Open) System {
 
 // BareStore is three processes of the program ceiling that keep values, with 1 to 3 Raft groups.
 // command is "store" or "tree".
-func BareStore(program, command string, groups int) System {
+func BareStore(program, command string, groups int, library driver.Open) System {
 	return func(_ context.Context, c *Cluster) error {
 		addresses := freeAddresses(replicas)
 		var lists []string // the streams, then each group
@@ -124,7 +124,7 @@ func BareStore(program, command string, groups int) System {
 			c.add(address, append([]string{program, command, folder, strconv.Itoa(i), strings.Join(addresses, ",")}, lists...)...)
 		}
 		c.servesAt(driver.HTTP, addresses[:groups]...)
-		c.Library = driver.Packing
+		c.Library = library
 		return nil
 	}
 }
