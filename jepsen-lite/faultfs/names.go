@@ -160,7 +160,7 @@ func (v *volume) makeNamesDurable(due func(nameChange) bool) error {
 // durable name together with its content.
 func (v *volume) apply(c nameChange) error {
 	old := v.place(c.node)
-	if c.newDir == nil || c.newDir.forgotten {
+	if c.newDir == nil || c.newDir.isForgotten() {
 		c.node.forget()
 		return os.RemoveAll(old) // of a folder, names whose removal is not durable go along
 	}
@@ -176,3 +176,8 @@ func (v *volume) apply(c nameChange) error {
 
 // forget records that nothing durable is left of n.
 func (n *inode) forget() { n.durableFolder, n.durableName, n.forgotten = nil, "", true }
+
+// isForgotten reports whether n, or a folder above it, was forgotten.
+func (n *inode) isForgotten() bool {
+	return n.forgotten || n.durableFolder != nil && n.durableFolder.isForgotten()
+}

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"io/fs"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -22,10 +24,11 @@ func TestRaftGetsNoErrorFromUnmappedLog(t *testing.T) {
 	}{
 		{bolterrors.ErrInvalidMapping, true, true, false},
 		{bolterrors.ErrInvalidMapping, false, true, true},
+		{&fs.PathError{Op: "read", Err: syscall.EIO}, true, true, false},
 		{raft.ErrLogNotFound, true, false, true},
 	} {
 		endsNode, returns, done := false, false, make(chan struct{})
-		log := guardedLog{unreadableLog{err: c.err}, func() bool { endsNode = true; return c.hasStarted }}
+		log := guardedLog{unreadableLog{err: c.err}, func(error) bool { endsNode = true; return c.hasStarted }}
 		go func() {
 			defer close(done)
 			returns = log.GetLog(1, new(raft.Log)) == c.err

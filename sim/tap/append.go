@@ -202,9 +202,14 @@ func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 		s.fail("raft-commit", "entry %d of term %d is committed by counting, which only entries of the leader's own term may be: %s", told, term, q)
 		return
 	}
-	members := s.configurationOf(t)
-	if len(members.voters)%2 == 0 && told <= s.acknowledgedBy(t, members, members.quorum()-1) {
-		return // the leader may have removed a voter, and not sent this entry yet
+	if !s.commitsAfterRemoval(t, told) {
+		s.fail("raft-commit", "a majority has entries up to %d only: %s", have, q)
 	}
-	s.fail("raft-commit", "a majority has entries up to %d only: %s", have, q)
+}
+
+// commitsAfterRemoval reports whether an entry is committed if the leader has removed a voter, and
+// not sent this change yet.
+func (s *shard) commitsAfterRemoval(t *termState, index uint64) bool {
+	members := s.configurationOf(t)
+	return len(members.voters)%2 == 0 && index <= s.acknowledgedBy(t, members, members.quorum()-1)
 }

@@ -31,10 +31,14 @@ func controlNumber(frame []byte, i int) uint64 { return binary.BigEndian.Uint64(
 // checkReadIndex checks the commit index that a leader sends to a follower for its reads. The
 // follower treats it as committed if its own entry with this index is of the leader's term.
 func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
-	if told := s.node(leader).commitIndex; index > told {
+	t := s.terms[term]
+	if t != nil && index > s.node(leader).commitIndex {
+		s.advance(t) // see checkCommitIndex
+	}
+	if told := s.node(leader).commitIndex; index > told && (t == nil || !s.commitsAfterRemoval(t, index)) {
 		s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, and may know that of %d only", leader, term, follower, index, told)
 	}
-	if t := s.terms[term]; t != nil {
+	if t != nil {
 		if have, ok := t.log[index]; ok && have != term {
 			s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, where its entry is of term %d", leader, term, follower, index, have)
 		}

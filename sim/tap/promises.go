@@ -63,10 +63,11 @@ func (s *shard) auditVote(n *node, image nodedisk.Image) {
 	}
 }
 
-// mayBeCandidate: a node asks for votes only after pre-votes, unless it is alone or has received
-// TimeoutNow.
+// mayBeCandidate: a node asks for votes only after pre-votes, unless it is alone, has received
+// TimeoutNow, or calls the first election of its shard.
 func (s *shard) mayBeCandidate(n *node, term uint64) bool {
-	return n.preVoteIn[term] || n.candidateIn[term] || n.gotTimeoutNow || slices.ContainsFunc(s.configurations, func(c *configuration) bool { return len(c.voters) == 1 })
+	const firstElection = 2
+	return term == firstElection || n.preVoteIn[term] || n.candidateIn[term] || n.gotTimeoutNow || slices.ContainsFunc(s.configurations, func(c *configuration) bool { return len(c.voters) == 1 })
 }
 
 // leads reports whether the node has sent messages as leader of the term.

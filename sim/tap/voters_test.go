@@ -64,6 +64,18 @@ func TestRemovalOfAVoterCommitsWithoutAReply(t *testing.T) {
 	}
 }
 
+func TestReadIndexMayFollowARemovalThatWasNotSent(t *testing.T) {
+	failures := 0
+	s := New(Config{Fail: func(string, string) { failures++ }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shard(0)
+	s.terms[2] = &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+	if s.checkReadIndex("a", "b", 2, 5); failures != 0 {
+		t.Error("an entry that two of four voters have is refused")
+	}
+	if s.checkReadIndex("a", "b", 2, 6); failures != 1 {
+		t.Error("an entry that only the leader has is accepted")
+	}
+}
+
 // TestLostReplicaIsNotTheNewOne: after an empty disk, a node may get a new replica, but the old one
 // must not come back.
 func TestLostReplicaIsNotTheNewOne(t *testing.T) {
