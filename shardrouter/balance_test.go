@@ -156,3 +156,20 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 		t.Errorf("replicas of a shard that splits may move: %t without a drain, %t with one", before, o.replacesNode())
 	}
 }
+
+func TestEpochOfAKeyNeverGoesBack(t *testing.T) {
+	later := store.Split{Parent: 1, Epoch: 4, State: store.SplitPlanned}
+	for _, c := range []struct {
+		other store.Split
+		waits bool
+	}{
+		{store.Split{Parent: 0, Epoch: 3, State: store.SplitPlanned}, true},
+		{store.Split{Parent: 0, Epoch: 3, State: store.SplitHandedOver}, false},
+		{store.Split{Parent: 0, Epoch: 5, State: store.SplitPlanned}, false},
+		{store.Split{Parent: 2, Epoch: 3, State: store.SplitPlanned}, false},
+	} {
+		if got := overtakesShard0(later, []store.Split{c.other, later}); got != c.waits {
+			t.Errorf("beside %+v it waits: %t", c.other, got)
+		}
+	}
+}
