@@ -53,7 +53,7 @@ func TestFlippedBitInWALLosesNothing(t *testing.T) {
 		whole, err := os.ReadFile(path)
 		must(t, err)
 		for at := range whole {
-			if len(whole) > walMarkSpace && walMarkBytes <= at && at < walMarkSpace {
+			if len(whole) > walMarkSpace && 2*walMarkBytes <= at && at < walMarkSpace {
 				continue
 			}
 			broken := bytes.Clone(whole)
@@ -149,4 +149,36 @@ func TestUnknownLogStoreIsRefused(t *testing.T) {
 	_, err = OpenFolder(later.path, later.identity)
 	must(t, err)
 	later.mustRefuse("of another version")
+}
+
+// TestTornMarkLeavesTheOtherCopy: a write of the mark can fail after some bytes. That is no damage,
+// and the other copy still shows what was stored before. Found by seed 5452.
+func TestTornMarkLeavesTheOtherCopy(t *testing.T) {
+	for last := uint64(2); last <= 3; last++ {
+		w := startTestWAL(t, t.TempDir())
+		for index := uint64(1); index <= last; index++ {
+			must(t, w.StoreLogs(entriesOf(1, index, 1)))
+		}
+		path := w.tail.file.file.Name()
+		w.close()
+		image, err := os.ReadFile(path)
+		must(t, err)
+		torn := bytes.Index(image[:walMarkSpace], encodeMark(last)) + walMarkBytes - 1
+		image[torn] ^= 0xff
+
+		must(t, os.WriteFile(path, image[:walMarkSpace], 0o600))
+		if _, err := readWAL(w.path, true); err == nil {
+			t.Errorf("the log opens without its %d entries", last)
+		}
+		must(t, os.WriteFile(path, image, 0o600))
+		w = startTestWAL(t, w.path)
+		var entry raft.Log
+		must(t, w.GetLog(last, &entry))
+		w.close()
+		image, err = os.ReadFile(path)
+		must(t, err)
+		if !bytes.Contains(image[:walMarkSpace], encodeMark(last-1)) {
+			t.Error("the start has overwritten the only good copy")
+		}
+	}
 }

@@ -18,10 +18,13 @@ const (
 // walFile is the file of a segment. It begins with the mark: the index of an entry that was synced.
 // Entries that are missing up to the mark were damaged; those after it may have been torn by a
 // crash. raft-wal sees the rest of the file, and all offsets count from there.
+//
+// The mark has two copies, which are written in turn: a write that fails can leave half a copy.
 type walFile struct {
 	file    *os.File
 	written int64 // where the last write ended
 	zeroed  int64 // where the zeros end
+	oldCopy int64 // 0 or 1: the copy of the mark that is written next
 }
 
 func openWALFile(path string, flag int) (*walFile, error) {
@@ -57,20 +60,27 @@ func (f *walFile) truncate(offset int64) error { return f.file.Truncate(walMarkS
 // writeMark must follow the sync of the entry. The mark itself becomes durable with the next sync,
 // or when the system writes its cache.
 func (f *walFile) writeMark(index uint64) error {
-	_, err := f.file.WriteAt(encodeMark(index), 0)
-	return err
+	if _, err := f.file.WriteAt(encodeMark(index), f.oldCopy*walMarkBytes); err != nil {
+		return err
+	}
+	f.oldCopy = 1 - f.oldCopy
+	return nil
 }
 
+// readMark returns the newest good copy. The next writeMark keeps that one.
 func (f *walFile) readMark() (index uint64, err error) {
-	mark := make([]byte, walMarkBytes)
-	if _, err := f.file.ReadAt(mark, 0); err != nil {
+	copies := make([]byte, 2*walMarkBytes)
+	if _, err := f.file.ReadAt(copies, 0); err != nil {
 		return 0, fmt.Errorf("its mark cannot be read: %w", err)
 	}
-	index = binary.BigEndian.Uint64(mark)
-	if !bytes.Equal(mark, encodeMark(index)) {
-		return 0, errors.New("its mark fails its checksum")
+	err = errors.New("its mark fails its checksum")
+	for i := range int64(2) {
+		mark := copies[i*walMarkBytes:][:walMarkBytes]
+		if found := binary.BigEndian.Uint64(mark); found >= index && bytes.Equal(mark, encodeMark(found)) {
+			index, err, f.oldCopy = found, nil, 1-i
+		}
 	}
-	return index, nil
+	return index, err
 }
 
 func encodeMark(index uint64) []byte {

@@ -46,7 +46,7 @@ func (o openedFile) OpenWriter(_, _ string) (types.WritableFile, error) { return
 // createSegment makes an empty segment, durably. It replaces what an earlier attempt has left.
 func createSegment(folder string, span walSpan) (*walSegment, error) {
 	path := filepath.Join(folder, span.fileName())
-	if err := writeSynced(path, encodeMark(0)); err != nil {
+	if err := writeSynced(path, bytes.Repeat(encodeMark(0), 2)); err != nil {
 		return nil, err
 	}
 	if err := syncFolder(folder); err != nil {
@@ -97,7 +97,10 @@ func confirmSegment(folder string, span walSpan) error {
 	if err != nil {
 		return err
 	}
-	if err = file.Sync(); err == nil {
+	if _, err = file.readMark(); err == nil {
+		err = file.Sync()
+	}
+	if err == nil {
 		err = file.writeMark(span.Last)
 	}
 	return errors.Join(err, file.Close())
