@@ -39,6 +39,7 @@ func (t *raftTransport) openVote(rpc raft.RPC) {
 	if r == nil {
 		return
 	}
+	ignoreLostLeader(r, rpc.Command)
 	servers := r.GetConfiguration().Configuration().Servers
 	learns := slices.Contains(withSuffrage(servers, raft.Nonvoter), t.g.c.cfg.ID)
 	switch request := rpc.Command.(type) {
@@ -54,6 +55,22 @@ func (t *raftTransport) openVote(rpc raft.RPC) {
 		if learns {
 			request.LastLogTerm, request.LastLogIndex = max(request.LastLogTerm, request.Term), math.MaxUint64
 		}
+	}
+}
+
+// ignoreLostLeader changes a request for a vote so that a candidate does not refuse it because it
+// "has a leader" (guard G16). A snapshot of the same term names a leader to a candidate, and only a
+// follower notices when that leader is gone.
+func ignoreLostLeader(r *raft.Raft, command any) {
+	leader, _ := r.LeaderWithID()
+	if leader == "" || r.State() != raft.Candidate {
+		return
+	}
+	switch request := command.(type) {
+	case *raft.RequestVoteRequest:
+		request.LeadershipTransfer = true
+	case *raft.RequestPreVoteRequest:
+		request.Addr = []byte(leader) // raft compares it with the leader, and stores nothing
 	}
 }
 

@@ -1,0 +1,43 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memnet"
+)
+
+// TestG16CandidateVotesAfterASnapshot: a candidate gets a snapshot, which is the last message of its
+// leader. It must vote for another replica. Found by seed 5456.
+func TestG16CandidateVotesAfterASnapshot(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newLinkedShard(t, 3, nil)
+		s.lead(1)
+		s.mustPut("x", "0")
+		s.allSee("x", "0")
+		s.stop(0)
+		s.mustPut("x", "1")
+		view := s.nodes[1].View()
+		s.stop(1)
+		s.stop(2)
+		s.start(0)
+		eventually(t, "a candidate", func() bool { r := s.nodes[0].raft(); return r != nil && r.State() == raft.Candidate })
+		response, err := s.installSnapshot(1, 0, view.Term(), view, snapshotBytes(t, view))
+		if err != nil || !response.Success {
+			t.Fatalf("the snapshot was answered with %+v, %v", response, err)
+		}
+
+		term, last := view.Term()+1, view.Index()
+		for _, guarded := range []bool{false, true} {
+			preVote := &raft.RequestPreVoteRequest{RPCHeader: s.header(2), Term: term, LastLogTerm: view.Term(), LastLogIndex: last}
+			if granted := s.ask(t, guarded, preVote); granted != guarded {
+				t.Errorf("with the guard %t: pre-vote granted %t", guarded, granted)
+			}
+			vote := &raft.RequestVoteRequest{RPCHeader: s.header(2), Term: term, LastLogTerm: view.Term(), LastLogIndex: last}
+			if granted := s.ask(t, guarded, vote); granted != guarded {
+				t.Errorf("with the guard %t: vote granted %t", guarded, granted)
+			}
+		}
+	})
+}
