@@ -48,6 +48,7 @@ func speedRows() []row {
 		rows = append(rows,
 			row{title, scenario, "", Rate, etcd, atLeast(2)},
 			row{title, scenario, "", Rate, httpLog, goal{}},
+			row{title, scenario, "", Rate, tree, goal{}},
 			row{title + ": p99", scenario, "", P99, etcd, atMost(0.5)},
 			row{title + ": servers' CPU for one", scenario, "", ServerCPU, etcd, atMost(0.4)})
 	}
