@@ -36,7 +36,7 @@ func parseOptions(args []string) (*options, error) {
 	f.StringVar(&o.only, "only", "", "`regexp` for the names of scenarios (default: all but keys-*)")
 	f.StringVar(&o.sides, "sides", "", "`regexp` for the names of sides, as in details.md (default: all)")
 	f.StringVar(&o.systems, "systems", allSystems, "which systems to measure")
-	f.BoolVar(&o.quick, "quick", false, "fewer scenarios, rounds and keys")
+	f.BoolVar(&o.quick, "quick", false, "fewer scenarios, systems, rounds and keys")
 	f.DurationVar(&o.duration, "duration", 0, "of one round (default 700ms, quick 500ms)")
 	f.IntVar(&o.rounds, "rounds", 0, "for each side of a scenario (default 9, quick 5)")
 	f.IntVar(&o.keys, "keys", 0, "keys in most scenarios (default 100000, quick 10000)")
@@ -55,6 +55,9 @@ func parseOptions(args []string) (*options, error) {
 	_ = f.Parse(args) // exits after an error
 	if o.quick {
 		o.only = cmp.Or(o.only, "^(put-|get-|client-|batch|memory)")
+		if o.systems == allSystems { // the last line of the output needs no bare store
+			o.systems = strings.Replace(allSystems, ",store,tree,tree-go", "", 1)
+		}
 		o.duration, o.rounds, o.keys = cmp.Or(o.duration, 500*time.Millisecond), cmp.Or(o.rounds, 5), cmp.Or(o.keys, 10_000)
 	}
 	o.duration, o.rounds, o.keys = cmp.Or(o.duration, 700*time.Millisecond), cmp.Or(o.rounds, 9), cmp.Or(o.keys, 100_000)

@@ -113,7 +113,7 @@ func (o *options) shardScenario(clients int) scenario {
 	forwarded := three.atAnyNode().as("forwarded")
 	return scenario{fmt.Sprint("shards-", clients), inShortRounds,
 		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"),
-			three.on("store"), forwarded.on("store"))}
+			one.on("tree"), three.on("store", "tree"), forwarded.on("store"))}
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all

@@ -15,6 +15,9 @@ import (
 // leastLogBytes must be written before a snapshot is due, as in kvorum.
 const leastLogBytes = 16 << 20
 
+// snapshotBytes is kvorum's default of --snapshot-bytes.
+const snapshotBytes = 128 << 20
+
 // rowOverhead is what kvorum adds for each key to the size of the data, in bytes.
 const rowOverhead = 96
 
@@ -42,7 +45,7 @@ type table interface {
 }
 
 // state is a state machine that keeps values. Its log is cut only after they are in a file. As in
-// kvorum, that is due when the log has grown by the size of the data.
+// kvorum, that is due when the log has grown by the size of the data, or by half of large data.
 type state struct {
 	table
 	logBytes int // since the last snapshot was due
@@ -81,7 +84,8 @@ func (s *state) ApplyBatch(entries []*raft.Log) []any {
 			}
 		}
 	})
-	if s.logBytes > max(keys*(size-pairHead+rowOverhead), leastLogBytes) && len(s.due) == 0 {
+	data := max(keys*(size-pairHead+rowOverhead), leastLogBytes)
+	if s.logBytes > min(data, max(snapshotBytes, data/2)) && len(s.due) == 0 {
 		s.logBytes = 0
 		s.due <- struct{}{}
 	}

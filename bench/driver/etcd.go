@@ -21,12 +21,17 @@ import (
 const grpcWindowBytes = 16 << 20
 
 // GRPC calls etcd's gRPC service without clientv3's retries and without deadlines, which cost both
-// ends time. The clients share this many connections to the first address.
+// ends time. The clients share this many connections to the first address; for a Random target, so
+// many to each address.
 func GRPC(connections int) Open {
 	return func(target Target, clients int) (*Pool, error) {
-		pool := &Pool{}
-		for range min(connections, clients) {
-			c, err := grpc.NewClient("passthrough:///"+target.Addresses[0],
+		pool, addresses := &Pool{}, target.Addresses[:1]
+		if target.Random {
+			addresses = target.Addresses
+		}
+		connections := connections * len(addresses)
+		for i := range min(connections, clients) {
+			c, err := grpc.NewClient("passthrough:///"+addresses[i%len(addresses)],
 				grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(), grpc.WithDisableRetry(),
 				grpc.WithStaticStreamWindowSize(grpcWindowBytes), grpc.WithStaticConnWindowSize(grpcWindowBytes))
 			if err != nil {
