@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/internal/memnet"
 )
 
-// TestG16CandidateVotesAfterASnapshot: a candidate gets a snapshot, which is the last message of its
-// leader. It must vote for another replica. Found by seed 5456.
+// TestG16CandidateVotesAfterASnapshot: a candidate gets a snapshot, which is the last message of
+// its leader. It must vote for another replica. Found by seed 5456.
 func TestG16CandidateVotesAfterASnapshot(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newLinkedShard(t, 3, nil)

@@ -16,8 +16,8 @@ import (
 // may try before superviseHealth has ended the node.
 type guardedLog struct {
 	raft.LogStore
-	// unreadable ends the node. It reports whether raft has started, so that the caller of GetLog is
-	// one of raft's goroutines.
+	// unreadable ends the node. It reports whether raft has started, so that the caller of GetLog
+	// is one of raft's goroutines.
 	unreadable func(error) (hasStarted bool)
 }
 
