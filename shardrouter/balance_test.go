@@ -157,7 +157,7 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 	}
 }
 
-func TestEpochOfAKeyNeverGoesBack(t *testing.T) {
+func TestSplitWaitsForEarlierSplitOfShard0(t *testing.T) {
 	later := store.Split{Parent: 1, Epoch: 4, State: store.SplitPlanned}
 	for _, c := range []struct {
 		other store.Split
@@ -168,7 +168,7 @@ func TestEpochOfAKeyNeverGoesBack(t *testing.T) {
 		{store.Split{Parent: 0, Epoch: 5, State: store.SplitPlanned}, false},
 		{store.Split{Parent: 2, Epoch: 3, State: store.SplitPlanned}, false},
 	} {
-		if got := overtakesShard0(later, []store.Split{c.other, later}); got != c.waits {
+		if got := waitsForShard0(later, []store.Split{c.other, later}); got != c.waits {
 			t.Errorf("beside %+v it waits: %t", c.other, got)
 		}
 	}

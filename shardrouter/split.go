@@ -141,7 +141,7 @@ func (r *Router) keepSplitting(ctx context.Context) {
 		table, _ := local.Controller().View().Table()
 		mayBegin := r.haveSettled(ctx, table)
 		for _, split := range table.Splits {
-			if split.State == store.SplitPlanned && (!mayBegin || overtakesShard0(split, table.Splits)) {
+			if split.State == store.SplitPlanned && (!mayBegin || waitsForShard0(split, table.Splits)) {
 				continue
 			}
 			if err := r.advanceSplit(ctx, table, split); err != nil {
@@ -163,10 +163,10 @@ func (r *Router) keepSplitting(ctx context.Context) {
 	}
 }
 
-// overtakesShard0 reports whether shard 0 has yet to execute a split that was planned earlier. Its
+// waitsForShard0 reports whether shard 0 has yet to execute a split that was planned earlier. Its
 // epoch follows the slot table. If the later split came first, shard 0 would answer for keys with a
 // higher epoch than the new shard that gets them afterwards.
-func overtakesShard0(split store.Split, all []store.Split) bool {
+func waitsForShard0(split store.Split, all []store.Split) bool {
 	return slices.ContainsFunc(all, func(s store.Split) bool {
 		return s.Parent == 0 && s.State == store.SplitPlanned && s.Epoch < split.Epoch
 	})

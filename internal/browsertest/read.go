@@ -74,7 +74,8 @@ func await[T any](b *Browser, what, expression string) T {
 			return *value
 		}
 		if time.Now().After(deadline) {
-			shown, _ := try(b, chromedp.Evaluate[string]("document.body.innerText"))
+			// A dialog is at the end of the page, which the message may cut off.
+			shown, _ := try(b, chromedp.Evaluate[string]("(document.querySelector('dialog[open]') ?? document.body).innerText"))
 			b.t.Fatalf("waited %v for %s (last error: %v); the page shows:\n%.4000s", b.Timeout, what, err, shown)
 		}
 	}

@@ -33,25 +33,25 @@ const SnapshotTimeout = time.Hour
 func (c *Controller) logBounds() (due, trailing uint64) {
 	t := &c.cfg.Tuning
 	data := max(c.View().Bytes(), t.LogLeastBytes)
-	return min(c.stretched(t.SnapshotBytes), data), min(t.TrailingBytes, data/2)
+	return min(c.scaled(t.SnapshotBytes), data), min(t.TrailingBytes, data/2)
 }
 
-// largeShardBytes is the unit of stretch: a distance is multiplied by the number of full units.
+// largeShardBytes is the unit of data: a distance is multiplied by the number of full units.
 const largeShardBytes = 256 << 20
 
-// stretched returns a distance between snapshots for the size of this shard.
-func (c *Controller) stretched(distance uint64) uint64 { return stretch(distance, c.View().Bytes()) }
+// scaled returns a distance between snapshots for the size of this shard.
+func (c *Controller) scaled(distance uint64) uint64 { return scaleByData(distance, c.View().Bytes()) }
 
-// stretch lets a distance grow in proportion to large data. A snapshot writes all data, so
+// scaleByData lets a distance grow in proportion to large data. A snapshot writes all data, so
 // otherwise a shard of ten times the size would write ten times as much for each put.
-func stretch(distance, dataBytes uint64) uint64 {
+func scaleByData(distance, dataBytes uint64) uint64 {
 	factor := max(1, dataBytes/largeShardBytes)
 	return min(distance, math.MaxUint64/factor) * factor
 }
 
-// stretchSnapshotThreshold tells raft after how many entries a snapshot is due.
-func (c *Controller) stretchSnapshotThreshold() {
-	r, entries := c.raft(), c.stretched(c.cfg.Tuning.SnapshotThreshold)
+// scaleSnapshotThreshold tells raft after how many entries a snapshot is due.
+func (c *Controller) scaleSnapshotThreshold() {
+	r, entries := c.raft(), c.scaled(c.cfg.Tuning.SnapshotThreshold)
 	if r != nil && r.ReloadableConfig().SnapshotThreshold != entries {
 		c.reload(r, "change the snapshot threshold", func(config *raft.ReloadableConfig) { config.SnapshotThreshold = entries })
 	}
@@ -60,11 +60,11 @@ func (c *Controller) stretchSnapshotThreshold() {
 // boundDiskUse takes a snapshot when one is due by the size of the log, and frees disk space. Raft
 // itself only counts entries, and only every SnapshotInterval.
 func (c *Controller) boundDiskUse() {
-	c.stretchSnapshotThreshold()
+	c.scaleSnapshotThreshold()
 	due, _ := c.logBounds()
 	logged := c.stores.Log.Size.Between(c.use.snapshot.Load(), c.View().Index())
 	// A pause is the cheapest time for a snapshot, and a restart is faster with it.
-	isEarly := logged >= c.stretched(c.cfg.Tuning.SnapshotBytes)/2 && c.caughtUp.Load() && !c.fsm.isBusy()
+	isEarly := logged >= c.scaled(c.cfg.Tuning.SnapshotBytes)/2 && c.caughtUp.Load() && !c.fsm.isBusy()
 	isDue := logged >= due || isEarly
 	// before it has caught up the node does not know the size of the data
 	hasFreed := c.use.freed.Load() && c.caughtUp.Load()

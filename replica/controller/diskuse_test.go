@@ -79,7 +79,7 @@ func TestLargeShardsTakeSnapshotsLessOften(t *testing.T) {
 	for _, c := range []struct{ distance, dataBytes, want uint64 }{
 		{8192, 0, 8192}, {8192, 511 << 20, 8192}, {8192, 512 << 20, 16384}, {128 << 20, 2 << 30, 1 << 30}, {math.MaxUint64, 512 << 20, math.MaxUint64 - 1},
 	} {
-		if got := stretch(c.distance, c.dataBytes); got != c.want {
+		if got := scaleByData(c.distance, c.dataBytes); got != c.want {
 			t.Errorf("%d with %d bytes of data: got %d, want %d", c.distance, c.dataBytes, got, c.want)
 		}
 	}

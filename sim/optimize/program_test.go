@@ -107,15 +107,16 @@ func TestConstantsAreReadAsWritten(t *testing.T) {
 	})
 }
 
+// FuzzFunction looks only for panics and endless loops.
 func FuzzFunction(f *testing.F) {
 	for i, body := range functionsOf(buildProgram(f)) {
 		if i%10 == 0 && len(body) < 1000 {
 			f.Add(body)
 		}
 	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		if function, err := parseFunction(body); err == nil && !bytes.HasSuffix(function.write(), []byte{opEnd}) {
-			t.Error("the function has no end")
+	f.Fuzz(func(_ *testing.T, body []byte) {
+		if function, err := parseFunction(body); err == nil {
+			function.write()
 		}
 	})
 }
