@@ -39,7 +39,7 @@ type Node struct {
 	Room      int64         // bytes that it can store in addition to what it has
 	SilentFor time.Duration // 0 if it answers
 	Draining  bool          // it shall have no replicas
-	DiskFails bool          // it keeps its replicas, but gets no new ones, and leads none
+	DiskFails bool          // it keeps its replicas, but gets no new ones, and leads only if it must
 }
 
 // Shard says where a shard is now.

@@ -102,11 +102,15 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 	}
 }
 
-// checkLearners: where all voters answer, no replica remains that does not vote.
+// checkLearners: where all voters answer, no replica remains that does not vote, unless its node
+// has only just become silent.
 func (m *model) checkLearners(t *rapid.T) {
 	for _, s := range m.shards {
-		if len(s.learners) > 0 && len(s.now.Voters) == s.answering {
-			t.Errorf("shard %d still has learners", s.now.Number)
+		for name := range s.learners {
+			silent := m.nodes[name].SilentFor
+			if len(s.now.Voters) == s.answering && (silent == 0 || silent >= learnerPatience) {
+				t.Errorf("shard %d still has a learner on node %s", s.now.Number, name)
+			}
 		}
 	}
 }

@@ -24,6 +24,7 @@ func drawCluster(t *rapid.T) Cluster {
 			Room:      rapid.SampledFrom([]int64{-1, 0, 3, 10, 1000}).Draw(t, "room") * gigabyte,
 			SilentFor: rapid.SampledFrom([]time.Duration{0, 0, 0, 0, 0, 0, 0, time.Second, 5 * time.Minute}).Draw(t, "silent"),
 			Draining:  rapid.IntRange(0, 5).Draw(t, "drained") == 0,
+			DiskFails: rapid.IntRange(0, 9).Draw(t, "disk fails") == 9,
 		})
 	}
 	for i := range rapid.IntRange(1, 8).Draw(t, "shards") {

@@ -138,6 +138,7 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 	for i := range c.Shards {
 		s := &c.Shards[i]
 		it := item{copies: 1, weight: s.Load + quietShard}
+		var failing []choice
 		for _, place := range at[i] {
 			n, price := &c.Nodes[place], cost{}
 			if n.Name != s.Leader {
@@ -146,9 +147,16 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 			if n.Draining {
 				price[leaving] = 1
 			}
-			if n.answers() && (c.waits(s) == reason{} && !n.DiskFails || n.Name == s.Leader) {
+			switch {
+			case !n.answers() || c.waits(s) != reason{} && n.Name != s.Leader:
+			case n.DiskFails && n.Name != s.Leader:
+				failing = append(failing, choice{place, price})
+			default:
 				it.choices = append(it.choices, choice{place, price})
 			}
+		}
+		if len(it.choices) == 0 { // the leader's replica will be removed, so another must lead
+			it.choices = failing
 		}
 		items[i] = it
 	}
