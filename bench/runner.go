@@ -17,11 +17,12 @@ import (
 // runner measures the rounds of one side.
 type runner struct {
 	side
-	cluster *cluster.Cluster
-	data    *load.Data
-	leaders []string // when the pool was opened
-	pool    *driver.Pool
-	rounds  []report.Round
+	cluster  *cluster.Cluster
+	data     *load.Data
+	leaders  []string // when the pool was opened
+	pool     *driver.Pool
+	connects bool // the pool is new in this round
+	rounds   []report.Round
 }
 
 func (r *runner) round(ctx context.Context, t timing) (report.Round, error) {
@@ -37,6 +38,7 @@ func (r *runner) round(ctx context.Context, t timing) (report.Round, error) {
 			t.warmUp += t.window // for the handshakes
 		}
 	}
+	r.connects = t.reconnect
 	if t.reconnect {
 		defer r.disconnect()
 	}
@@ -73,7 +75,8 @@ func (r *runner) measureFor(ctx context.Context, t timing) (report.Round, error)
 
 func (r *runner) measureDuring(ctx context.Context, warmUp time.Duration, window func() error) (report.Round, error) {
 	var used processorTime
-	result, err := load.Run(ctx, load.Plan{Clients: r.pool.Clients, Operation: r.operation, Data: r.data, WarmUp: warmUp,
+	result, err := load.Run(ctx, load.Plan{Clients: r.pool.Clients, Operation: r.operation, Data: r.data,
+		Connects: r.connects, WarmUp: warmUp,
 		Window: func() (err error) {
 			used, err = processorTimeDuring(r.cluster, window)
 			return err
@@ -111,6 +114,9 @@ func newRound(result load.Result, used processorTime) report.Round {
 	if operations > 0 {
 		values[report.ServerCPU] = 1e6 * used.servers.Seconds() / operations
 		values[report.GeneratorCPU] = 1e6 * used.generator.Seconds() / operations
+	}
+	if result.Connecting > 0 {
+		values[report.Connecting] = result.Connecting.Seconds()
 	}
 	if len(result.Refusals) > 0 {
 		values[report.Refused] = float64(len(result.Refusals))

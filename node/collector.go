@@ -20,9 +20,17 @@ const (
 	largestPercent  = 300
 )
 
-// gcPercent is the value of GOGC for a heap with so many live bytes.
-func gcPercent(live uint64) int {
-	return int(min(max(100*garbageBytes/max(live, 1), smallestPercent), largestPercent))
+// Each collection reads the stacks of all goroutines, which is slow with thousands of requests in
+// flight. So a node that is that busy allows more garbage.
+const (
+	garbagePerStackByte = 12
+	mostGarbageBytes    = 3 * garbageBytes
+)
+
+// gcPercent is the value of GOGC for a heap.
+func gcPercent(heap heapState) int {
+	garbage := min(max(garbagePerStackByte*heap.stacks, garbageBytes), mostGarbageBytes)
+	return int(min(max(100*garbage/max(heap.live, 1), smallestPercent), largestPercent))
 }
 
 // TuneCollector sets the garbage collector for a server process. Until ctx ends the collector runs
@@ -50,7 +58,7 @@ func followLiveHeap(ctx context.Context, present int) {
 	if ctx.Err() != nil {
 		return
 	}
-	wanted := gcPercent(readHeap().live)
+	wanted := gcPercent(readHeap())
 	if wanted != present { // setting it stops all goroutines for a moment
 		debug.SetGCPercent(wanted)
 	}
@@ -66,13 +74,14 @@ func followAfterCollection(ctx context.Context, present int) {
 // heapState has sizes of the heap, in bytes.
 type heapState struct {
 	live      uint64 // after the last collection
+	stacks    uint64 // that the last collection has read
 	allocated uint64 // since the start
 }
 
 func readHeap() heapState {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	metrics.Read(samples)
-	return heapState{live: samples[0].Value.Uint64(), allocated: samples[1].Value.Uint64()}
+	return heapState{live: samples[0].Value.Uint64(), stacks: samples[1].Value.Uint64(), allocated: samples[2].Value.Uint64()}
 }
 
 // A process pauses if it allocates less than pauseBytes in pauseTime.

@@ -10,8 +10,16 @@ import (
 
 func TestGarbageIsBoundedByTheLiveHeap(t *testing.T) {
 	for live, want := range map[uint64]int{0: 300, 4 << 20: 300, 64 << 20: 100, 128 << 20: 50, 1 << 40: 30} {
-		if got := gcPercent(live); got != want {
+		if got := gcPercent(heapState{live: live}); got != want {
 			t.Errorf("%d live bytes: %d %%, want %d", live, got, want)
+		}
+	}
+}
+
+func TestManyStacksAllowMoreGarbage(t *testing.T) {
+	for stacks, want := range map[uint64]int{1 << 20: 50, 8 << 20: 75, 16 << 20: 150, 1 << 30: 150} {
+		if got := gcPercent(heapState{live: 128 << 20, stacks: stacks}); got != want {
+			t.Errorf("%d bytes of stacks: %d %%, want %d", stacks, got, want)
 		}
 	}
 }

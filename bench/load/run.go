@@ -29,7 +29,10 @@ type Plan struct {
 	Clients   []Client
 	Operation Operation
 	Data      *Data // with at least as many keys as a request has puts
-	WarmUp    time.Duration
+	// Connects says that the clients have no connections yet. Then the warm-up begins when each has
+	// ended its first request, or after Patience: thousands take seconds to connect.
+	Connects bool
+	WarmUp   time.Duration
 	// Window is called after the warm-up. The run is measured until it returns.
 	Window func() error
 }
@@ -37,6 +40,7 @@ type Plan struct {
 // Result is what clients saw.
 type Result struct {
 	Elapsed    time.Duration // of the window
+	Connecting time.Duration // until the warm-up began, see Plan.Connects
 	Operations int           // with a correct reply within the window; each put of a batch is one
 	// Latencies of correct replies and of refusals, sorted. Requests that were open at the end of
 	// the window are included: otherwise a stall would hide itself.
@@ -53,7 +57,8 @@ const (
 type run struct {
 	phase  atomic.Int32
 	ended  chan struct{}
-	mu     sync.Mutex // guards result and wrong
+	firsts chan struct{} // gets a token when a caller has ended its first request
+	mu     sync.Mutex    // guards result and wrong
 	result Result
 	wrong  error
 }
@@ -63,14 +68,20 @@ type run struct {
 func Run(ctx context.Context, plan Plan) (Result, error) {
 	requests, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	r := &run{ended: make(chan struct{}), result: Result{Errors: map[string]int{}}}
+	r := &run{ended: make(chan struct{}), firsts: make(chan struct{}, len(plan.Clients)),
+		result: Result{Errors: map[string]int{}}}
 	stamp := 1 + rand.IntN(99_999_999)
 	var callers []*caller
 	var running sync.WaitGroup
+	began := time.Now()
 	for _, client := range plan.Clients {
 		c := &caller{client: client, data: plan.Data, stamp: stamp, pairs: make([]Pair, plan.Operation)}
 		callers = append(callers, c)
 		running.Go(func() { r.repeat(requests, c) })
+	}
+	if plan.Connects {
+		r.awaitFirstRequests(len(callers))
+		r.result.Connecting = time.Since(began)
 	}
 	err := Sleep(ctx, plan.WarmUp)
 	start := time.Now()
@@ -99,15 +110,29 @@ func Run(ctx context.Context, plan Plan) (Result, error) {
 	return r.result, nil
 }
 
+func (r *run) awaitFirstRequests(callers int) {
+	timeout := time.After(Patience)
+	for range callers {
+		select {
+		case <-r.firsts:
+		case <-timeout:
+			return
+		}
+	}
+}
+
 func (r *run) repeat(ctx context.Context, c *caller) {
 	// Each caller has its own context: a shared one would be a shared mutex.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var own Result
-	for r.phase.Load() != ending {
+	for first := true; r.phase.Load() != ending; first = false {
 		start := time.Now()
 		err := c.call(ctx)
 		took, phase := time.Since(start), r.phase.Load()
+		if first {
+			r.firsts <- struct{}{}
+		}
 		switch {
 		case errors.Is(err, ErrRefused):
 			if phase != warmingUp {

@@ -115,3 +115,20 @@ func TestStallBeyondTheWindowShowsInTheLatency(t *testing.T) {
 		t.Errorf("%+v: %v", r, err)
 	}
 }
+
+func TestSlowFirstRequestIsReportedApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		connectsSlowly := func(request int) error {
+			if request == 1 {
+				time.Sleep(time.Second)
+			}
+			return nil
+		}
+		r, err := Run(t.Context(), Plan{Clients: []Client{&fake{values: map[string][]byte{}, failure: connectsSlowly}},
+			Operation: Put, Data: NewData(300, 100), Connects: true, WarmUp: 25 * time.Millisecond,
+			Window: func() error { return Sleep(t.Context(), 2*time.Second) }})
+		if slowest := Quantile(r.Latencies, 1); err != nil || slowest != 10*time.Millisecond || r.Connecting != 1010*time.Millisecond {
+			t.Errorf("connected in %s, the slowest took %s: %v", r.Connecting, slowest, err)
+		}
+	})
+}

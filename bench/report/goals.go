@@ -94,6 +94,8 @@ func (r *Results) sizeRows() []row {
 		{clients + "p99", "overload", "", P99, store, goal{}},
 		{clients + "p99", "overload", "", P99, tree, goal{}},
 		{clients + "p99 of refusals", "overload", "", RefusalP99, etcd, limit(1000)},
+		{clients + "until all are connected and answered", "overload", "", Connecting, etcd, goal{}},
+		{clients + "until all are connected and answered", "overload", "", Connecting, tree, goal{}},
 		{clients + "resident", "overload", "", Resident, etcd, goal{}},
 		{"p99 of gets while puts saturate", "reads-beside-writes", "", P99, without, atMost(1.5)},
 		{"p99 of puts while a snapshot is written", "maintenance", "-snapshot", P99, without, atMost(2)},

@@ -100,7 +100,8 @@ func (r Round) String() string {
 		metric Metric
 	}{
 		{"", Rate}, {"median ", Median}, {"p99 ", P99}, {"servers ", ServerCPU}, {"generator ", GeneratorCPU}, {"others ", Others},
-		{"refused ", Refused}, {"", Resident}, {"restarted ", Restarted}, {"ready after ", Ready}, {"each connection ", Connection},
+		{"refused ", Refused}, {"", Resident}, {"restarted ", Restarted}, {"ready after ", Ready},
+		{"connected after ", Connecting}, {"each connection ", Connection},
 	} {
 		if value, measured := r.Values[v.metric]; measured {
 			parts = append(parts, v.label+v.metric.Format(value))

@@ -21,6 +21,7 @@ const (
 	Others       Metric = "others_percent" // of the machine: neither idle, servers nor generator
 	Refused      Metric = "refused_requests"
 	RefusalP99   Metric = "refusal_p99_ms"
+	Connecting   Metric = "connecting_s" // until each client has ended its first request
 	Window       Metric = "window_s"
 	Resident     Metric = "resident_mb" // of the largest node
 	Restarted    Metric = "resident_after_restart_mb"
