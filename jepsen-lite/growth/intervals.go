@@ -1,6 +1,7 @@
 package growth
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -25,7 +26,7 @@ func longestPause(operations []lin.Operation, slots []byte, in span) (longest ti
 	}
 	for i := range operations {
 		o := &operations[i]
-		if o.Outcome != lin.Applied || o.Kind == lin.Get || o.Kind == lin.List || !in.has(o.Return) {
+		if !isAcknowledgedWrite(o) || !in.has(o.Return) {
 			continue
 		}
 		if s := o.Key[len(o.Key)-1]; times[s] != nil {
@@ -41,6 +42,35 @@ func longestPause(operations []lin.Operation, slots []byte, in span) (longest ti
 		}
 	}
 	return longest, slot
+}
+
+func isAcknowledgedWrite(o *lin.Operation) bool {
+	return o.Outcome == lin.Applied && o.Kind != lin.Get && o.Kind != lin.List
+}
+
+// handovers returns, in ascending order, how long one of the slots took no writes before a new
+// shard acknowledged the first one for it. Other pauses are not caused by the split protocol.
+func handovers(operations []lin.Operation, slots []byte) (pauses []time.Duration) {
+	writes := map[byte][]*lin.Operation{}
+	for i := range operations {
+		if o := &operations[i]; isAcknowledgedWrite(o) && o.Receipt != nil {
+			slot := o.Key[len(o.Key)-1]
+			writes[slot] = append(writes[slot], o)
+		}
+	}
+	for _, slot := range slots {
+		all := writes[slot]
+		slices.SortFunc(all, func(a, b *lin.Operation) int { return cmp.Compare(a.Return, b.Return) })
+		seen := map[uint32]bool{}
+		for i, o := range all {
+			if i > 0 && !seen[o.Receipt.Shard] {
+				pauses = append(pauses, time.Duration(o.Return-all[i-1].Return))
+			}
+			seen[o.Receipt.Shard] = true
+		}
+	}
+	slices.Sort(pauses)
+	return pauses
 }
 
 // slowest returns the operation that took longest among those that overlap the span. One of unknown

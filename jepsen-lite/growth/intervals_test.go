@@ -1,6 +1,7 @@
 package growth
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -35,6 +36,23 @@ func TestLongestPauseIsOfOneSlot(t *testing.T) {
 		if got, slot := longestPause(history, []byte("ab"), test.in); got != test.want || slot != test.slot {
 			t.Errorf("in %+v: %s in slot %c, want %s in slot %c", test.in, got, slot, test.want, test.slot)
 		}
+	}
+}
+
+func TestHandoverEndsWithTheFirstWriteOfANewShard(t *testing.T) {
+	in := func(shard uint32, key string, back int64) lin.Operation {
+		o := write(key, 0, back)
+		o.Receipt = &lin.Receipt{Shard: shard}
+		return o
+	}
+	history := []lin.Operation{
+		in(3, "k:a", 1100), in(0, "k:a", 100), in(0, "k:a", 1000),
+		in(0, "late:a", 1110), in(3, "k:a", 1900), in(9, "k:a", 1930),
+		in(1, "k:b", 100), in(1, "k:b", 2000), in(2, "k:c", 100), in(5, "k:c", 2000),
+	}
+	want := []time.Duration{30 * time.Millisecond, 100 * time.Millisecond}
+	if got := handovers(history, []byte("ab")); !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
 	}
 }
 

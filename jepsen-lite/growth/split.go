@@ -2,6 +2,9 @@ package growth
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
@@ -24,6 +27,12 @@ func splitShards(ctx context.Context, r *run) error {
 	}
 	r.addWaits(u)
 	r.addPause(u)
+	pauses := handovers(u.operations, probedSlots())
+	if len(pauses) == 0 {
+		return errors.New("no new shard has acknowledged a write")
+	}
+	r.add(Figure{Name: "the same while a new shard took the slot over", Value: seconds(slices.Max(pauses)), Unit: "s", Bar: 0.2,
+		Note: fmt.Sprintf("median of %d: %.3g s", len(pauses), seconds(pauses[len(pauses)/2]))})
 	return nil
 }
 
