@@ -146,10 +146,9 @@ func (w *watchedKeys) addWatcher() *watchedView {
 	return v
 }
 
-// watchPatiently stays on its connection as long as heartbeats come. The usual client of a program
-// gives up earlier and connects again, which would hide a stream that has fallen silent.
+// watchPatiently stays on its connection as long as heartbeats come.
 func (w *watchedKeys) watchPatiently(p *application) {
-	cl, err := p.connect(p.number, 11*time.Second)
+	cl, err := p.connect(p.number, patientSilence)
 	if err != nil {
 		p.Broken(err)
 		return
@@ -167,21 +166,12 @@ func (w *watchedKeys) watch(p *application) {
 		if after == "" {
 			v.present, v.ready = map[string]uint64{}, false
 		}
-		for event, err := range p.client.Watch(p.ctx, client.WatchOptions{Prefix: watchedPrefix, After: after, Previous: true}) {
-			if err != nil {
-				p.check(err)
-				if errors.Is(err, client.ErrWatchGap) {
-					after = ""
-				}
-				break
-			}
-			if event.ID != "" {
-				after = event.ID
-			}
+		after = p.follow(watchedPrefix, after, func(event client.Event) bool {
 			if err := w.see(v, event); err != nil {
 				p.Broken(fmt.Errorf("a watcher of %s got %q with revision %d: %w", event.Item.Key, event.Kind, event.Item.Revision, err))
 			}
-		}
+			return true
+		})
 		if !p.next() {
 			return
 		}
