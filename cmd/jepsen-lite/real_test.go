@@ -33,6 +33,7 @@ type line struct {
 	Writes     int            `json:"writes_acknowledged"`
 	Appends    int            `json:"list_appends_acknowledged"`
 	WeakReads  int            `json:"weak_reads_judged"`
+	Set        struct{ Adds, Deletes, Changes int }
 	Nemeses    map[string]struct{ Fired, Proved int }
 	Longest    struct{ Seconds float64 } `json:"longest_without_service"`
 	Outages    []outage                  `json:"time_without_service"`
@@ -76,6 +77,9 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 	}
 	if l.Target != "processes" || l.Writes == 0 || l.Appends == 0 || l.WeakReads == 0 || l.Longest.Seconds <= 0 {
 		t.Errorf("%+v", l)
+	}
+	if l.Set.Adds == 0 || l.Set.Deletes == 0 || l.Set.Changes == 0 {
+		t.Errorf("the set: %+v", l.Set)
 	}
 	wantCounts(t, l, out)
 	wantOutages(t, l)

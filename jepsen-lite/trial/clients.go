@@ -32,6 +32,7 @@ type clients struct {
 	ways        func() map[string][]string
 	rec         *Recorder
 	written     atomic.Int64 // acknowledged writes, not counting those of the probes
+	set         *workload.Set
 
 	registers []string
 	lists     []string
@@ -66,20 +67,27 @@ func newClients(c Config, p system, rec *Recorder) *clients {
 	if local, ok := p.(*processes); ok {
 		all.credentials = local.credentials()
 	}
+	all.set = workload.NewSet(all.applications("set"), p.watchEndpoints())
 	return all
 }
 
 // keys returns all keys that clients have used, except those of the probes.
 func (c *clients) keys() []string { return append(append([]string(nil), c.registers...), c.lists...) }
 
+// applications returns the settings of programs that check themselves. Their findings begin with
+// the name.
+func (c *clients) applications(name string) workload.Applications {
+	broken := func(err error) { c.unexpectedReply(fmt.Errorf("%s: %w", name, err)) }
+	return workload.Applications{Credentials: c.credentials, Seed: c.config.Seed, Endpoints: c.endpoints, Broken: broken, ClockError: 0.05}
+}
+
 // run runs the clients until ctx ends. Clients of one episode finish their last operations while
 // those of the next begin.
 func (c *clients) run(ctx context.Context) {
 	var finishing sync.WaitGroup
+	finishing.Go(func() { c.set.Write(ctx) })
 	finishing.Go(func() {
-		broken := func(err error) { c.unexpectedReply(fmt.Errorf("applications: %w", err)) }
-		applications := workload.Applications{Credentials: c.credentials, Seed: c.config.Seed, Endpoints: c.endpoints, Broken: broken, ClockError: 0.05}
-		if err := applications.Run(ctx); err != nil {
+		if err := c.applications("applications").Run(ctx); err != nil {
 			panic(err) // invalid endpoints are a bug in this package
 		}
 	})

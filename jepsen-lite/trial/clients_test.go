@@ -22,6 +22,8 @@ type fakeSystem struct {
 
 func (e fakeSystem) endpoints() ([]string, bool) { return []string{e.url}, true }
 
+func (e fakeSystem) watchEndpoints() []string { return []string{e.url} }
+
 func (e fakeSystem) ways() map[string][]string {
 	return map[string][]string{ThroughHAProxy: {e.url}}
 }

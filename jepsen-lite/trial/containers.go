@@ -167,6 +167,8 @@ func (s *containers) ways() map[string][]string {
 
 func (s *containers) everyEndpoint() []string { return []string{s.URL()} }
 
+func (s *containers) watchEndpoints() []string { return s.everyEndpoint() }
+
 func (s *containers) replicaStates(ctx context.Context) ([]replicaState, error) {
 	status, err := s.kv.ClusterStatus(ctx)
 	if err != nil {

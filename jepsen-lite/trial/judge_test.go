@@ -39,7 +39,7 @@ func TestVerdictOfEachResult(t *testing.T) {
 		config := Config{Time: 10 * time.Second, Shards: 2, Schedule: nemesis.Schedule{Faults: make([]nemesis.PlannedFault, 1)}}
 		r := newResult(config)
 		r.Report.Verdict, r.Writes, r.faults, r.Findings, r.Interrupted = c.history, c.writes, c.faults, c.findings, c.interrupted
-		r.reads, r.written = 50, map[uint32]int{0: c.writes - 25, 1: 25}
+		r.reads, r.Set.Changes, r.written = 50, 50, map[uint32]int{0: c.writes - 25, 1: 25}
 		r.judge(config)
 		if doubts := strings.Join(r.Doubts, "; "); r.Verdict != c.want || !strings.Contains(doubts, c.doubt) || (c.doubt == "") != (doubts == "") {
 			t.Errorf("%s: %s, doubts %q; want %s, %q", name, r.Verdict, doubts, c.want, c.doubt)
@@ -48,20 +48,22 @@ func TestVerdictOfEachResult(t *testing.T) {
 }
 
 // TestTooFewOperationsProveNothing checks that a trial is vacuous if a shard has less than its
-// share of writes, or if there are too few reads.
+// share of writes, or if there are too few reads, or too few changes that watchers saw.
 func TestTooFewOperationsProveNothing(t *testing.T) {
 	config := Config{Time: 10 * time.Second, Shards: 2}
 	for name, c := range map[string]struct {
-		writes, inSecond, reads int
-		want                    string
+		writes, inSecond, reads, changes int
+		want                             string
 	}{
-		"enough":            {50, 25, 50, ""},
-		"few writes":        {49, 25, 50, "only 49 writes were acknowledged, fewer than 50"},
-		"one shard has few": {100, 24, 50, "only 24 writes were acknowledged in shard 1, fewer than 25"},
-		"few reads":         {50, 25, 49, "only 49 linearizable reads"},
+		"enough":            {50, 25, 50, 50, ""},
+		"few writes":        {49, 25, 50, 50, "only 49 writes were acknowledged, fewer than 50"},
+		"one shard has few": {100, 24, 50, 50, "only 24 writes were acknowledged in shard 1, fewer than 25"},
+		"few reads":         {50, 25, 49, 50, "only 49 linearizable reads"},
+		"silent watchers":   {50, 25, 50, 0, "the watchers of the set saw only 0 changes"},
 	} {
 		r := newResult(config)
 		r.Writes, r.reads, r.written = c.writes, c.reads, map[uint32]int{0: 25, 1: c.inSecond}
+		r.Set.Changes = c.changes
 		if got := strings.Join(r.tooLittle(config), "; "); !strings.HasPrefix(got, c.want) || (c.want == "") != (got == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}

@@ -152,6 +152,13 @@ func (p *processes) everyEndpoint() []string {
 	return p.Endpoints()
 }
 
+func (p *processes) watchEndpoints() []string {
+	if p.router != nil {
+		return append(p.everyEndpoint(), p.router.Front.URL())
+	}
+	return p.everyEndpoint()
+}
+
 // frontProcesses returns the processes in front of the nodes.
 func (p *processes) frontProcesses() (all []*cluster.FrontProcess) {
 	if p.haproxy != nil {

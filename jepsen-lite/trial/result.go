@@ -49,6 +49,7 @@ type Result struct {
 	Operations map[lin.Outcome]int `json:"operations"`
 	Writes     int                 `json:"writes_acknowledged"` // not counting those of the probes
 	Appends    int                 `json:"list_appends_acknowledged"`
+	Set        workload.SetCounts  `json:"set"`
 	// bounded, stale and session reads; they are checked against the commit order, so 0 without it
 	WeakReads int              `json:"weak_reads_judged"`
 	Nemeses   map[string]Fired `json:"nemeses"`
@@ -88,8 +89,8 @@ func newResult(c Config) *Result {
 }
 
 // leastWrites is the minimum average number of acknowledged writes per second in a trial. Each
-// shard needs its share of them. The same number of linearizable reads is needed. With less, the
-// trial proves nothing.
+// shard needs its share of them. The same number of linearizable reads is needed, and of changes
+// that the watchers of the set saw. With less, the trial proves nothing.
 const leastWrites = 5
 
 // finish checks the history and writes the result files.
@@ -255,6 +256,9 @@ func (r *Result) tooLittle(c Config) (doubts []string) {
 	}
 	if r.reads < least {
 		doubts = append(doubts, fmt.Sprintf("only %d linearizable reads were answered, fewer than %d prove too little", r.reads, least))
+	}
+	if r.Set.Changes < least {
+		doubts = append(doubts, fmt.Sprintf("the watchers of the set saw only %d changes, fewer than %d prove too little", r.Set.Changes, least))
 	}
 	return doubts
 }

@@ -30,6 +30,8 @@ type system interface {
 	ways() map[string][]string
 	// everyEndpoint returns all endpoints, for the reads at the end.
 	everyEndpoint() []string
+	// watchEndpoints returns all endpoints that serve watches.
+	watchEndpoints() []string
 	// replicaStates asks every replica for its last applied index and the digest of its state.
 	replicaStates(ctx context.Context) ([]replicaState, error)
 	// close ends all processes, and reports those that had already ended by themselves. A second

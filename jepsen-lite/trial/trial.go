@@ -47,9 +47,9 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	r := newResult(c)
 	r.clock = rec.Now
 	clients := newClients(c, p, rec)
+	clients.set.StartWatchers()
 	r.faults, r.to = runWorkloadAndFaults(ctx, c, p, clients, rec)
 	r.periods = rec.film.Periods()
-	r.Findings = append(r.Findings, clients.unexpectedReplies()...)
 	if ctx.Err() != nil {
 		r.Interrupted = true
 	}
@@ -65,6 +65,11 @@ func (r *Result) inspect(ctx context.Context, c Config, p system, clients *clien
 	err := recoverAll(ctx, c, p, clients, rec)
 	recovered := err == nil
 	r.addFinding("the cluster did not recover: ", err)
+	if recovered {
+		r.Set = checkSet(ctx, c, clients.set)
+	}
+	clients.set.StopWatchers()
+	r.Findings = append(clients.unexpectedReplies(), r.Findings...)
 	var states []replicaState
 	if recovered {
 		states, err = waitUntilCaughtUp(ctx, c, p)
@@ -79,6 +84,15 @@ func (r *Result) inspect(ctx context.Context, c Config, p system, clients *clien
 	}
 	r.Findings = append(r.Findings, judgeLists(rec.History().Operations, clients.lists)...)
 	return p.order(states)
+}
+
+// checkSet gives the watchers of the set as much time to catch up as the cluster has to recover.
+func checkSet(ctx context.Context, c Config, set *workload.Set) workload.SetCounts {
+	ctx, cancel := context.WithTimeout(ctx, c.RecoveryTimeout)
+	defer cancel()
+	n := set.Check(ctx)
+	c.Say("the set: %d adds and %d deletes acknowledged; %d watchers saw %d changes and %d gaps", n.Adds, n.Deletes, n.Watchers, n.Changes, n.Gaps)
+	return n
 }
 
 // startCluster starts the cluster.
