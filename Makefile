@@ -144,9 +144,10 @@ bench-keys: ## latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and 
 bench-security: ## what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
 	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./node
 
-bench-applications: ## transactions against puts, a million keys that expire at once, 10,000 watchers (2 minutes)
+bench-applications: ## transactions against puts, a million keys that expire at once, 10,000 watchers (3 minutes)
 	$(GO) test -run '^$$' -bench '^Benchmark(TransactionLatency|Watchers)$$' -benchtime 30x ./node
 	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./node
+	$(GO) test -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
 
 microbench: ## the benchmarks of all packages; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
