@@ -39,7 +39,7 @@ type Node struct {
 	Room      int64         // bytes that it can store in addition to what it has
 	SilentFor time.Duration // 0 if it answers
 	Draining  bool          // it shall have no replicas
-	DiskFails bool          // it keeps its replicas, but gets no new ones, and leads only if it must
+	DiskFails bool          // it loses only spare replicas, gets no new ones, and leads only if it must
 }
 
 // Shard says where a shard is now.
@@ -114,6 +114,21 @@ func (c *Cluster) answering(s *Shard) (names []string) {
 		}
 	}
 	return names
+}
+
+// staying lists those of the nodes that need not give their replicas away.
+func (c *Cluster) staying(nodes []string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return c.leaves(c.node(name)) })
+}
+
+// othersInZone counts those of the nodes that share the zone of one node, without that one.
+func (c *Cluster) othersInZone(nodes []string, node string) (others int) {
+	for _, name := range nodes {
+		if name != node && c.node(name).Zone == c.node(node).Zone {
+			others++
+		}
+	}
+	return others
 }
 
 // held counts the voters on a node, and their bytes.

@@ -94,7 +94,7 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 	if answering < min(s.answering, m.start.Factor) || 2*answering <= len(s.voters) {
 		t.Errorf("%d of %d voters answer; before the plan %d did", answering, len(s.voters), s.answering)
 	}
-	if len(s.voters) > max(len(s.now.Voters), m.start.Factor)+1 {
+	if len(s.voters) > m.start.Factor+1 && step.Kind == AddReplica {
 		t.Errorf("the shard has %d voters", len(s.voters))
 	}
 	if zones < min(s.zones, m.start.Factor) {

@@ -121,13 +121,18 @@ func (c *Cluster) urgent() []int {
 	return order
 }
 
-// moveReplicas brings a shard's replicas from where they are to the target. A replica is added
-// before one is removed.
+// moveReplicas brings a shard's replicas from where they are to the target. Spare replicas are
+// removed first, so that majorities stay small. Each other one goes after a new one was added.
 func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 	added := without(target, s.Voters)
 	removed := without(s.Voters, target)
 	for _, name := range without(s.Learners, target) {
 		p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: name, Reason: "it was begun for an earlier plan"})
+	}
+	for len(removed) > len(added) {
+		from := p.cluster.nextRemoved(s, removed, "")
+		p.remove(s, from, p.cluster.successor(s, from, target, leader), fmt.Sprintf("the shard has %d replicas, and shall have %d", len(s.Voters), p.cluster.Factor))
+		removed = without(removed, []string{from})
 	}
 	if slices.Contains(added, leader) { // first, so that it can take over before the old one is removed
 		added = append([]string{leader}, without(added, []string{leader})...)
@@ -147,11 +152,18 @@ func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 			removed = without(removed, []string{from})
 		}
 	}
-	for len(removed) > 0 {
-		from := p.cluster.nextRemoved(s, removed, "")
-		p.remove(s, from, leader, fmt.Sprintf("the shard has %d replicas, and shall have %d", len(s.Voters), p.cluster.Factor))
-		removed = without(removed, []string{from})
+}
+
+// successor is who takes over if the replica on node from leads: the planned leader, or while that
+// has no replica yet, another voter. One that stays is preferred.
+func (c *Cluster) successor(s *Shard, from string, target []string, leader string) string {
+	others := without(c.answering(s), []string{from})
+	for _, name := range slices.Concat([]string{leader}, target, others) {
+		if slices.Contains(others, name) {
+			return name
+		}
 	}
+	return leader
 }
 
 // remove hands over leadership first, if the node has it.
@@ -185,19 +197,24 @@ func (c *Cluster) apply(step Step) {
 }
 
 // nextRemoved chooses which replica of a shard is removed first, after one on the node added: one
-// that does not answer; then one whose zone has others; the leader last.
+// that does not answer; then one that its zone can do without; then one whose zone has most
+// others; the leader last.
 func (c *Cluster) nextRemoved(s *Shard, removed []string, added string) string {
-	rank := func(name string) (r [3]int) {
+	voters := c.answering(s)
+	if added != "" {
+		voters = append(voters, added)
+	}
+	staying := c.staying(voters) // a drained node does not count for its zone
+	rank := func(name string) (r [4]int) {
 		if c.node(name).answers() {
 			r[0] = 1
 		}
-		for _, other := range append(without(c.answering(s), []string{name}), added) {
-			if n := c.node(other); n != nil && n.Zone == c.node(name).Zone {
-				r[1]--
-			}
+		if slices.Contains(staying, name) && c.othersInZone(staying, name) == 0 {
+			r[1] = 1
 		}
+		r[2] = -c.othersInZone(voters, name)
 		if name == s.Leader {
-			r[2] = 1
+			r[3] = 1
 		}
 		return r
 	}

@@ -225,6 +225,47 @@ func TestRebalance(t *testing.T) {
 			},
 		},
 		{
+			name:   "a drained node does not count for its zone",
+			nodes:  []string{"n1 zone=a", "n2 zone=b", "n3 zone=b", "n4 zone=a", "n5 zone=a drained"},
+			shards: []string{"n1 n3* n5", "n1* bytes=200", "n1* bytes=200"},
+			want: []string{
+				"add a replica of shard 0 on node n2: node n5 is drained",
+				"remove the replica of shard 0 from node n5: the one on node n2 replaces it",
+				"add a replica of shard 0 on node n4: node n4 has no replicas yet",
+				"remove the replica of shard 0 from node n1: the one on node n4 replaces it",
+			},
+			blocked: []string{"no node has room for shards 1 and 2: add a node"},
+		},
+		{
+			name:   "a spare replica goes before the next one comes, and not the only one of a zone",
+			nodes:  []string{"n1 zone=b drained", "n2 zone=a drained", "n3 zone=c", "n4 zone=a", "n5 zone=b"},
+			shards: []string{"n1 n2* n3 n4"},
+			want: []string{
+				"hand over leadership of shard 0 to node n3: the replica on node n2 will be removed",
+				"remove the replica of shard 0 from node n2: the shard has 4 replicas, and shall have 3",
+				"add a replica of shard 0 on node n5: node n1 is drained",
+				"remove the replica of shard 0 from node n1: the one on node n5 replaces it",
+			},
+		},
+		{
+			name:   "the spare replica is the one on a failing disk",
+			nodes:  []string{"n1", "n2 disk-fails", "n3", "n4"},
+			shards: []string{"n1* n2 n3 n4", "n1 n3* n4"},
+			want:   []string{"remove the replica of shard 0 from node n2: the shard has 4 replicas, and shall have 3"},
+		},
+		{
+			name:   "a failing disk keeps its replica if it is the only one of a zone",
+			nodes:  []string{"n1 zone=a", "n2 zone=a", "n3 zone=b", "n4 zone=c disk-fails"},
+			shards: []string{"n1* n2 n3 n4"},
+			want:   []string{"remove the replica of shard 0 from node n2: the shard has 4 replicas, and shall have 3"},
+		},
+		{
+			name:   "a failing disk keeps its replica if another node is drained",
+			nodes:  []string{"n1", "n2 disk-fails", "n3 drained", "n4"},
+			shards: []string{"n1* n2 n3 n4"},
+			want:   []string{"remove the replica of shard 0 from node n3: the shard has 4 replicas, and shall have 3"},
+		},
+		{
 			name:   "a plan ended while a replica was copied",
 			nodes:  []string{"n1", "n2", "n3 drained", "n4", "n5"},
 			shards: []string{"n1* n2 n3 +n4", "n1 n2* n5 +n4"},

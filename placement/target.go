@@ -113,10 +113,12 @@ func (c *Cluster) replicaItems() []item {
 		if waits {
 			it.copies = len(s.Voters)
 		}
+		spare := c.spareOnFailingDisks(s, it.copies)
 		for place := range c.Nodes {
 			n := &c.Nodes[place]
 			votes, learns := slices.Contains(s.Voters, n.Name), slices.Contains(s.Learners, n.Name)
 			switch {
+			case slices.Contains(spare, n.Name):
 			case votes && c.leaves(n) && !n.answers():
 				it.choices = append(it.choices, choice{place, cost{leaving: 2}})
 			case votes && c.leaves(n):
@@ -130,6 +132,28 @@ func (c *Cluster) replicaItems() []item {
 		items[i] = it
 	}
 	return items
+}
+
+// spareOnFailingDisks lists the voters on failing disks that a shard can do without: it keeps as
+// many replicas as it needs, and as many zones as these can be in.
+func (c *Cluster) spareOnFailingDisks(s *Shard, needed int) (spare []string) {
+	kept := c.staying(s.Voters)
+	for _, name := range s.Voters {
+		rest := without(kept, []string{name})
+		if c.node(name).DiskFails && len(rest) < len(kept) && len(rest) >= needed && c.countZones(rest) >= min(c.countZones(kept), needed) {
+			kept, spare = rest, append(spare, name)
+		}
+	}
+	return spare
+}
+
+// countZones is in how many zones the nodes are.
+func (c *Cluster) countZones(nodes []string) int {
+	zones := map[string]bool{}
+	for _, name := range nodes {
+		zones[c.node(name).Zone] = true
+	}
+	return len(zones)
 }
 
 // leaderItems says which nodes may lead each shard, given the places of its replicas.

@@ -97,7 +97,7 @@ func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (mo
 		}
 	}
 	plan := placement.Rebalance(o.cluster)
-	for _, step := range removalsFirst(plan.Steps, o.cluster.Shards) {
+	for _, step := range plan.Steps {
 		shard := uint32(step.Shard)
 		if busy[shard] || r.isSplitting(shard) && !o.replacesNode() || step.Kind == placement.MoveLeader && !moves.isDue(shard, step.Node) {
 			continue
@@ -127,26 +127,6 @@ func (o *observed) replacesNode() bool {
 	return slices.ContainsFunc(o.cluster.Nodes, func(n placement.Node) bool {
 		return n.SilentFor >= o.cluster.ReplaceAfter || n.Draining
 	})
-}
-
-// removalsFirst moves the removal of a replica to the front where a shard has more than it should:
-// a new one comes only when an old one has gone, so that majorities stay small.
-func removalsFirst(steps []placement.Step, shards []placement.Shard) []placement.Step {
-	removesSpare := func(step placement.Step) bool {
-		at := slices.IndexFunc(shards, func(s placement.Shard) bool { return s.Number == step.Shard })
-		return step.Kind == placement.RemoveReplica && at >= 0 && len(shards[at].Voters) > placement.DefaultFactor
-	}
-	sorted := slices.Clone(steps)
-	slices.SortStableFunc(sorted, func(a, b placement.Step) int {
-		switch {
-		case removesSpare(a) == removesSpare(b):
-			return 0
-		case removesSpare(a):
-			return -1
-		}
-		return 1
-	})
-	return sorted
 }
 
 func (r *Router) noteStep(err error) {
