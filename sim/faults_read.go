@@ -29,7 +29,7 @@ func readDamage() map[string]class {
 		"read-flip": flip("when a node starts, it reads one wrong bit, once, from a snapshot or from identity.json; the file itself is correct",
 			Detectable, func(n *Node, what string) { n.damage = what }, "snapshots", "snapshots", "snapshots", "identity.json"),
 		// A node checks its log at the start and then reads it again. In the second read, a wrong
-		// bit in an entry is detected by a checksum, and hashicorp/raft panics. The pages of bbolt,
+		// bit in an entry is detected by a checksum, and the node ends. The pages of bbolt,
 		// the term and the vote have no checksum then.
 		"log-read-flip": flip("when a node starts, it reads one wrong bit, once, from raft.db, which holds the log, the term and the vote; the file itself is correct",
 			Beyond, func(n *Node, _ string) { n.beyondRaft = true }, logFile),

@@ -104,6 +104,9 @@ func (c *Controller) superviseHealth() {
 				c.fail(err)
 			}
 		}
+		if err := c.stores.Damage(); err != nil { // a write may have found it
+			c.fail(err)
+		}
 		switch c.disk.State() {
 		case raftstore.DiskOK:
 			c.repair()

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -183,7 +184,13 @@ func (s *Log) GetLog(index uint64, out *raft.Log) error {
 	if err := s.LogStore.GetLog(index, out); err != nil {
 		return err
 	}
-	return unseal(out)
+	if err := unseal(out); err != nil {
+		return err
+	}
+	if out.Index != index { // the checksum does not cover the key under which it is stored
+		return fmt.Errorf("it says it is entry %d", out.Index)
+	}
+	return nil
 }
 
 // DeleteRange implements raft.LogStore. Raft deletes entries at the beginning of the log, which a

@@ -216,3 +216,17 @@ func TestLogCacheKeepsNoMoreThanItCounts(t *testing.T) {
 		t.Errorf("%d bytes are counted for a buffer of 1000", c.size())
 	}
 }
+
+// swappedLog returns the next entry, as raft-boltdb does after a wrong bit in a key.
+type swappedLog struct{ raft.LogStore }
+
+func (l swappedLog) GetLog(index uint64, out *raft.Log) error { return l.LogStore.GetLog(index+1, out) }
+
+func TestEntryWithAnotherIndexIsRefused(t *testing.T) {
+	s := newTestLog(t, swappedLog{raft.NewInmemStore()}, 0)
+	must(t, s.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
+	var entry raft.Log
+	if err := s.GetLog(1, &entry); err == nil {
+		t.Errorf("entry %d was returned for entry 1", entry.Index)
+	}
+}

@@ -107,9 +107,6 @@ func (d *Folder) checkEntries(log *Log, snapshot uint64, size *LogSize) error {
 		if err != nil {
 			return fmt.Errorf("data folder %s: log entry %d is damaged (%w); %s", d.path, i, err, DamageAdvice)
 		}
-		if entry.Index != i {
-			return fmt.Errorf("data folder %s: log entry %d says it is entry %d; %s", d.path, i, entry.Index, DamageAdvice)
-		}
 		size.add(i, 1, entryBytes([]*raft.Log{&entry}))
 	}
 	return nil

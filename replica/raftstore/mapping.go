@@ -19,5 +19,7 @@ func (s *Store) ReleasePages() {
 	}
 	db := (*bolt.DB)(field.UnsafePointer())
 	// bbolt does not move the mapping during a transaction.
-	_ = db.View(func(tx *bolt.Tx) error { return releaseMapped(db.Info().Data, tx.Size()) })
+	_ = s.file.guarded(func() error {
+		return db.View(func(tx *bolt.Tx) error { return releaseMapped(db.Info().Data, tx.Size()) })
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -33,6 +34,8 @@ type raftFile struct {
 
 	reading sync.RWMutex // held by reads; locked, together with writing, while store changes
 	store   *raftboltdb.BoltStore
+
+	damaged atomic.Pointer[error] // see guarded
 }
 
 func openRaftFile(path string) (*raftFile, error) {
@@ -63,22 +66,29 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	return store, nil
 }
 
-// Close closes the store after a copy that is being made has ended. If ctx ends first, the file
-// stays open.
+// Close closes the store after a copy that is being made has ended. If ctx ends first, or the file
+// is damaged, it stays open.
 func (f *raftFile) Close(ctx context.Context) error {
 	select {
 	case f.busy <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("%s is still being copied: %w", f.path, ctx.Err())
 	}
+	if f.damage() != nil {
+		return nil // bbolt could wait for ever for a lock
+	}
 	return f.store.Close()
 }
 
 // read runs ask on the present store.
-func read[T any](f *raftFile, ask func(*raftboltdb.BoltStore) (T, error)) (T, error) {
+func read[T any](f *raftFile, ask func(*raftboltdb.BoltStore) (T, error)) (answer T, err error) {
 	f.reading.RLock()
 	defer f.reading.RUnlock()
-	return ask(f.store)
+	err = f.guarded(func() (err error) {
+		answer, err = ask(f.store)
+		return err
+	})
+	return answer, err
 }
 
 // FirstIndex implements raft.LogStore.
@@ -91,7 +101,7 @@ func (f *raftFile) LastIndex() (uint64, error) { return read(f, (*raftboltdb.Bol
 func (f *raftFile) GetLog(index uint64, out *raft.Log) error {
 	f.reading.RLock()
 	defer f.reading.RUnlock()
-	return f.store.GetLog(index, out)
+	return f.guarded(func() error { return f.store.GetLog(index, out) })
 }
 
 // StoreLog implements raft.LogStore.
@@ -104,35 +114,35 @@ func (f *raftFile) StoreLogs(logs []*raft.Log) error {
 	if len(logs) > 0 {
 		f.changed = min(f.changed, logs[0].Index)
 	}
-	return f.store.StoreLogs(logs)
+	return f.guarded(func() error { return f.store.StoreLogs(logs) })
 }
 
 // DeleteRange implements raft.LogStore.
 func (f *raftFile) DeleteRange(low, high uint64) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	first, err := f.store.FirstIndex()
+	first, err := f.FirstIndex()
 	if err != nil {
 		return err
 	}
 	if low > first { // the log's beginning is cut from a copy at its end
 		f.changed = min(f.changed, low)
 	}
-	return f.store.DeleteRange(low, high)
+	return f.guarded(func() error { return f.store.DeleteRange(low, high) })
 }
 
 // Set implements raft.StableStore.
 func (f *raftFile) Set(key, value []byte) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	return f.store.Set(key, value)
+	return f.guarded(func() error { return f.store.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore.
 func (f *raftFile) SetUint64(key []byte, value uint64) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	return f.store.SetUint64(key, value)
+	return f.guarded(func() error { return f.store.SetUint64(key, value) })
 }
 
 // Get implements raft.StableStore.

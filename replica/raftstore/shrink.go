@@ -132,7 +132,7 @@ func (f *raftFile) complete(ctx context.Context, to *raftboltdb.BoltStore, next 
 	if _, err := f.copyEntries(ctx, to, next); err != nil {
 		return err
 	}
-	first, err := f.store.FirstIndex()
+	first, err := f.FirstIndex()
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (f *raftFile) complete(ctx context.Context, to *raftboltdb.BoltStore, next 
 	if err != nil {
 		return err
 	}
-	record, err := f.store.Get(keyHardState) // nothing else is kept there, see openVotes
+	record, err := f.Get(keyHardState) // nothing else is kept there, see openVotes
 	if err == nil {
 		err = to.Set(keyHardState, record)
 	}

@@ -138,11 +138,8 @@ func (s *Store) FileBytes() (int64, error) { return s.file.size() }
 // when it grows. If that fails, for lack of address space or because of a read error, bbolt answers
 // no more requests in this process, even when the disk is well again.
 func (s *Store) CheckMapping() error {
-	if _, err := s.file.FirstIndex(); IsUnmapped(err) {
+	if _, err := s.file.FirstIndex(); errors.Is(err, bolterrors.ErrInvalidMapping) {
 		return fmt.Errorf("%s could not be mapped into memory when it grew, and can't be used again by this process: start the node again", logFile)
 	}
 	return nil
 }
-
-// IsUnmapped reports whether a read failed for the reason that CheckMapping looks for.
-func IsUnmapped(err error) bool { return errors.Is(err, bolterrors.ErrInvalidMapping) }

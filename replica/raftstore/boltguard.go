@@ -1,0 +1,40 @@
+package raftstore
+
+import (
+	"fmt"
+	"runtime/debug"
+)
+
+// RestartAdvice is the end of every message about a file that cannot be read while the node runs.
+// The error may have been in memory or on the way from the disk, and each start checks all files.
+const RestartAdvice = "start the node again, and if it finds damage or says this again, " + DamageAdvice
+
+// guarded runs a call of bbolt, which panics on a damaged page. It reads through a mapping, so a
+// read error of the disk or a file that was cut short is a memory fault. Both become an error.
+// After that bbolt is not called again: it may still hold its locks.
+func (f *raftFile) guarded(call func() error) (err error) {
+	if err := f.damage(); err != nil {
+		return err
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			found := fmt.Errorf("%s cannot be read (%v): %s", f.path, p, RestartAdvice)
+			f.damaged.CompareAndSwap(nil, &found)
+			err = found
+		}
+	}()
+	return call()
+}
+
+// damage is the first error that guarded has made of a panic; nil if there is none.
+func (f *raftFile) damage() error {
+	if err := f.damaged.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Damage returns an error once a read or write has met a page of raft.db that is damaged or cannot
+// be read. The file is not used any more then, and the node must end.
+func (s *Store) Damage() error { return s.file.damage() }
