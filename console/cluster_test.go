@@ -32,6 +32,7 @@ func TestOperatorFindsAndMendsTroubles(t *testing.T) {
 	b.WaitText("1 node · 3 shards · 2,000 keys")
 	b.ClickText("Operations")
 	showRebalance(b, "Nothing will move")
+	checkCopyJobs(t, b)
 	for _, name := range []string{"n2", "n3", "n4"} {
 		c.start(name)
 	}
@@ -71,6 +72,23 @@ func showLossOfMajority(b *browsertest.Browser, c *cluster) {
 	showRebalance(b, "until it has a leader")
 	c.stop("n1")
 	b.WaitText("This node does not answer")
+}
+
+// checkCopyJobs gives the view a plan of its own: real copies end too soon to wait for them.
+func checkCopyJobs(t *testing.T, b *browsertest.Browser) {
+	jobs := browsertest.Eval[string](b, `(async () => {
+		const { jobsView } = await import('/console/findings.js')
+		const { plan } = (await import('/console/overview.js')).overview
+		plan.copies = [{ shard: 0, node: 'n8', snapshot_sent_bytes: 1024, snapshot_bytes: 4096 }, { shard: 1, node: 'n9', entries_behind: 1200 }]
+		const jobs = JSON.stringify(jobsView())
+		delete plan.copies
+		return jobs
+	})()`)
+	for _, want := range []string{"Shard 0 is being copied to node n8", "1.0 KiB of 4.0 KiB of the snapshot sent", "1,200 log entries behind"} {
+		if !strings.Contains(jobs, want) {
+			t.Errorf("the jobs do not say %q: %s", want, jobs)
+		}
+	}
 }
 
 func mendDrainedNode(b *browsertest.Browser, c *cluster) {

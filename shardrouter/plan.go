@@ -45,7 +45,7 @@ func (r *Router) planOfCluster(ctx context.Context) wire.PlacementPlan {
 func (r *Router) plan(ctx context.Context) wire.PlacementPlan {
 	o := r.observe(ctx)
 	next := placement.Rebalance(o.cluster)
-	plan := wire.PlacementPlan{Nodes: []wire.PlacementNode{}, Shards: []wire.PlacementShard{}, Steps: stepsOf(next), Blocked: next.Blocked, Bytes: next.Bytes()}
+	plan := wire.PlacementPlan{Nodes: []wire.PlacementNode{}, Shards: []wire.PlacementShard{}, Steps: stepsOf(next), Blocked: next.Blocked, Bytes: next.Bytes(), Copies: o.copies()}
 	for _, s := range o.cluster.Shards {
 		plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: uint32(s.Number), Bytes: s.Bytes, OperationsPerSecond: r.loads.of(uint32(s.Number))})
 	}

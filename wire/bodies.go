@@ -196,6 +196,19 @@ type PlacementPlan struct {
 	Steps   []PlacementStep  `json:"steps"`
 	Blocked []string         `json:"blocked,omitempty"` // what is not as it should be, and would help
 	Bytes   int64            `json:"bytes"`             // to be copied between nodes
+	Copies  []ReplicaCopy    `json:"copies,omitempty"`  // that are under way
+}
+
+// ReplicaCopy is a new replica that does not vote yet. It gets a snapshot, unless the leader still
+// has the whole log, and then the log entries that it lacks.
+type ReplicaCopy struct {
+	Shard uint32 `json:"shard"`
+	Node  string `json:"node"`
+	// Both are 0 unless a snapshot is being sent or loaded.
+	SnapshotSentBytes int64 `json:"snapshot_sent_bytes,omitempty"`
+	SnapshotBytes     int64 `json:"snapshot_bytes,omitempty"`
+	// EntriesBehind counts the committed log entries that it has not applied; nil: no answer.
+	EntriesBehind *uint64 `json:"entries_behind,omitempty"`
 }
 
 // PlacementNode is a node in a PlacementPlan.
@@ -275,6 +288,8 @@ type NodeStatus struct {
 	// HandoverSeconds, of a shard that was made by a split: how long its slots took no writes. Only
 	// its first leader knows that.
 	HandoverSeconds float64 `json:"handover_seconds,omitempty"`
+	// SnapshotTransfers are the snapshots that this replica is sending, as the leader.
+	SnapshotTransfers []SnapshotTransfer `json:"snapshot_transfers,omitempty"`
 	// Operations counts the reads and writes that this replica was asked for since it was opened.
 	Operations uint64 `json:"operations"`
 	Epoch      uint64 `json:"epoch"`
@@ -293,6 +308,13 @@ type NodeStatus struct {
 	Started    time.Time `json:"started"`
 	Members    []Member  `json:"members"`
 	APIAddress string    `json:"api_address"`
+}
+
+// SnapshotTransfer is a snapshot that is being sent. It ends when the other replica has loaded it.
+type SnapshotTransfer struct {
+	To        string `json:"to"` // a ReplicaID
+	SentBytes int64  `json:"sent_bytes"`
+	Bytes     int64  `json:"bytes"`
 }
 
 // ClusterStatus is the reply of GET /v1/cluster.

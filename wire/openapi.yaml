@@ -1569,6 +1569,19 @@ components:
               reason: {type: string}
         blocked: {type: array, items: {type: string}, description: 'What is not as it should be, and what would help'}
         bytes: {type: integer, description: To be copied between nodes}
+        copies:
+          type: array
+          description: New replicas that do not vote yet. Each gets a snapshot if it needs one, and then the log
+          items:
+            type: object
+            additionalProperties: false
+            required: [shard, node]
+            properties:
+              shard: {type: integer}
+              node: {type: string}
+              snapshot_sent_bytes: {type: integer, description: 'Left out: none'}
+              snapshot_bytes: {type: integer, description: 'The size of the snapshot; left out: none is being sent or loaded'}
+              entries_behind: {type: integer, description: 'Committed log entries that the replica has not applied; left out: it does not answer'}
     SplitReply:
       type: object
       additionalProperties: false
@@ -1627,6 +1640,17 @@ components:
             learners: {type: array, items: {type: string}}
         needs_part: {type: boolean, description: 'The shard was made by a split, and this replica has no snapshot of its own yet'}
         handover_seconds: {type: number, description: 'How long the slots of a shard that was made by a split took no writes. Only its first leader knows that'}
+        snapshot_transfers:
+          type: array
+          description: The snapshots that this replica is sending, as the leader
+          items:
+            type: object
+            additionalProperties: false
+            required: [to, sent_bytes, bytes]
+            properties:
+              to: {type: string, description: A replica_id}
+              sent_bytes: {type: integer}
+              bytes: {type: integer}
         operations: {type: integer, description: Reads and writes that this replica was asked for since it was opened}
     ReplicaStatus:
       type: object

@@ -112,6 +112,25 @@ func TestClusterStatusSaysWhatToDo(t *testing.T) {
 	}
 }
 
+func TestClusterStatusShowsProgressOfCopies(t *testing.T) {
+	behind := uint64(1200)
+	plan := wire.PlacementPlan{Copies: []wire.ReplicaCopy{
+		{Shard: 0, Node: "n4", SnapshotSentBytes: 30 << 20, SnapshotBytes: 80 << 20, EntriesBehind: &behind},
+		{Shard: 1, Node: "n4", EntriesBehind: &behind},
+		{Shard: 2, Node: "n5"},
+	}}
+	var out strings.Builder
+	err := printStatus(&out, statusOfNodes(5, 3), plan)
+	want := `
+shard 0 is being copied to node n4: 30.0MiB of 80.0MiB of the snapshot sent (37 %)
+shard 1 is being copied to node n4: 1200 log entries behind
+shard 2 is being copied to node n5: the new replica does not answer
+`
+	if err != nil || !strings.HasSuffix(out.String(), want) {
+		t.Errorf("%v\n%s\nwant at the end%s", err, &out, want)
+	}
+}
+
 // TestClusterStatusOfManyShardsFitsTheTerminal: one line for each node and shard.
 func TestClusterStatusOfManyShardsFitsTheTerminal(t *testing.T) {
 	var out strings.Builder

@@ -4,7 +4,7 @@ import { changeOf } from './changes.js'
 import { memoryUse } from './data.js'
 import { propose } from './dialog.js'
 import { h } from './dom.js'
-import { counted, duration, sentence, size } from './format.js'
+import { counted, duration, number, sentence, size } from './format.js'
 import { mostSteps, overview } from './overview.js'
 import { button, command } from './widgets.js'
 
@@ -26,7 +26,7 @@ function remedyView(remedy) {
 }
 
 export function jobsView() {
-  const { steps, bytes } = overview.plan
+  const { steps, bytes, copies = [] } = overview.plan
   const jobs = (overview.table.splits ?? []).map(split => split.state === 'planned'
     ? job(`Shard ${split.shard} splits`, 1, 3, `The nodes prepare shard ${split.new_shard}.`)
     : job(`Shard ${split.shard} splits`, 2, 3, `Shard ${split.new_shard} has its slots. Each of its replicas must still write a snapshot.`))
@@ -34,7 +34,16 @@ export function jobsView() {
     jobs.push(job('Replicas and leaders move', mostSteps - steps.length, mostSteps,
       `${counted(steps.length, 'step')} and ${size(bytes)} left. Next: ${steps[0].step}.`))
   }
+  jobs.push(...copies.map(copyJob))
   return jobs.length > 0 && h('section.card', h('h2', 'Jobs'), jobs)
+}
+
+// copyJob has no bar after the snapshot: the log grows while it is sent.
+function copyJob({ shard, node, snapshot_sent_bytes: sent = 0, snapshot_bytes: all, entries_behind: behind }) {
+  const title = `Shard ${shard} is being copied to node ${node}`
+  if (all) return job(title, sent, all, `${size(sent)} of ${size(all)} of the snapshot sent.`)
+  const text = behind === undefined ? 'The new replica does not answer.' : `${number(behind)} log ${behind === 1 ? 'entry' : 'entries'} behind.`
+  return h('div.job', h('strong', title), h('p.muted', text))
 }
 
 function job(title, done, all, text) {

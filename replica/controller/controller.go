@@ -130,6 +130,7 @@ type Controller struct {
 	leaderReads   *readRounds
 	followerReads *readRounds
 	commits       commitPoints
+	sentSnapshots sentSnapshots
 	stalled       broadcast    // fires while the disk is stalled: writes under way end as unknown
 	leaderChanged broadcast    // fires when this node hears of another leader
 	idleEnded     broadcast    // fires after each write to the log, and when a transfer begins

@@ -198,5 +198,7 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	if err := t.checkDisk(); err != nil {
 		return err
 	}
-	return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	return t.g.c.sentSnapshots.track(string(id), args.Size, data, func(data io.Reader) error {
+		return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	})
 }
