@@ -46,6 +46,16 @@ func TestBrowserCanBeDriven(t *testing.T) {
 		b.Dark(true)
 		b.Wait("innerWidth == 390 && matchMedia('(prefers-color-scheme: dark)').matches")
 	})
+	t.Run("clicks again if the element goes away", func(t *testing.T) {
+		b := browser.For(t)
+		b.Open(serve(t, `<p id=out></p><div id=row><button>Go</button></div><script>
+			row.firstChild.onmousedown = () => { row.innerHTML = '<button onclick="out.append(1)">Go</button>' }
+			</script>`))
+		b.ClickText("Go")
+		if got := Eval[string](b, "out.textContent"); got != "1" {
+			t.Errorf("after the click: %q", got)
+		}
+	})
 	for want, page := range map[string]string{
 		"exception":               `<script>missing()</script>`,
 		"policy violation":        `<meta http-equiv=Content-Security-Policy content="script-src 'none'"><script>1</script>`,

@@ -41,13 +41,17 @@ func (b *Browser) ClickText(text string) {
 	})(%s, %s)`, visible("body *"), quote(text)))
 }
 
-// clickGuard stops a click that misses its element because the page has changed just before it.
+// clickGuard stops a click that misses its element because the page has changed just before it. If
+// the element is removed while the button is down, there may be no click at all.
 const clickGuard = `(e => {
-	window.clickMissed = false;
+	window.stopClickGuard?.abort();
+	window.stopClickGuard = new AbortController();
+	let missed;
+	window.clickMissed = () => missed ?? !e.isConnected;
 	addEventListener('click', event => {
-		window.clickMissed = e.isConnected && !e.contains(event.target);
-		if (window.clickMissed) { event.preventDefault(); event.stopImmediatePropagation(); }
-	}, {capture: true, once: true});
+		missed = !e.contains(event.target);
+		if (missed) { event.preventDefault(); event.stopImmediatePropagation(); }
+	}, {capture: true, once: true, signal: stopClickGuard.signal});
 })`
 
 func (b *Browser) click(what, candidates string) {
@@ -56,7 +60,7 @@ func (b *Browser) click(what, candidates string) {
 	for range attempts {
 		b.clickOnce(what, candidates)
 		// An error means that the click has opened another page.
-		if missed, _ := try(b, chromedp.Evaluate[bool]("window.clickMissed === true")); !missed {
+		if missed, _ := try(b, chromedp.Evaluate[bool]("window.clickMissed?.() === true")); !missed {
 			return
 		}
 	}
