@@ -19,6 +19,9 @@ func (f *raftFile) guarded(call func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
+			if _, isFault := p.(interface{ Addr() uintptr }); isFault { // Go calls it a nil pointer
+				p = "the disk reports an error, or the file is damaged"
+			}
 			found := fmt.Errorf("%s cannot be read (%v): %s", f.path, p, RestartAdvice)
 			f.damaged.CompareAndSwap(nil, &found)
 			err = found

@@ -23,7 +23,7 @@ func TestLogFileThatIsCutWhileOpen(t *testing.T) {
 			if use(s) == nil {
 				t.Error("there is no error")
 			}
-			if err := s.Damage(); err == nil || !strings.Contains(err.Error(), DamageAdvice) {
+			if err := s.Damage(); err == nil || !strings.HasSuffix(err.Error(), "the file is damaged): "+RestartAdvice) {
 				t.Errorf("the damage is %v", err)
 			}
 		})
