@@ -38,7 +38,7 @@ type deployment struct {
 // images, and ends with data that survived a restart.
 func TestCompose(t *testing.T) {
 	ctx := within(t, 25*time.Minute) // the complete word list takes 12 minutes on a busy machine
-	c, err := cluster.NewCompose(ctx, projectFolder, fmt.Sprintf("kvorum-test-%d", os.Getpid()))
+	c, err := cluster.NewCompose(ctx, projectFolder, fmt.Sprintf("kvorum-test-%d", os.Getpid()), cluster.ComposeNodes)
 	if errors.Is(err, cluster.ErrNoDocker) {
 		skip(t, err.Error())
 	}

@@ -27,7 +27,7 @@ type runCmd struct {
 	Nemesis    string        `default:"all" placeholder:"LIST" help:"Names or families, comma separated; all: what this machine can do; single: each fault of one part that leaves a quorum, at leaders and at followers, one at a time, for the table of times without service; none (default ${default})."`
 	Time       time.Duration `default:"60s" help:"How long clients work and faults are injected (default ${default})."`
 	Rate       int           `default:"200" help:"Operations a second that all clients together aim at, at least 15: fewer could prove nothing (default ${default})."`
-	Nodes      int           `default:"3" help:"Number of nodes, 3 to 7; other than 3 only of processes. Each of the three shards has three replicas (default ${default})."`
+	Nodes      int           `default:"3" help:"Number of nodes, 3 to 7; in containers at most 6. Each of the three shards has three replicas (default ${default})."`
 	Clients    int           `default:"24" help:"Concurrent clients, the same number for each shard: what is left over of a multiple of 3 is not started (default ${default})."`
 	Seed       uint64        `default:"1" help:"Of the schedule and of what the clients do (default ${default})."`
 	Through    string        `enum:",haproxy,nodes" default:"" placeholder:"haproxy|nodes" help:"Where clients go. Default: haproxy where it is installed (or where the environment variable HAPROXY says), else nodes."`
@@ -40,7 +40,7 @@ type runCmd struct {
 
 const (
 	shards = 3
-	nodes  = 3 // fixed in docker-compose.yml
+	nodes  = 3 // at least: one for each replica of a shard
 
 	// About half of the operations are writes and a quarter are linearizable reads; see leastWrites
 	// in package trial.
@@ -101,8 +101,8 @@ func (c *runCmd) checkFlags() error {
 		return fmt.Errorf("--rate must be at least %d, --clients %d to 1000: one for each shard at least", leastRate, shards)
 	case c.Nodes < nodes || c.Nodes > 7:
 		return fmt.Errorf("--nodes %d: give 3 to 7", c.Nodes)
-	case c.Nodes != nodes && c.Target == trial.Compose:
-		return fmt.Errorf("--nodes %d needs --target processes: docker-compose.yml has 3", c.Nodes)
+	case c.Nodes > cluster.ComposeNodesMost && c.Target == trial.Compose:
+		return fmt.Errorf("--nodes %d needs --target processes: docker-compose.yml has %d", c.Nodes, cluster.ComposeNodesMost)
 	case c.Target == trial.Compose && (c.Through == trial.ThroughNodes || c.TLS || c.Kvorum != "" || c.HAProxy != "" || len(c.ServeFlags) > 0):
 		return errors.New("--target compose is docker-compose.yml as it is: through HAProxy, its own image, its own flags")
 	}

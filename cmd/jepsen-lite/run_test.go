@@ -32,7 +32,7 @@ func TestWrongUsageIsRefusedBeforeTheStart(t *testing.T) {
 		{"run --time 1", "time"},
 		{"run --rate 14", "--rate"},
 		{"run --nodes 2 --through nodes", "3 to 7"},
-		{"run --nodes 5 --target compose", "--target processes"},
+		{"run --nodes 7 --target compose", "--target processes"},
 		{"run --nemesis kill-one,disk-lying-power-cut", "a run of its own"},
 		{"run --nemesis kill-one,restart-rolling --time 20s --through nodes", "no room for restart-rolling"},
 		{"run --clients 2", "--clients"},

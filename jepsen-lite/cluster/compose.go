@@ -12,11 +12,18 @@ import (
 	"time"
 )
 
+// The numbers of nodes in docker-compose.yml.
+const (
+	ComposeNodes     = 3 // without a profile
+	ComposeNodesMost = 6 // with the profile grow
+)
+
 // Compose is the deployment of docker-compose.yml with its own project name and ports.
 type Compose struct {
 	Project              string
 	API, Ops, Prometheus string // host:port
 
+	nodes   int
 	token   string // for administration; "" before Administer
 	folder  string
 	command []string
@@ -28,7 +35,8 @@ type Compose struct {
 }
 
 // NewCompose prepares the deployment and starts nothing. folder contains docker-compose.yml.
-func NewCompose(ctx context.Context, folder, project string) (*Compose, error) {
+// Nodes beyond ComposeNodes are those of the profile grow.
+func NewCompose(ctx context.Context, folder, project string, nodes int) (*Compose, error) {
 	command, err := findCompose(ctx)
 	if err != nil {
 		return nil, err
@@ -40,7 +48,7 @@ func NewCompose(ctx context.Context, folder, project string) (*Compose, error) {
 	}
 	c := &Compose{
 		Project: project, API: loopback(ports[0]), Ops: loopback(ports[1]), Prometheus: loopback(ports[2]),
-		folder: folder, command: append(command, "-p", project), ports: block,
+		nodes: nodes, folder: folder, command: append(command, "-p", project), ports: block,
 	}
 	c.env = append(withoutSettings(os.Environ()), fmt.Sprintf("KVORUM_PORT=%d", ports[0]), fmt.Sprintf("KVORUM_OPS_PORT=%d", ports[1]))
 	c.observe = append(slices.Clone(c.env), fmt.Sprintf("KVORUM_PROMETHEUS_PORT=%d", ports[2]))
@@ -56,14 +64,14 @@ func withoutSettings(env []string) []string {
 	})
 }
 
-// Services returns the services of docker-compose.yml that run without a profile.
+// Services returns the services of docker-compose.yml that Up starts.
 func (c *Compose) Services() []string {
 	services := []string{"haproxy", "router"}
 	return append(services, c.Nodes()...)
 }
 
-// Nodes returns the services that run nodes without a profile.
-func (c *Compose) Nodes() []string { return Names(3) }
+// Nodes returns those of the services that run nodes.
+func (c *Compose) Nodes() []string { return Names(c.nodes) }
 
 // Images runs `make images`.
 func (c *Compose) Images(ctx context.Context) (string, error) {
@@ -85,9 +93,14 @@ func (c *Compose) Grow(ctx context.Context, arguments ...string) (string, error)
 	return c.run(ctx, c.env, c.command[0], slices.Concat(c.command[1:], []string{"--profile", "grow"}, arguments)...)
 }
 
-// Up starts the deployment with the same command as a user, without naming services.
-func (c *Compose) Up(ctx context.Context) error {
-	_, err := c.Do(ctx, "up", "-d")
+// Up starts the deployment with the same command as a user. It names services only for more nodes,
+// because the profile grow would start all of its three.
+func (c *Compose) Up(ctx context.Context) (err error) {
+	if c.nodes == ComposeNodes {
+		_, err = c.Do(ctx, "up", "-d")
+	} else {
+		_, err = c.Grow(ctx, append([]string{"up", "-d"}, c.Services()...)...)
+	}
 	return err
 }
 
@@ -114,6 +127,11 @@ func (c *Compose) URL() string {
 		return "http://" + c.API
 	}
 	return "http://:" + c.token + "@" + c.API
+}
+
+// Front returns a Node for requests through HAProxy, with the token of Administer.
+func (c *Compose) Front() *Node {
+	return &Node{Name: "haproxy", API: c.API, http: newHTTPClient(), token: c.token}
 }
 
 // Container returns the id of a service's container.

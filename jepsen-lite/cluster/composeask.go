@@ -45,51 +45,77 @@ func metricIn(text, name string) (float64, error) {
 // Asked returns the node to which HAProxy sent a write, from its log. It returns an error if
 // HAProxy does not know the nodes from the router.
 func (c *Compose) Asked(ctx context.Context, request string) (node string, err error) {
+	writes, err := c.Writes(ctx, request)
+	if err != nil {
+		return "", err
+	}
+	return writes[0].Asked, nil
+}
+
+// Writes is like Asked for several recent requests, and returns their lines of the log.
+func (c *Compose) Writes(ctx context.Context, requests ...string) ([]Access, error) {
 	haproxy, err := c.Container(ctx, "haproxy")
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	log, err := c.Docker(ctx, "logs", "--since", "1m", haproxy)
+	// Not --since: for that the engine reads the whole log, which is large under load.
+	log, err := c.Docker(ctx, "logs", "--tail", "2000", haproxy)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+	services, err := c.servicesByHost(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return writesIn(log, services, requests)
+}
+
+// writesIn returns the lines of the requests in HAProxy's log, in the order of the requests.
+func writesIn(log string, servicesByHost map[string]string, requests []string) (writes []Access, err error) {
+	logged := map[string]Access{}
 	for line := range strings.Lines(log) {
 		a, found, err := accessIn(line)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if !found || a.Request != request {
-			continue
+		if found {
+			logged[a.Request] = a
+		}
+	}
+	for _, request := range requests {
+		a, found := logged[request]
+		if !found {
+			return nil, fmt.Errorf("HAProxy's log has no request %s", request)
 		}
 		if a.Backend != "writes" {
-			return "", fmt.Errorf("HAProxy sent the write to the backend %s", a.Backend)
+			return nil, fmt.Errorf("HAProxy sent the write to the backend %s", a.Backend)
 		}
-		return c.nodeAt(ctx, a.Address)
+		host, _, err := net.SplitHostPort(a.Address)
+		if a.Asked = servicesByHost[host]; a.Asked == "" {
+			return nil, errors.Join(err, fmt.Errorf("no container has the address %s", a.Address))
+		}
+		writes = append(writes, a)
 	}
-	return "", fmt.Errorf("HAProxy's log has no request %s", request)
+	return writes, nil
 }
 
-// nodeAt returns the service whose container has the address.
-func (c *Compose) nodeAt(ctx context.Context, hostPort string) (string, error) {
-	host, _, err := net.SplitHostPort(hostPort)
-	if err != nil {
-		return "", err
-	}
+// servicesByHost returns the services that run, by the addresses of their containers.
+func (c *Compose) servicesByHost(ctx context.Context) (map[string]string, error) {
 	ids, err := c.Docker(ctx, "ps", "-q", "--filter", "label=com.docker.compose.project="+c.Project)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	const format = `{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}} {{index .Config.Labels "com.docker.compose.service"}}`
 	all, err := c.Docker(ctx, append([]string{"inspect", "-f", format}, strings.Fields(ids)...)...)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
+	services := map[string]string{}
 	for line := range strings.Lines(all) {
-		if ip, service, _ := strings.Cut(strings.TrimSpace(line), " "); ip == host {
-			return service, nil
-		}
+		host, service, _ := strings.Cut(strings.TrimSpace(line), " ")
+		services[host] = service
 	}
-	return "", fmt.Errorf("no container has the address %s", host)
+	return services, nil
 }
 
 // States returns the state of each container of the project as "service state", sorted, such as

@@ -10,9 +10,9 @@ import (
 // shard splits.
 func grows() []Nemesis {
 	return []Nemesis{
-		{Name: "grow-split", Family: "grow", Does: "a shard is split in two, also while other faults last", Needs: []Requirement{Process}, Scope: Layout, Lasts: 2 * time.Second, Inject: splitShard},
-		{Name: "grow-disk", Family: "grow", Does: "kill -9 of a node, which comes back with an empty disk and gets new replicas", Needs: []Requirement{Process}, Scope: AtNodes, Lasts: 12 * time.Second, Inject: loseDisk},
-		{Name: "grow-node", Family: "grow", Does: "a node is drained and removed, and is added again with an empty disk; both times a node is killed or paused while replicas move", Needs: []Requirement{Process, Linux}, Nodes: 4, Scope: AtNodes, Lasts: 20 * time.Second, Inject: removeAndAdd},
+		{Name: "grow-split", Family: "grow", Does: "a shard is split in two, also while other faults last", Scope: Layout, Lasts: 2 * time.Second, Inject: splitShard},
+		{Name: "grow-disk", Family: "grow", Does: "kill -9 of a node, which comes back with an empty disk and gets new replicas", Scope: AtNodes, Lasts: 12 * time.Second, Inject: loseDisk},
+		{Name: "grow-node", Family: "grow", Does: "a node is drained and removed, and is added again with an empty disk; both times a node is killed or paused while replicas move", Needs: []Requirement{Linux}, Nodes: 4, Scope: AtNodes, Lasts: 20 * time.Second, Inject: removeAndAdd},
 	}
 }
 
@@ -21,7 +21,7 @@ type Grower interface {
 	// Split splits a shard. It returns when the split has begun, with a proof of that.
 	Split(ctx context.Context, shard int) (proof string, err error)
 	// Wipe deletes the data of a node that does not run.
-	Wipe(node string) error
+	Wipe(ctx context.Context, node string) error
 	// Whole waits until each shard has as many replicas as it should, all ready, and no split is
 	// under way.
 	Whole(ctx context.Context) error
@@ -33,6 +33,17 @@ type Grower interface {
 	Moving(ctx context.Context) (proof string, err error)
 	// HasReplicas waits until a node has a replica that is ready.
 	HasReplicas(ctx context.Context, node string) error
+	// Routed waits until HAProxy sends the writes of each shard to its leader, and says so. The
+	// proof is empty if the target does not check this.
+	Routed(ctx context.Context) (proof string, err error)
+}
+
+// waitSettled waits until the cluster is whole after a change, and HAProxy has followed it.
+func waitSettled(ctx context.Context, g Grower) (proof string, err error) {
+	if err := g.Whole(ctx); err != nil {
+		return "", err
+	}
+	return g.Routed(ctx)
 }
 
 func splitShard(ctx context.Context, t *Target, b Injection) (*Fault, error) {
@@ -40,7 +51,7 @@ func splitShard(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Fault{Proof: proof, Heal: func(ctx context.Context) (string, error) { return "", t.Grower.Whole(ctx) }}, nil
+	return &Fault{Proof: proof, Heal: func(ctx context.Context) (string, error) { return waitSettled(ctx, t.Grower) }}, nil
 }
 
 func loseDisk(ctx context.Context, t *Target, b Injection) (*Fault, error) {
@@ -53,10 +64,12 @@ func loseDisk(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	}
 	proof, err := victim.Kill(ctx)
 	s := &Fault{Victims: []string{victim.ID()}, Proof: proof + ", and its data deleted", Heal: func(ctx context.Context) (string, error) {
-		return "", errors.Join(restartAll(ctx, []Node{victim}), t.Grower.Whole(ctx))
+		restarting := restartAll(ctx, []Node{victim})
+		routed, err := waitSettled(ctx, t.Grower)
+		return routed, errors.Join(restarting, err)
 	}}
 	if err != nil {
 		return s, err
 	}
-	return s, t.Grower.Wipe(victim.ID())
+	return s, t.Grower.Wipe(ctx, victim.ID())
 }

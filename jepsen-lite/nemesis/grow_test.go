@@ -20,7 +20,7 @@ func (g *fakeGrower) Split(context.Context, int) (string, error) {
 	return "a new shard", nil
 }
 
-func (g *fakeGrower) Wipe(node string) error {
+func (g *fakeGrower) Wipe(_ context.Context, node string) error {
 	g.calls = append(g.calls, "wipe "+node)
 	return nil
 }
@@ -50,13 +50,18 @@ func (g *fakeGrower) HasReplicas(_ context.Context, node string) error {
 	return nil
 }
 
+func (g *fakeGrower) Routed(context.Context) (string, error) {
+	g.calls = append(g.calls, "routed")
+	return "HAProxy follows", nil
+}
+
 // TestNodeIsWipedOnlyAfterItsRemoval: otherwise a second fault could cost a shard its majority.
 func TestNodeIsWipedOnlyAfterItsRemoval(t *testing.T) {
 	target, _ := fakeCluster(false)
 	target.Replicas = func(context.Context, int) ([]Node, error) { return target.Nodes[2:], nil }
 	grower := &fakeGrower{}
 	target.Grower = grower
-	want := []string{"whole", "drain n3", "moving", "remove n3", "wipe n3", "moving", "replicas on n3", "whole"}
+	want := []string{"whole", "drain n3", "moving", "remove n3", "wipe n3", "moving", "replicas on n3", "whole", "routed"}
 	if _, _, err := fault(t, grows()[2], target); err != nil || !slices.Equal(grower.calls, want) {
 		t.Errorf("%v: %q", err, grower.calls)
 	}
@@ -72,7 +77,7 @@ func TestSplitIsProvedAndWaitsForItsEnd(t *testing.T) {
 	grower := &fakeGrower{}
 	target.Grower = grower
 	split := grows()[0]
-	if _, proof, err := fault(t, split, target); err != nil || proof == "" || !slices.Equal(grower.calls, []string{"split", "whole"}) {
+	if _, proof, err := fault(t, split, target); err != nil || proof == "" || !slices.Equal(grower.calls, []string{"split", "whole", "routed"}) {
 		t.Errorf("%q, %v: %v", proof, err, grower.calls)
 	}
 	grower.broken = errors.New("a replica is missing")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -25,7 +26,7 @@ func removeAndAdd(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	if _, err := node.Terminate(ctx); err != nil {
 		return nil, errors.Join(ErrBroken, err)
 	}
-	if err := errors.Join(t.Grower.Wipe(node.ID()), node.Start(ctx)); err != nil {
+	if err := errors.Join(t.Grower.Wipe(ctx, node.ID()), node.Start(ctx)); err != nil {
 		return nil, err
 	}
 	fault, err := disturbMove(ctx, t, b, node)
@@ -35,7 +36,9 @@ func removeAndAdd(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	victims = slices.Compact(slices.Sorted(slices.Values(slices.Concat(victims, fault.Victims, []string{node.ID()}))))
 	return &Fault{Victims: victims, Proof: fmt.Sprintf("%s; %s was removed and added again; %s", removed, node.ID(), fault.Proof), Heal: func(ctx context.Context) (string, error) {
 		proof, err := fault.Heal(ctx)
-		return proof, errors.Join(err, t.Grower.HasReplicas(ctx, node.ID()), t.Grower.Whole(ctx))
+		err = errors.Join(err, t.Grower.HasReplicas(ctx, node.ID()))
+		routed, settling := waitSettled(ctx, t.Grower)
+		return strings.Trim(proof+"; "+routed, "; "), errors.Join(err, settling)
 	}}, err
 }
 

@@ -125,7 +125,7 @@ func (p Environment) MissingFor(n Nemesis) string {
 // tooSmallFor returns the reason if there are too few nodes for the nemesis.
 func (p Environment) tooSmallFor(n Nemesis) string {
 	if p.Nodes > 0 && p.Nodes < n.Nodes {
-		return fmt.Sprintf("needs at least %d nodes, there are %d: --nodes %d, of processes", n.Nodes, p.Nodes, n.Nodes)
+		return fmt.Sprintf("needs at least %d nodes, there are %d: --nodes %d", n.Nodes, p.Nodes, n.Nodes)
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
@@ -22,6 +23,7 @@ func (s *containers) newTarget() *nemesis.Target {
 	}
 	t.Replicas = s.replicas
 	t.Leader = s.leader
+	t.Grower = newContainerGrower(s)
 	return t
 }
 
@@ -184,6 +186,9 @@ func (c container) Ready(ctx context.Context) error {
 		}
 		if replicas > 0 {
 			return nil
+		}
+		if slices.Contains(c.of.Nodes(), c.service) { // it is new, or was drained
+			return joined(status, c.service)
 		}
 		now, err := c.state(ctx)
 		if err == nil && !now.Running {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,9 +23,10 @@ import (
 type containers struct {
 	*cluster.Compose
 	kv     *client.Client // through HAProxy
-	shards int
-	logs   string // folder
-	data   string // folder, for what is on the volumes in the end
+	front  *cluster.Node  // the same way, for requests that must not be repeated unseen
+	shards int            // at the start
+	logs   string         // folder
+	data   string         // folder, for what is on the volumes in the end
 	target *nemesis.Target
 	up     bool // or half of it
 	closed bool
@@ -66,7 +68,7 @@ func newContainers(ctx context.Context, c Config) (*containers, error) {
 	if err := errors.Join(os.MkdirAll(s.logs, 0o755), os.MkdirAll(s.data, 0o755)); err != nil {
 		return nil, err
 	}
-	if s.Compose, err = cluster.NewCompose(ctx, c.Checkout, fmt.Sprintf("kvorum-jepsen-%d", os.Getpid())); err != nil {
+	if s.Compose, err = cluster.NewCompose(ctx, c.Checkout, fmt.Sprintf("kvorum-jepsen-%d", os.Getpid()), c.Nodes); err != nil {
 		return nil, err
 	}
 	s.shards = c.Shards
@@ -90,6 +92,7 @@ func (s *containers) start(ctx context.Context) error {
 	if err := errors.Join(s.Up(ctx), s.Administer(ctx)); err != nil {
 		return err
 	}
+	s.front = s.Front()
 	var err error
 	if s.kv, err = client.New(client.Config{Endpoints: []string{s.URL()}, Timeout: statusTimeout, AttemptTimeout: statusTimeout}); err != nil {
 		return err
@@ -99,8 +102,8 @@ func (s *containers) start(ctx context.Context) error {
 
 func (s *containers) nemesisTarget() *nemesis.Target { return s.target }
 
-// waitHealthy waits until, seen through HAProxy, every replica is ready and every shard has a
-// leader.
+// waitHealthy waits until, seen through HAProxy, every node has joined, every replica is ready and
+// every shard has a leader.
 func (s *containers) waitHealthy(ctx context.Context) error {
 	return cluster.WaitFor(ctx, "the deployment to be whole", func(ctx context.Context) error {
 		status, err := s.kv.ClusterStatus(ctx)
@@ -117,11 +120,21 @@ func (s *containers) waitHealthy(ctx context.Context) error {
 				}
 			}
 		}
-		if len(status.Shards) != s.shards {
+		if len(status.Shards) < s.shards {
 			return fmt.Errorf("%d shards", len(status.Shards))
 		}
-		return nil
+		return joined(status, s.Nodes()...)
 	})
+}
+
+// joined returns an error that names one of the nodes that has not joined the cluster.
+func joined(status wire.ClusterStatus, nodes ...string) error {
+	for _, name := range nodes {
+		if !slices.ContainsFunc(status.Nodes, func(n wire.NodeState) bool { return n.Name == name && n.Joined }) {
+			return fmt.Errorf("%s has not joined", name)
+		}
+	}
+	return nil
 }
 
 func ready(r wire.ReplicaStatus) error {

@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// grower implements nemesis.Grower for processes.
-type grower struct{ *cluster.Cluster }
+// grower is the part of nemesis.Grower that needs only the HTTP API. So it is the same for
+// processes and containers.
+type grower struct {
+	// reachable returns where requests can be sent now.
+	reachable func() []*cluster.Node
+}
 
 // replicasOfShard is how many replicas each shard should have.
 const replicasOfShard = 3
@@ -30,10 +32,7 @@ func (g grower) Split(ctx context.Context, shard int) (proof string, err error) 
 func (g grower) atAny(ctx context.Context, what string, ask func(context.Context, *cluster.Node) error) error {
 	return cluster.WaitFor(ctx, what, func(ctx context.Context) error {
 		errs := []error{errors.New("no node does it")}
-		for _, n := range g.Nodes {
-			if !n.Answers() {
-				continue
-			}
+		for _, n := range g.reachable() {
 			err := ask(ctx, n)
 			if err == nil {
 				return nil
@@ -103,22 +102,4 @@ func (g grower) HasReplicas(ctx context.Context, node string) error {
 		}
 		return errors.New("it has none that is ready")
 	})
-}
-
-func (g grower) Wipe(node string) error {
-	for _, n := range g.Nodes {
-		if n.Name == node {
-			return wipe(n.Data)
-		}
-	}
-	return fmt.Errorf("there is no node %s", node)
-}
-
-// wipe deletes what is in a data folder. The folder itself may be a mounted disk.
-func wipe(folder string) error {
-	files, err := os.ReadDir(folder)
-	for _, f := range files {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(folder, f.Name())))
-	}
-	return err
 }

@@ -180,7 +180,7 @@ func (p *processes) close() error {
 }
 
 func (p *processes) newTarget() *nemesis.Target {
-	t := &nemesis.Target{Grower: grower{p.Cluster}}
+	t := &nemesis.Target{Grower: newProcessGrower(p.Cluster)}
 	for _, n := range p.Nodes {
 		t.Nodes = append(t.Nodes, node{n})
 	}
