@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kvorum/kvorum/jepsen-lite/dockernet"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
@@ -89,12 +90,16 @@ func (t unpluggedContainer) Proof(ctx context.Context) (string, error) {
 
 func (t unpluggedContainer) Heal(ctx context.Context) error { return t.of.connect(ctx, t.service) }
 
-// connect connects a container to the network again, with the name that the other containers use.
+// connect connects a container to the network again, with the names that the others use.
 func (s *containers) connect(ctx context.Context, service string) error {
 	id, err := s.Container(ctx, service)
 	if err != nil {
 		return err
 	}
-	_, err = s.Docker(ctx, "network", "connect", "--alias", service, s.network.Name, id)
+	command := []string{"network", "connect", "--alias", service}
+	if slices.Contains(s.Nodes(), service) {
+		command = append(command, "--alias", "nodes") // HAProxy finds nodes for watches by this name
+	}
+	_, err = s.Docker(ctx, append(command, s.network.Name, id)...)
 	return err
 }
