@@ -122,7 +122,9 @@ func (s *injector) remove(p nemesis.PlannedFault) {
 // inject injects one fault, holds it for the planned time, heals it, and returns the result.
 func (s *injector) inject(ctx context.Context, p nemesis.PlannedFault) InjectedFault {
 	n := s.byName[p.Nemesis]
-	limited, cancel := context.WithTimeout(ctx, s.config.RecoveryTimeout)
+	// Some nemeses hold and heal a fault within Inject. That is no time in which the cluster fails
+	// to recover.
+	limited, cancel := context.WithTimeout(ctx, s.config.RecoveryTimeout+n.Lasts+time.Duration(p.For))
 	defer cancel()
 	leader := s.leader(limited, p.Shard)
 	result := InjectedFault{PlannedFault: p, from: s.rec.Now()}
