@@ -97,7 +97,28 @@ func (s *containers) start(ctx context.Context) error {
 	if s.kv, err = client.New(client.Config{Endpoints: []string{s.URL()}, Timeout: statusTimeout, AttemptTimeout: statusTimeout}); err != nil {
 		return err
 	}
-	return s.waitHealthy(ctx)
+	if err := s.waitHealthy(ctx); err != nil || len(s.Nodes()) == cluster.ComposeNodes {
+		return err
+	}
+	return s.waitSpread(ctx)
+}
+
+// waitSpread waits until replicas have moved to the nodes of the profile grow, which are not among
+// those that create the cluster. Else the first fault would meet shards with four replicas.
+func (s *containers) waitSpread(ctx context.Context) error {
+	return cluster.WaitFor(ctx, "the replicas to spread over all nodes", func(ctx context.Context) error {
+		plan, err := s.kv.Plan(ctx)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(plan.Nodes, func(n wire.PlacementNode) bool { return n.Replicas == 0 }) {
+			return errors.New("a node has no replica")
+		}
+		if len(plan.Shards) < s.shards || len(plan.Steps) > 0 {
+			return fmt.Errorf("%d shards have a leader, %d steps are left", len(plan.Shards), len(plan.Steps))
+		}
+		return nil
+	})
 }
 
 func (s *containers) nemesisTarget() *nemesis.Target { return s.target }
