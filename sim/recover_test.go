@@ -19,6 +19,15 @@ func TestRecoveryStopsWithTheRun(t *testing.T) {
 	}
 }
 
+// TestRunThatStopsBeforeNodesStartHasAResult: a node may start late, after the first failure.
+func TestRunThatStopsBeforeNodesStartHasAResult(t *testing.T) {
+	w := newSimulation(&schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3}, Options{Until: "digest", Programs: &Programs{}})
+	w.fail("digest", "at the start")
+	if r := w.checkAll(t.Context()); r.Verdict != Failed || len(r.Failures) != 1 {
+		t.Errorf("%s, failures: %v", r.Verdict, r.Failures)
+	}
+}
+
 // TestNodeThatForwardsOwnReadsIsReported: a node that forwards all reads of its own shards does not
 // work, although its clients get replies.
 func TestNodeThatForwardsOwnReadsIsReported(t *testing.T) {

@@ -237,7 +237,9 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 	w.checkHistory(ctx, r)
 	r.Reached = w.monitor.reach()
 	for _, n := range w.nodes {
-		n.machine.HashMemory(w.memoryHash)
+		if n.machine != nil {
+			n.machine.HashMemory(w.memoryHash)
+		}
 		n.disk.Hash(w.memoryHash)
 	}
 	sum := w.trace.Sum()
