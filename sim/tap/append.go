@@ -202,14 +202,24 @@ func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 		s.fail("raft-commit", "entry %d of term %d is committed by counting, which only entries of the leader's own term may be: %s", told, term, q)
 		return
 	}
-	if !s.commitsAfterRemoval(t, told) {
+	if !s.commitsAfterChange(t, told) {
 		s.fail("raft-commit", "a majority has entries up to %d only: %s", have, q)
 	}
 }
 
-// commitsAfterRemoval reports whether an entry is committed if the leader has removed a voter, and
-// not sent this change yet.
-func (s *shard) commitsAfterRemoval(t *termState, index uint64) bool {
+// commitsAfterChange reports whether an entry is committed if the leader has removed a voter or
+// given a learner a vote, and not sent this change yet. Either makes a majority easier to reach
+// only if the number of voters was even.
+func (s *shard) commitsAfterChange(t *termState, index uint64) bool {
 	members := s.configurationOf(t)
-	return len(members.voters)%2 == 0 && index <= s.acknowledgedBy(t, members, members.quorum()-1)
+	if len(members.voters)%2 == 1 {
+		return false
+	}
+	for replica := range t.acknowledged {
+		more := &configuration{voters: append(slices.Clone(members.voters), replica)}
+		if !slices.Contains(members.voters, replica) && index <= s.acknowledgedBy(t, more, more.quorum()) {
+			return true
+		}
+	}
+	return index <= s.acknowledgedBy(t, members, members.quorum()-1)
 }

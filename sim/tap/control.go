@@ -35,7 +35,7 @@ func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
 	if t != nil && index > s.node(leader).commitIndex {
 		s.advance(t) // see checkCommitIndex
 	}
-	if told := s.node(leader).commitIndex; index > told && (t == nil || !s.commitsAfterRemoval(t, index)) {
+	if told := s.node(leader).commitIndex; index > told && (t == nil || !s.commitsAfterChange(t, index)) {
 		s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, and may know that of %d only", leader, term, follower, index, told)
 	}
 	if t != nil {

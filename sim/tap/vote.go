@@ -131,7 +131,10 @@ func (s *shard) preVoted(q *request, a *reply) {
 func (s *shard) install(q *request) {
 	t := s.termOf(q)
 	s.tap.reach("InstallSnapshot sent")
-	if q.LastLogIndex > s.commit && q.LastLogIndex > 1 {
+	if q.LastLogIndex > s.commit {
+		s.advance(t) // see checkCommitIndex
+	}
+	if q.LastLogIndex > s.commit && q.LastLogIndex > 1 && !s.commitsAfterChange(t, q.LastLogIndex) {
 		s.fail("raft-snapshot", "only entries up to %d are committed: %s", s.commit, q)
 	} else if d, ok := s.committed[q.LastLogIndex]; ok && d.term != q.LastLogTerm {
 		s.fail("raft-snapshot", "entry %d was committed with term %d: %s", q.LastLogIndex, d.term, q)

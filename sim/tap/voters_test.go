@@ -76,6 +76,36 @@ func TestReadIndexMayFollowARemovalThatWasNotSent(t *testing.T) {
 	}
 }
 
+// TestCommitMayFollowAChangeThatWasNotSent: the leader a and one more replica have entry 5.
+func TestCommitMayFollowAChangeThatWasNotSent(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters    []string
+		other     string
+		isAllowed bool
+	}{
+		"one of four voters is removed":      {[]string{"a", "b", "c", "d"}, "b", true},
+		"a learner becomes the third voter":  {[]string{"a", "b"}, "learner", true},
+		"a learner becomes the fourth voter": {[]string{"a", "b", "c"}, "learner", false},
+		"a learner becomes the fifth voter":  {[]string{"a", "b", "c", "d"}, "learner", false},
+	} {
+		for index := uint64(5); index <= 6; index++ {
+			var failed []string
+			s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shard(0)
+			leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{c.other: 5}}
+			s.terms[2] = leader
+			s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: index})
+			s.install(&request{from: "a", to: "b", Term: 2, LastLogIndex: index, LastLogTerm: 2})
+			want := []string{"raft-commit", "raft-snapshot"}
+			if c.isAllowed && index == 5 {
+				want = nil
+			}
+			if !slices.Equal(failed, want) {
+				t.Errorf("%s, entry %d: %v failed, want %v", name, index, failed, want)
+			}
+		}
+	}
+}
+
 // TestLostReplicaIsNotTheNewOne: after an empty disk, a node may get a new replica, but the old one
 // must not come back.
 func TestLostReplicaIsNotTheNewOne(t *testing.T) {
