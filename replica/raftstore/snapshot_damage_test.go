@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -82,5 +84,27 @@ func TestSnapshotWithoutChecksumIsAccepted(t *testing.T) {
 	must(t, sink.Close())
 	if index, term, err := newestSnapshot(filepath.Join(folder, "snapshots")); index != 842 || term != 3 || err != nil {
 		t.Errorf("index %d, term %d, %v", index, term, err)
+	}
+}
+
+// TestRestOfARemovedSnapshotGoesAtTheStart: a snapshot that is newer than all whole ones was not
+// being removed. It is damaged, and stays for whoever looks for the cause.
+func TestRestOfARemovedSnapshotGoesAtTheStart(t *testing.T) {
+	parent := t.TempDir()
+	store, err := openSnapshots(parent, 3, nil, hclog.NewNullLogger())
+	must(t, err)
+	_, transport := raft.NewInmemTransport("a")
+	var folders []string
+	for _, index := range []uint64{10, 20, 30} {
+		sink, err := store.Create(1, index, 3, raft.Configuration{}, 1, transport)
+		must(t, err)
+		must(t, sink.Close())
+		folders = append(folders, filepath.Join(store.folder, sink.ID()))
+	}
+	must(t, errors.Join(os.Remove(filepath.Join(folders[0], "meta.json")), os.Remove(filepath.Join(folders[2], "meta.json"))))
+	_, err = openSnapshots(parent, 3, nil, hclog.NewNullLogger())
+	must(t, err)
+	if left, _ := filepath.Glob(filepath.Join(store.folder, "*")); !slices.Equal(left, folders[1:]) {
+		t.Errorf("%v are left, want %v", left, folders[1:])
 	}
 }

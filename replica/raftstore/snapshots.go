@@ -146,8 +146,8 @@ func (s *Snapshots) OnDisk() bool {
 	return err == nil && len(list) > 0
 }
 
-// openSnapshots opens the snapshot store and removes unfinished snapshots. It writes to the folder,
-// so all checks must be done.
+// openSnapshots opens the snapshot store, and removes unfinished and half removed snapshots. It
+// writes to the folder, so all checks must be done.
 func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Logger) (*Snapshots, error) {
 	folder := filepath.Join(parent, snapshotFolder)
 	entries, err := os.ReadDir(folder)
@@ -155,7 +155,7 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 		return nil, fmt.Errorf("%s cannot be read: %w", folder, err)
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), ".tmp") {
+		if strings.HasSuffix(e.Name(), ".tmp") || isHalfRemoved(folder, e.Name()) {
 			if err := os.RemoveAll(filepath.Join(folder, e.Name())); err != nil {
 				return nil, err
 			}
@@ -172,6 +172,20 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 	snapshots := &Snapshots{FileSnapshotStore: inner, folder: folder}
 	snapshots.first.Store(first)
 	return snapshots, nil
+}
+
+// isHalfRemoved reports whether an old snapshot has lost its description. That happens if the node
+// ends while raft removes it. Raft would keep the rest for ever, and warn of it again and again.
+func isHalfRemoved(folder, name string) bool {
+	if _, err := os.Stat(filepath.Join(folder, name, "meta.json")); !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	var term, index, milliseconds uint64
+	if _, err := fmt.Sscanf(name, "%d-%d-%d", &term, &index, &milliseconds); err != nil {
+		return false
+	}
+	newest, _, err := newestSnapshot(folder)
+	return err == nil && index <= newest
 }
 
 // RemoveLarge removes old snapshots that are more than twice as large as the newest, and more than
