@@ -11,7 +11,7 @@ import (
 )
 
 // KeyPath is the path of keys. Everything after it, percent-decoded, is the key, byte for byte.
-const KeyPath = "/v1/kv/"
+const KeyPath = wire.PathKey
 
 // Operation is what a request does to its key.
 type Operation uint8

@@ -65,6 +65,7 @@ type conn struct {
 
 	expecting bool // a request, or the rest of its head
 	head      head
+	reused    bool  // a request was answered before
 	refused   error // why nothing more is read
 
 	readDeadline atomic.Int64 // the point in time that net/http set; 0: none
@@ -94,6 +95,10 @@ func (c *conn) enter(state http.ConnState) {
 		if c.givenUp.Load() { // too late: another has the place
 			_ = c.Conn.Close()
 		}
+		if c.isUnwatched() {
+			c.maySend.Store(false) // as after awaitDisconnect
+		}
+		c.reused = true
 		c.place.forgetHead()
 		c.expectRequest()
 	}
@@ -158,6 +163,9 @@ func (c *conn) Read(p []byte) (int, error) {
 // disconnect. A client that has closed only its sending half still wants the reply: net/http would
 // take this for a disconnected client, and cancel the request.
 func (c *conn) awaitDisconnect(p []byte) (int, error) {
+	if c.isUnwatched() {
+		return 0, nil
+	}
 	n, err := c.Conn.Read(p)
 	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 { // before the next request
 		n, err = c.Conn.Read(p)
@@ -170,6 +178,12 @@ func (c *conn) awaitDisconnect(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// isUnwatched reports whether this request goes on if its client resets the connection. To wait for
+// that takes a system call and a goroutine, which must be woken after the reply: up to a quarter of
+// the time of a request for one key. Such a request soon ends by its own timeout. The first request
+// of a connection is often its last, and awaitDisconnect then lets Close end at once.
+func (c *conn) isUnwatched() bool { return c.reused && c.head.isForKey }
 
 // readHead checks a piece of a request's head before net/http parses it.
 func (c *conn) readHead(got []byte) error {

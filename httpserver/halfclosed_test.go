@@ -1,9 +1,11 @@
 package httpserver
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 )
@@ -111,4 +113,69 @@ func TestResetCancelsTheRequest(t *testing.T) {
 		c.Close()
 		<-h.ended
 	}
+}
+
+// countedReads counts the reads with which the server waits for a client to disconnect.
+type countedReads struct {
+	net.Conn
+	reads int
+}
+
+func (c *countedReads) Read([]byte) (int, error) {
+	c.reads++
+	return 0, os.ErrDeadlineExceeded
+}
+
+func TestOnlyLaterRequestsForAKeyAreNotWatched(t *testing.T) {
+	inner := &countedReads{}
+	c := &conn{Conn: inner}
+	c.expectRequest()
+	for i, request := range []struct {
+		line      string
+		isWatched bool
+	}{
+		{"PUT /v1/kv/a HTTP/1.1", true},
+		{"PUT /v1/kv/a HTTP/1.1", false},
+		{"GET /v1/watch?prefix=/v1/kv/ HTTP/1.1", true},
+		{"GET /v1/kv/a HTTP/1.1", false},
+		{"GET /v1/kv?prefix=a HTTP/1.1", true},
+		{"POST /v1/batch HTTP/1.1", true},
+	} {
+		inner.reads = 0
+		c.head.add([]byte(request.line + "\r\nHost: h\r\n\r\n"))
+		c.enter(http.StateActive)
+		c.wholeRequest.Store(true)
+		c.maySend.Store(true)
+		if n, _ := c.Read(make([]byte, 1)); n != 0 || (inner.reads > 0) != request.isWatched {
+			t.Errorf("request %d, %s: %d reads gave %d bytes", i, request.line, inner.reads, n)
+		}
+		if c.enter(http.StateIdle); c.maySend.Load() {
+			t.Errorf("after request %d, Close would wait for the client", i)
+		}
+	}
+}
+
+// TestKeyRequestsFollowEachOther: what a client sends while a request is not watched is not lost.
+func TestKeyRequestsFollowEachOther(t *testing.T) {
+	h := newWorking()
+	c := dial(t, serve(t, Options{Handler: h}))
+	request := func(i int) string {
+		return fmt.Sprintf("PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\n%d", i)
+	}
+	c.send(request(0))
+	for i := range 5 {
+		if asked := <-h.asked; asked != fmt.Sprint("PUT ", i) {
+			t.Fatalf("request %d is %q", i, asked)
+		}
+		if i < 4 {
+			c.send(request(i + 1))
+		} else if err := c.CloseWrite(); err != nil {
+			t.Fatal(err)
+		}
+		h.may <- struct{}{}
+		if status, _ := c.reply(); status != http.StatusOK {
+			t.Errorf("request %d: status %d", i, status)
+		}
+	}
+	c.ended()
 }

@@ -12,6 +12,9 @@ const (
 	EventEnd   = "end" // the stream ends; its data is a Problem that says why
 )
 
+// PathKey begins the path of each request for one key.
+const PathKey = "/v1/kv/"
+
 // PathWatch is where clients watch keys.
 const PathWatch = "/v1/watch"
 

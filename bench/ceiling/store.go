@@ -78,7 +78,11 @@ func serveStore(newTable func() table, folder string, node int, addresses, strea
 	router.HandleFunc("/v1/kv/{key}", s.put).Methods(http.MethodPut)
 	router.HandleFunc("/v1/batch", s.batch).Methods(http.MethodPost)
 	router.HandleFunc("/v1/cluster/table", serveSlotTable).Methods(http.MethodGet)
-	return http.ListenAndServe(addresses[node], router)
+	listener, err := net.Listen("tcp", addresses[node])
+	if err != nil {
+		return err
+	}
+	return serveUnwatched(listener, router)
 }
 
 // confirmInRounds lets all gets that wait share one message to one other replica. A linearizable
