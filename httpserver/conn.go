@@ -63,10 +63,11 @@ type conn struct {
 	maySend    atomic.Bool  // the client has a reply, and may still be sending
 	closed     atomic.Bool
 
-	expecting bool // a request, or the rest of its head
-	head      head
-	reused    bool  // a request was answered before
-	refused   error // why nothing more is read
+	expecting    bool // a request, or the rest of its head
+	head         head
+	wasUnwatched bool  // isUnwatched held for the last request, and nothing was read since
+	reused       bool  // a request was answered before
+	refused      error // why nothing more is read
 
 	readDeadline atomic.Int64 // the point in time that net/http set; 0: none
 	wholeRequest atomic.Bool  // net/http has read the request to its end
@@ -95,10 +96,7 @@ func (c *conn) enter(state http.ConnState) {
 		if c.givenUp.Load() { // too late: another has the place
 			_ = c.Conn.Close()
 		}
-		if c.isUnwatched() {
-			c.maySend.Store(false) // as after awaitDisconnect
-		}
-		c.reused = true
+		c.wasUnwatched, c.reused = c.isUnwatched(), true
 		c.place.forgetHead()
 		c.expectRequest()
 	}
@@ -128,7 +126,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if !c.expecting && c.bodySince.Load() == 0 {
 		c.bodySince.Store(now())
 	}
-	n, err := c.Conn.Read(p)
+	n, err := c.readAndNoteSending(p)
 	if err != nil && c.speaksPlainHTTP(err) {
 		c.refused = err
 		return 0, err
@@ -156,6 +154,19 @@ func (c *conn) Read(p []byte) (int, error) {
 		c.bodyBytes.Add(int64(n))
 		c.head.atEnd = false
 	}
+	return n, err
+}
+
+// readAndNoteSending reads. After a request for which awaitDisconnect did not find out whether the
+// client sends more, this read does.
+func (c *conn) readAndNoteSending(p []byte) (int, error) {
+	if !c.wasUnwatched {
+		return c.Conn.Read(p)
+	}
+	c.wasUnwatched = false
+	c.maySend.Store(false)
+	n, err := c.Conn.Read(p)
+	c.maySend.Store(n > 0)
 	return n, err
 }
 

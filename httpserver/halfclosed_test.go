@@ -8,6 +8,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/network"
 )
 
 // working tells when it is asked, and replies when it may, or when its context ends.
@@ -128,7 +131,7 @@ func (c *countedReads) Read([]byte) (int, error) {
 
 func TestOnlyLaterRequestsForAKeyAreNotWatched(t *testing.T) {
 	inner := &countedReads{}
-	c := &conn{Conn: inner}
+	c := &conn{Conn: inner, server: &Server{}}
 	c.expectRequest()
 	for i, request := range []struct {
 		line      string
@@ -149,8 +152,11 @@ func TestOnlyLaterRequestsForAKeyAreNotWatched(t *testing.T) {
 		if n, _ := c.Read(make([]byte, 1)); n != 0 || (inner.reads > 0) != request.isWatched {
 			t.Errorf("request %d, %s: %d reads gave %d bytes", i, request.line, inner.reads, n)
 		}
-		if c.enter(http.StateIdle); c.maySend.Load() {
-			t.Errorf("after request %d, Close would wait for the client", i)
+		if c.enter(http.StateIdle); c.maySend.Load() == request.isWatched {
+			t.Errorf("after request %d, Close waits for the client: %v", i, c.maySend.Load())
+		}
+		if _, _ = c.Read(make([]byte, readAhead)); c.maySend.Load() {
+			t.Errorf("after request %d, Close waits for a client that has sent nothing", i)
 		}
 	}
 }
@@ -178,4 +184,30 @@ func TestKeyRequestsFollowEachOther(t *testing.T) {
 		}
 	}
 	c.ended()
+}
+
+func TestCloseCancelsARequestThatIsNotWatched(t *testing.T) {
+	h := newWorking()
+	l, err := network.Listen(t.Context(), "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := New(Options{Handler: h, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, IdleTimeout: time.Minute})
+	go func() { _ = s.Serve(l) }() // ends with Close
+	const request = "GET /v1/kv/a HTTP/1.1\r\nHost: h\r\n\r\n"
+	c := dial(t, l.Addr().String())
+	h.may <- struct{}{}
+	c.send(request)
+	c.reply()
+	c.send(request)
+	<-h.asked
+	<-h.asked
+	if err := s.Close(); err != nil {
+		t.Error(err)
+	}
+	select {
+	case <-h.ended:
+	case <-time.After(patience):
+		t.Error("the request goes on")
+	}
 }

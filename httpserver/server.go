@@ -41,6 +41,7 @@ type Server struct {
 	tls     *tls.Config // nil: without TLS
 	limiter *ConnectionLimiter
 	linger  lingeringConns
+	cancel  context.CancelFunc // of all requests
 }
 
 // New makes a server; Serve starts it.
@@ -49,7 +50,8 @@ func New(o Options) *Server {
 	// times.
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	s := &Server{limiter: o.Limiter}
+	requests, cancel := context.WithCancel(context.Background())
+	s := &Server{limiter: o.Limiter, cancel: cancel}
 	s.http = http.Server{
 		Handler:                      withRequestChecks(o.Handler),
 		Protocols:                    &protocols,
@@ -59,6 +61,7 @@ func New(o Options) *Server {
 		IdleTimeout:                  o.IdleTimeout,
 		MaxHeaderBytes:               maxHeaderBytes,
 		ErrorLog:                     o.ErrorLog,
+		BaseContext:                  func(net.Listener) context.Context { return requests },
 		ConnContext:                  connContext,
 		ConnState:                    func(c net.Conn, state http.ConnState) { c.(*conn).enter(state) },
 	}
@@ -91,10 +94,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // OnShutdown has f called when Shutdown begins: it must end requests that would go on for ever.
 func (s *Server) OnShutdown(f func()) { s.http.RegisterOnShutdown(f) }
 
-// Close closes all connections at once.
+// Close closes all connections at once, and cancels their requests.
 func (s *Server) Close() error {
 	s.linger.stop(time.Unix(1, 0))
 	err := s.http.Close()
+	s.cancel() // not all requests notice that their connection is closed: see conn.isUnwatched
 	s.linger.wait()
 	return err
 }
