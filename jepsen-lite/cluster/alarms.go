@@ -19,9 +19,13 @@ const (
 // logSection is a part of a log file, in bytes.
 type logSection struct{ from, to int }
 
-// EndedBySIGBUS reports whether the node was ended by SIGBUS. This happens if a disk error hits a
-// mapped file. It is not an alarm, and the node can be started again.
-func (n *Node) EndedBySIGBUS() (ended bool, err error) {
+// unreadableLog is in the message with which a node ends itself after a read error.
+const unreadableLog = "cannot be read ("
+
+// EndedByReadError reports whether the node has ended because its log could not be read: with a
+// message, or by SIGBUS as older programs do. It is not an alarm, and the node can be started
+// again.
+func (n *Node) EndedByReadError() (ended bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := n.running
@@ -38,8 +42,10 @@ func (n *Node) EndedBySIGBUS() (ended bool, err error) {
 		return false, err
 	}
 	own := text[n.logStart:]
-	if !bytes.Contains(own, []byte(busFault)) || !bytes.Contains(own, []byte(busSignal)) {
-		return false, fmt.Errorf("%s ended unasked, and not by SIGBUS: %v, see %s", n.Name, p.err, n.LogFile)
+	bySignal := bytes.Contains(own, []byte(busFault)) && bytes.Contains(own, []byte(busSignal))
+	withMessage := p.cmd.ProcessState.ExitCode() == 1 && bytes.Contains(own, []byte(unreadableLog))
+	if !bySignal && !withMessage {
+		return false, fmt.Errorf("%s ended unasked, and not by a read error: %v, see %s", n.Name, p.err, n.LogFile)
 	}
 	n.sigbusEnds = append(n.sigbusEnds, logSection{n.logStart, len(text)})
 	n.running, n.paused = nil, false

@@ -33,7 +33,7 @@ type Node struct {
 	running    *process // nil: not started, or ended by a method of Node
 	paused     bool
 	logStart   int          // where the log of the running process begins
-	sigbusEnds []logSection // of processes that EndedBySIGBUS has reported
+	sigbusEnds []logSection // of processes that EndedByReadError has reported
 }
 
 // process is one start of a node. A single goroutine waits for the process and then closes ended.

@@ -102,9 +102,8 @@ func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
 	}
 }
 
-// TestNodeUnderReadErrors makes reads fail. The log is a mapped file, so an unreadable page ends
-// the process with SIGBUS, like a crash. This is allowed. The node must not acknowledge writes that
-// are not stored, and must start again on a healthy disk.
+// TestNodeUnderReadErrors makes reads fail. The node may end then. It must not acknowledge writes
+// that are not stored, and must start again on a healthy disk.
 func TestNodeUnderReadErrors(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

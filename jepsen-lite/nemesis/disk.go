@@ -96,7 +96,7 @@ func diskFault(choose victimChooser, f faultfs.Faults) func(context.Context, *Ta
 			proof, healing := countersText(effect), waitReady(ctx, victims)
 			if healing != nil && f.FailReads {
 				var ended string
-				ended, healing = restartAfterSIGBUS(ctx, victims[0], healing)
+				ended, healing = restartAfterReadError(ctx, victims[0], healing)
 				proof += ended
 			}
 			return proof, errors.Join(err, healing)
@@ -104,13 +104,13 @@ func diskFault(choose victimChooser, f faultfs.Faults) func(context.Context, *Ta
 	}
 }
 
-// restartAfterSIGBUS starts a node again if it is not ready because a page could not be read.
-func restartAfterSIGBUS(ctx context.Context, n Node, notReady error) (string, error) {
-	ended, err := n.EndedBySIGBUS()
+// restartAfterReadError starts a node again if it is not ready because a page could not be read.
+func restartAfterReadError(ctx context.Context, n Node, notReady error) (string, error) {
+	ended, err := n.EndedByReadError()
 	if err != nil || !ended {
 		return "", errors.Join(notReady, err)
 	}
-	return "; " + n.ID() + " ended by SIGBUS", restartAll(ctx, []Node{n})
+	return "; " + n.ID() + " ended by a read error", restartAll(ctx, []Node{n})
 }
 
 // countersText returns the number of calls that a fault affected, as text.

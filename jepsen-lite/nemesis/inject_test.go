@@ -71,7 +71,7 @@ func (p *fakeNode) Terminate(context.Context) (string, error) {
 	}
 	return p.id + " ended", nil
 }
-func (p *fakeNode) EndedBySIGBUS() (bool, error)           { return false, nil }
+func (p *fakeNode) EndedByReadError() (bool, error)        { return false, nil }
 func (p *fakeNode) Reload(context.Context) (string, error) { p.note("reload"); return "reloaded", nil }
 
 // fakeCluster returns a target with 3 nodes. Shard 0 has replicas on n1 and n2, shard 1 on all. The

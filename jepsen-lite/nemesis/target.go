@@ -49,9 +49,9 @@ type Node interface {
 	Resume(ctx context.Context) error
 	// Terminate asks the node to end in an orderly way and waits for that.
 	Terminate(ctx context.Context) (proof string, err error)
-	// EndedBySIGBUS reports whether the node has ended because it could not read a page of a mapped
-	// file (SIGBUS). If so, it can be started again.
-	EndedBySIGBUS() (ended bool, err error)
+	// EndedByReadError reports whether the node has ended because it could not read its log. If
+	// so, it can be started again.
+	EndedByReadError() (ended bool, err error)
 }
 
 // Proxy is HAProxy.

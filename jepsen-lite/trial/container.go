@@ -227,7 +227,7 @@ func (c container) Terminate(ctx context.Context) (string, error) {
 	return c.service + " ended with code 0", err
 }
 
-func (c container) EndedBySIGBUS() (bool, error) { return false, nil }
+func (c container) EndedByReadError() (bool, error) { return false, nil }
 
 // Reload makes HAProxy's master, the first process of the container, start a new worker.
 func (c container) Reload(ctx context.Context) (string, error) {
