@@ -82,14 +82,25 @@ func (b *Browser) clickOnce(what, candidates string) {
 	run(b, "click "+what, chromedp.MouseClickXY(at[0], at[1]))
 }
 
-// Type replaces the text of a field, key by key.
+// Type replaces the text of a field, key by key. Like a person, it types again if the field took
+// none of the keys, for example because it was still read-only.
 func (b *Browser) Type(selector, text string) {
 	b.t.Helper()
-	b.Click(selector)
-	if Eval[bool](b, "document.activeElement.select(), document.activeElement.value != ''") {
-		b.Press(Backspace)
+	const attempts = 5
+	for range attempts {
+		b.Click(selector)
+		Eval[bool](b, "window.typed = false, addEventListener('input', () => window.typed = true, {capture: true, once: true}), true")
+		if Eval[bool](b, "document.activeElement.select(), document.activeElement.value != ''") {
+			b.Press(Backspace)
+		}
+		b.Press(text)
+		// An error means that the keys have opened another page.
+		if lost, _ := try(b, chromedp.Evaluate[bool]("window.typed === false")); !lost || text == "" {
+			return
+		}
+		b.t.Logf("%s has not taken %q: typing again", selector, text)
 	}
-	b.Press(text)
+	b.t.Fatalf("%s takes no text", selector)
 }
 
 // Press presses keys, one after another.
