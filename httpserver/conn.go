@@ -191,9 +191,9 @@ func (c *conn) awaitDisconnect(p []byte) (int, error) {
 }
 
 // isUnwatched reports whether this request goes on if its client resets the connection. To wait for
-// that takes a system call and a goroutine, which must be woken after the reply: up to a quarter of
-// the time of a request for one key. Such a request soon ends by its own timeout. The first request
-// of a connection is often its last, and awaitDisconnect then lets Close end at once.
+// that takes a system call and a goroutine, which must be woken after the reply: about 6 % of the
+// time of a request for one key. Such a request soon ends by its own timeout. The first request of
+// a connection is often its last, and awaitDisconnect then lets Close end at once.
 func (c *conn) isUnwatched() bool { return c.reused && c.head.isForKey }
 
 // readHead checks a piece of a request's head before net/http parses it.
