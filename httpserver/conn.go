@@ -65,7 +65,7 @@ type conn struct {
 
 	expecting    bool // a request, or the rest of its head
 	head         head
-	wasUnwatched bool  // isUnwatched held for the last request, and nothing was read since
+	ignoredReset bool  // ignoresReset held for the last request, and nothing was read since
 	reused       bool  // a request was answered before
 	refused      error // why nothing more is read
 
@@ -96,7 +96,7 @@ func (c *conn) enter(state http.ConnState) {
 		if c.givenUp.Load() { // too late: another has the place
 			_ = c.Conn.Close()
 		}
-		c.wasUnwatched, c.reused = c.isUnwatched(), true
+		c.ignoredReset, c.reused = c.ignoresReset(), true
 		c.place.forgetHead()
 		c.expectRequest()
 	}
@@ -160,10 +160,10 @@ func (c *conn) Read(p []byte) (int, error) {
 // readAndNoteSending reads. After a request for which awaitDisconnect did not find out whether the
 // client sends more, this read does.
 func (c *conn) readAndNoteSending(p []byte) (int, error) {
-	if !c.wasUnwatched {
+	if !c.ignoredReset {
 		return c.Conn.Read(p)
 	}
-	c.wasUnwatched = false
+	c.ignoredReset = false
 	c.maySend.Store(false)
 	n, err := c.Conn.Read(p)
 	c.maySend.Store(n > 0)
@@ -174,7 +174,7 @@ func (c *conn) readAndNoteSending(p []byte) (int, error) {
 // disconnect. A client that has closed only its sending half still wants the reply: net/http would
 // take this for a disconnected client, and cancel the request.
 func (c *conn) awaitDisconnect(p []byte) (int, error) {
-	if c.isUnwatched() {
+	if c.ignoresReset() {
 		return 0, nil
 	}
 	n, err := c.Conn.Read(p)
@@ -190,11 +190,11 @@ func (c *conn) awaitDisconnect(p []byte) (int, error) {
 	return n, err
 }
 
-// isUnwatched reports whether this request goes on if its client resets the connection. To wait for
-// that takes a system call and a goroutine, which must be woken after the reply: about 6 % of the
+// ignoresReset reports whether this request goes on after a reset of its connection. To wait for
+// one takes a system call and a goroutine, which must be woken after the reply: about 6 % of the
 // time of a request for one key. Such a request soon ends by its own timeout. The first request of
 // a connection is often its last, and awaitDisconnect then lets Close end at once.
-func (c *conn) isUnwatched() bool { return c.reused && c.head.isForKey }
+func (c *conn) ignoresReset() bool { return c.reused && c.head.isForKey }
 
 // readHead checks a piece of a request's head before net/http parses it.
 func (c *conn) readHead(got []byte) error {

@@ -129,13 +129,13 @@ func (c *countedReads) Read([]byte) (int, error) {
 	return 0, os.ErrDeadlineExceeded
 }
 
-func TestOnlyLaterRequestsForAKeyAreNotWatched(t *testing.T) {
+func TestOnlyLaterRequestsForAKeyIgnoreAReset(t *testing.T) {
 	inner := &countedReads{}
 	c := &conn{Conn: inner, server: &Server{}}
 	c.expectRequest()
 	for i, request := range []struct {
-		line      string
-		isWatched bool
+		line        string
+		awaitsReset bool
 	}{
 		{"PUT /v1/kv/a HTTP/1.1", true},
 		{"PUT /v1/kv/a HTTP/1.1", false},
@@ -149,10 +149,10 @@ func TestOnlyLaterRequestsForAKeyAreNotWatched(t *testing.T) {
 		c.enter(http.StateActive)
 		c.wholeRequest.Store(true)
 		c.maySend.Store(true)
-		if n, _ := c.Read(make([]byte, 1)); n != 0 || (inner.reads > 0) != request.isWatched {
+		if n, _ := c.Read(make([]byte, 1)); n != 0 || (inner.reads > 0) != request.awaitsReset {
 			t.Errorf("request %d, %s: %d reads gave %d bytes", i, request.line, inner.reads, n)
 		}
-		if c.enter(http.StateIdle); c.maySend.Load() == request.isWatched {
+		if c.enter(http.StateIdle); c.maySend.Load() == request.awaitsReset {
 			t.Errorf("after request %d, Close waits for the client: %v", i, c.maySend.Load())
 		}
 		if _, _ = c.Read(make([]byte, readAhead)); c.maySend.Load() {
@@ -161,7 +161,7 @@ func TestOnlyLaterRequestsForAKeyAreNotWatched(t *testing.T) {
 	}
 }
 
-// TestKeyRequestsFollowEachOther: what a client sends while a request is not watched is not lost.
+// TestKeyRequestsFollowEachOther: what a client sends during a request for a key is not lost.
 func TestKeyRequestsFollowEachOther(t *testing.T) {
 	h := newWorking()
 	c := dial(t, serve(t, Options{Handler: h}))
@@ -186,7 +186,7 @@ func TestKeyRequestsFollowEachOther(t *testing.T) {
 	c.ended()
 }
 
-func TestCloseCancelsARequestThatIsNotWatched(t *testing.T) {
+func TestCloseCancelsARequestThatIgnoresAReset(t *testing.T) {
 	h := newWorking()
 	l, err := network.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {

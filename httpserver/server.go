@@ -98,7 +98,7 @@ func (s *Server) OnShutdown(f func()) { s.http.RegisterOnShutdown(f) }
 func (s *Server) Close() error {
 	s.linger.stop(time.Unix(1, 0))
 	err := s.http.Close()
-	s.cancel() // not all requests notice that their connection is closed: see conn.isUnwatched
+	s.cancel() // not all requests notice that their connection is closed: see conn.ignoresReset
 	s.linger.wait()
 	return err
 }

@@ -30,5 +30,5 @@ func serveLogByHTTP(listener net.Listener, waiting chan<- *record) error {
 			_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", bytes.Count(body, []byte("\n"))))
 		}
 	}).Methods(http.MethodPost)
-	return serveUnwatched(listener, router)
+	return serveIgnoringResets(listener, router)
 }

@@ -82,7 +82,7 @@ func serveStore(newTable func() table, folder string, node int, addresses, strea
 	if err != nil {
 		return err
 	}
-	return serveUnwatched(listener, router)
+	return serveIgnoringResets(listener, router)
 }
 
 // confirmInRounds lets all gets that wait share one message to one other replica. A linearizable

@@ -49,7 +49,7 @@ func isAcknowledgedWrite(o *lin.Operation) bool {
 }
 
 // handovers returns, in ascending order, how long one of the slots took no writes before a new
-// shard acknowledged the first one for it. Other pauses are not caused by the split protocol.
+// shard acknowledged the first one for it.
 func handovers(operations []lin.Operation, slots []byte) (pauses []time.Duration) {
 	writes := map[byte][]*lin.Operation{}
 	for i := range operations {
