@@ -24,7 +24,7 @@ type proposer struct {
 		inFlight int // entries proposed and not yet ended
 		closed   bool
 		hold     hold
-		waits    bool // for its turn, see Turns
+		turn     turnState
 	}
 	wake chan struct{} // has a token when an entry may be due: run then calls take
 	pool sync.Pool     // of *Proposal
@@ -53,21 +53,13 @@ func (b *proposer) mayPropose() bool {
 	if len(b.mu.queue) == 0 || b.mu.hold.id != "" {
 		return false
 	}
-	return b.isFull() || b.mu.inFlight < pipelineDepth && !b.mu.waits
+	return b.isFull() || b.mu.inFlight < pipelineDepth && !b.mu.turn.waits
 }
 
 // isFull reports whether an entry would not hold more writes than wait now. The caller holds mu.
 func (b *proposer) isFull() bool {
 	t := &b.c.cfg.Tuning
 	return len(b.mu.queue) >= t.BatchOperations || b.mu.bytes >= t.BatchBytes
-}
-
-// turnCame is called when this leader may try again to take its turn.
-func (b *proposer) turnCame() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.mu.waits = false
-	b.signal()
 }
 
 // signal wakes run if an entry is due. The caller holds mu.
@@ -148,8 +140,7 @@ func (b *proposer) take() []*Proposal {
 	if !b.mayPropose() {
 		return nil
 	}
-	if len(b.mu.urgent) == 0 && !b.isFull() && !b.c.cfg.Turns.take(b) {
-		b.mu.waits = true
+	if len(b.mu.urgent) == 0 && !b.isFull() && !b.takeTurn() {
 		return nil
 	}
 	batch := make([]*Proposal, 0, min(len(b.mu.urgent)+len(b.mu.queue), t.BatchOperations))

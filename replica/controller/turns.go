@@ -10,27 +10,26 @@ import (
 // one is written, the others collect more writes for their next one. So a node with many shards
 // writes fewer and larger entries: with 12 shards on three nodes that gave half as many puts again.
 //
-// It is only about speed. A leader whose entry takes long, for example without a majority, loses
-// its turn after turnTime. The zero value is ready to use.
+// It is only about speed. No leader waits longer than turnWait, however many others there are and
+// however long their entries take. The zero value is ready to use.
 type Turns struct {
 	mu      sync.Mutex
 	holder  *proposer   // whose entry is being written; nil: nobody's
 	waiting []*proposer // in the order in which they came
-	expiry  *time.Timer // ends the turn of holder
 }
 
-// turnTime is longer than most entries take on a busy disk.
-const turnTime = 50 * time.Millisecond
+// turnWait is longer than the entries of a few shards take on a busy disk.
+const turnWait = 40 * time.Millisecond
 
 // take reports whether b may propose an entry now. Otherwise turnCame tells b when to try again.
-// The same leader may take the next turn, too, while nobody else waits.
-func (t *Turns) take(b *proposer) bool {
+// The same leader may take the next turn, too, while nobody else waits. One that is overdue takes
+// the turn from its holder.
+func (t *Turns) take(b *proposer, isOverdue bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.holder == nil || t.holder == b && len(t.waiting) == 0 {
+	if isOverdue || t.holder == nil || t.holder == b && len(t.waiting) == 0 {
 		t.holder = b
 		t.waiting = slices.DeleteFunc(t.waiting, func(other *proposer) bool { return other == b })
-		t.startExpiry()
 		return true
 	}
 	if !slices.Contains(t.waiting, b) {
@@ -39,18 +38,10 @@ func (t *Turns) take(b *proposer) bool {
 	return false
 }
 
-func (t *Turns) startExpiry() {
-	if t.expiry == nil {
-		t.expiry = time.AfterFunc(turnTime, func() { t.pass(nil) })
-	} else {
-		t.expiry.Reset(turnTime)
-	}
-}
-
-// pass ends the turn of b, if it has it, or of whoever has it if b is nil. The next one tries.
+// pass ends the turn of b, if it has it. The next one tries.
 func (t *Turns) pass(b *proposer) {
 	t.mu.Lock()
-	if b != nil && t.holder != b {
+	if t.holder != b {
 		t.mu.Unlock()
 		return
 	}
@@ -59,10 +50,46 @@ func (t *Turns) pass(b *proposer) {
 	if len(t.waiting) > 0 {
 		next = t.waiting[0]
 		t.waiting = slices.Delete(t.waiting, 0, 1)
-		t.startExpiry() // it may have nothing to propose any more
 	}
 	t.mu.Unlock()
 	if next != nil {
-		next.turnCame()
+		next.turnCame(false)
 	}
+}
+
+// turnState is what a proposer knows of its wait for a turn.
+type turnState struct {
+	waits     bool        // until turnCame
+	isTimed   bool        // timer was started, and no turn was taken since
+	isOverdue bool        // timer has ended
+	timer     *time.Timer // of turnWait
+}
+
+// takeTurn reports whether the next entry may be proposed now. The caller holds mu.
+func (b *proposer) takeTurn() bool {
+	turn := &b.mu.turn
+	if b.c.cfg.Turns.take(b, turn.isOverdue) {
+		if turn.isTimed {
+			turn.timer.Stop()
+		}
+		turn.isTimed, turn.isOverdue = false, false
+		return true
+	}
+	switch {
+	case turn.timer == nil:
+		turn.timer = time.AfterFunc(turnWait, func() { b.turnCame(true) })
+	case !turn.isTimed:
+		turn.timer.Reset(turnWait)
+	}
+	turn.waits, turn.isTimed = true, true
+	return false
+}
+
+// turnCame is called when this leader may try again to take its turn.
+func (b *proposer) turnCame(isOverdue bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mu.turn.waits = false
+	b.mu.turn.isOverdue = b.mu.turn.isOverdue || isOverdue
+	b.signal()
 }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -25,7 +26,9 @@ func woken(b *proposer) bool {
 }
 
 // TestLeadersOfNodeTakeTurns: while one shard's entry is written, another collects writes.
-func TestLeadersOfNodeTakeTurns(t *testing.T) {
+func TestLeadersOfNodeTakeTurns(t *testing.T) { synctest.Test(t, testLeadersOfNodeTakeTurns) }
+
+func testLeadersOfNodeTakeTurns(t *testing.T) {
 	turns := new(Turns)
 	first, second := waitingWrites(turns, 1), waitingWrites(turns, 1)
 	woken(second)
@@ -65,19 +68,30 @@ func TestTurnsDoNotSlowOneLeader(t *testing.T) {
 	}
 }
 
-// TestStuckLeaderLosesItsTurn: the entry of a shard without a majority does not end.
-func TestStuckLeaderLosesItsTurn(t *testing.T) {
-	turns := new(Turns)
-	stuck, other := waitingWrites(turns, 1), waitingWrites(turns, 1)
-	woken(other)
-	stuck.take()
-	other.take()
-	select {
-	case <-other.wake:
-	case <-time.After(time.Minute):
-		t.Fatal("the other leader waits for ever")
-	}
-	if got := len(other.take()); got != 1 {
-		t.Errorf("the other takes %d writes, want 1", got)
-	}
+// TestWaitForTurnIsBounded: the entries of shards without a majority do not end. However many there
+// are, no leader waits longer than turnWait.
+func TestWaitForTurnIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := new(Turns)
+		waitingWrites(turns, 1).take()
+		var others []*proposer
+		for range 20 {
+			others = append(others, waitingWrites(turns, 0))
+		}
+		for round := range 2 {
+			for i, other := range others {
+				other.enqueue(&Proposal{size: 100, done: make(chan struct{})})
+				if woken(other); other.take() != nil {
+					t.Fatalf("round %d: leader %d does not wait for its turn", round, i)
+				}
+			}
+			time.Sleep(turnWait)
+			synctest.Wait()
+			for i, other := range others {
+				if !woken(other) || len(other.take()) != 1 {
+					t.Fatalf("round %d: leader %d still waits", round, i)
+				}
+			}
+		}
+	})
 }
