@@ -127,39 +127,60 @@ func (r *Router) changeSplit(ctx context.Context, shard uint32, kind store.Comma
 	return changed, finalError(err)
 }
 
-// splitPause is the time between two attempts at the next steps of splits.
-const splitPause = 20 * time.Millisecond
+// The time between two attempts at the next steps of splits. It doubles while none goes
+// on: a split may wait for a node for minutes, and each attempt asks several nodes.
+const (
+	firstSplitPause = 20 * time.Millisecond
+	lastSplitPause  = 320 * time.Millisecond
+)
 
 // keepSplitting carries out the splits in the slot table while the local replica leads shard 0.
 func (r *Router) keepSplitting(ctx context.Context) {
-	for ctx.Err() == nil {
+	for pause := firstSplitPause; ctx.Err() == nil; {
 		local := r.local(0)
 		if local == nil || !local.Controller().Leading() {
 			sleep(ctx, registerInterval)
 			continue
 		}
 		table, _ := local.Controller().View().Table()
-		mayBegin := r.haveSettled(ctx, table)
-		for _, split := range table.Splits {
-			if split.State == store.SplitPlanned && (!mayBegin || waitsForShard0(split, table.Splits)) {
-				continue
-			}
-			if err := r.advanceSplit(ctx, table, split); err != nil {
-				r.log.Debug("the split does not go on yet", "shard", split.Parent, "new_shard", split.NewShard, "error", err)
-			} else if split.State == store.SplitPlanned {
-				mayBegin = false
-			}
+		r.advanceSplits(ctx, table)
+		if len(table.Splits) == 0 {
+			pause = registerInterval
 		}
-		if len(table.Splits) > 0 {
-			sleep(ctx, splitPause)
+		if awaitOtherSplits(ctx, local, table.Splits, pause) {
+			pause = firstSplitPause
+		} else {
+			pause = min(2*pause, lastSplitPause)
+		}
+	}
+}
+
+// awaitOtherSplits reports whether the splits in the slot table change within the time.
+func awaitOtherSplits(ctx context.Context, shard0 *replica.Replica, known []store.Split, within time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	_, err := shard0.Controller().WaitView(ctx, func(v *store.View) bool {
+		table, _ := v.Table()
+		return !slices.Equal(table.Splits, known)
+	})
+	if err != nil {
+		<-ctx.Done() // a replica that closes fails at once, which would make a busy loop
+	}
+	return err == nil
+}
+
+// advanceSplits takes the next step of each split that can take one. At most one begins.
+func (r *Router) advanceSplits(ctx context.Context, table store.Table) {
+	mayBegin := r.haveSettled(ctx, table)
+	for _, split := range table.Splits {
+		if split.State == store.SplitPlanned && (!mayBegin || waitsForShard0(split, table.Splits)) {
 			continue
 		}
-		waiting, cancel := context.WithTimeout(ctx, registerInterval)
-		_, _ = local.Controller().WaitView(waiting, func(v *store.View) bool {
-			table, _ := v.Table()
-			return len(table.Splits) > 0
-		})
-		cancel()
+		if err := r.advanceSplit(ctx, table, split); err != nil {
+			r.log.Debug("the split does not go on yet", "shard", split.Parent, "new_shard", split.NewShard, "error", err)
+		} else if split.State == store.SplitPlanned {
+			mayBegin = false
+		}
 	}
 }
 
