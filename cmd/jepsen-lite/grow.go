@@ -21,7 +21,7 @@ type growCmd struct {
 	Keys        int           `default:"10000" help:"Keys in each of the first three shards, of 100 bytes each (default ${default})."`
 	Clients     int           `default:"16" help:"Clients that write and read without pause during a change (default ${default})."`
 	ManyClients int           `default:"1024" help:"Clients that only put, where 12 shards are compared with one (default ${default})."`
-	Baseline    time.Duration `default:"4s" help:"How long clients work before a change, for comparison, and how long a cluster is watched where nothing changes (default ${default})."`
+	Baseline    time.Duration `default:"4s" help:"How long clients work before and after a change, for comparison, and how long a cluster is watched where nothing changes (default ${default})."`
 	Runs        int           `default:"1" help:"Runs of each measurement; the worst counts (default ${default})."`
 	Kvorum      string        `placeholder:"PATH" help:"The program to measure. Default: built from this checkout."`
 	Previous    string        `placeholder:"PATH" help:"The program of the release before. Without it there is no upgrade."`

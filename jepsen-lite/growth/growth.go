@@ -23,8 +23,8 @@ type Config struct {
 	Clients  int    // that write and read beside the changes
 	// ManyClients only put, for the comparison of many shards with one.
 	ManyClients int
-	// Baseline is how long clients work before a change, for comparison, and how long a cluster is
-	// watched where nothing changes.
+	// Baseline is how long clients work before and after a change, for comparison, and how long a
+	// cluster is watched where nothing changes.
 	Baseline time.Duration
 	Runs     int // of each measurement
 	Say      func(format string, args ...any)

@@ -99,10 +99,10 @@ func failed(operations []lin.Operation) (all []*lin.Operation) {
 	return all
 }
 
-// changeUnderLoad is what clients did before and while a cluster changed.
+// changeUnderLoad is what clients did before, while and after a cluster changed.
 type changeUnderLoad struct {
-	operations     []lin.Operation
-	before, during span
+	operations            []lin.Operation
+	before, during, after span
 }
 
 // underLoad starts a cluster of three nodes, and changes it while clients work. It adds how many
@@ -127,6 +127,12 @@ func (r *run) underLoad(ctx context.Context, shards int, probes bool, change fun
 		return u, err
 	}
 	u.during = span{u.before.to, l.Now()}
+	if probes { // shows which pauses the changed cluster has anyway
+		if err := cluster.Sleep(ctx, r.Baseline); err != nil {
+			return u, err
+		}
+	}
+	u.after = span{u.during.to, l.Now()}
 	operations, wrong, err := l.end(ctx, c)
 	u.operations = operations
 	r.add(wrong)
@@ -150,8 +156,9 @@ func (r *run) addWaits(u changeUnderLoad) {
 func (r *run) addPause(u changeUnderLoad) {
 	before, _ := longestPause(u.operations, probedSlots(), u.before)
 	during, slot := longestPause(u.operations, probedSlots(), u.during)
+	after, _ := longestPause(u.operations, probedSlots(), u.after)
 	r.add(Figure{Name: "longest time in which a slot took no writes", Value: seconds(during), Unit: "s", Bar: 0.2,
-		Note: fmt.Sprintf("slot %q; before the change %.3g s", slot, seconds(before))})
+		Note: fmt.Sprintf("slot %q; before the change %.3g s, after it %.3g s", slot, seconds(before), seconds(after))})
 }
 
 func seconds(d time.Duration) float64 { return math.Round(d.Seconds()*1000) / 1000 }
