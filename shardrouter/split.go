@@ -143,10 +143,12 @@ func (r *Router) keepSplitting(ctx context.Context) {
 			continue
 		}
 		table, _ := local.Controller().View().Table()
-		r.advanceSplits(ctx, table)
 		if len(table.Splits) == 0 {
-			pause = registerInterval
+			pause = firstSplitPause
+			awaitOtherSplits(ctx, local, nil, registerInterval)
+			continue
 		}
+		r.advanceSplits(ctx, table)
 		if awaitOtherSplits(ctx, local, table.Splits, pause) {
 			pause = firstSplitPause
 		} else {

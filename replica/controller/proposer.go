@@ -134,6 +134,14 @@ func (b *proposer) inFlight() int {
 // that were cancelled. It returns nil if no entry is due. The batch is in flight until entryDone is
 // called.
 func (b *proposer) take() []*Proposal {
+	batch := b.takeFromQueue()
+	if batch != nil && len(batch) == 0 { // all were cancelled, so no entry will end the turn
+		b.c.cfg.Turns.pass(b)
+	}
+	return batch
+}
+
+func (b *proposer) takeFromQueue() []*Proposal {
 	t := &b.c.cfg.Tuning
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -38,10 +38,10 @@ func (t *Turns) take(b *proposer, isOverdue bool) bool {
 	return false
 }
 
-// pass ends the turn of b, if it has it. The next one tries.
+// pass ends the turn of b, if it has it or the turn is free. The next one tries.
 func (t *Turns) pass(b *proposer) {
 	t.mu.Lock()
-	if t.holder != b {
+	if t.holder != b && t.holder != nil {
 		t.mu.Unlock()
 		return
 	}
@@ -52,8 +52,8 @@ func (t *Turns) pass(b *proposer) {
 		t.waiting = slices.Delete(t.waiting, 0, 1)
 	}
 	t.mu.Unlock()
-	if next != nil {
-		next.turnCame(false)
+	if next != nil && !next.turnCame(false) {
+		t.pass(next)
 	}
 }
 
@@ -85,11 +85,13 @@ func (b *proposer) takeTurn() bool {
 	return false
 }
 
-// turnCame is called when this leader may try again to take its turn.
-func (b *proposer) turnCame(isOverdue bool) {
+// turnCame is called when this leader may try again to take its turn. It reports whether it will:
+// its writes may have left in a full entry meanwhile.
+func (b *proposer) turnCame(isOverdue bool) (willTry bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mu.turn.waits = false
 	b.mu.turn.isOverdue = b.mu.turn.isOverdue || isOverdue
 	b.signal()
+	return b.mayPropose()
 }

@@ -95,3 +95,27 @@ func TestWaitForTurnIsBounded(t *testing.T) {
 		}
 	})
 }
+
+// TestTurnThatIsNotUsedGoesOn: a leader's writes were cancelled, or have left in a full entry.
+func TestTurnThatIsNotUsedGoesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := new(Turns)
+		cancelled := waitingWrites(turns, 1)
+		cancelled.mu.queue[0].state.Store(proposalCancelled)
+		cancelled.take()
+		first, emptied, last := waitingWrites(turns, 1), waitingWrites(turns, 1), waitingWrites(turns, 1)
+		if len(first.take()) != 1 {
+			t.Fatal("a leader without an entry keeps the turn")
+		}
+		emptied.take()
+		last.take()
+		for range DefaultTuning().BatchOperations - 1 {
+			emptied.enqueue(&Proposal{size: 100, done: make(chan struct{})})
+		}
+		emptied.take()
+		woken(last)
+		if first.entryDone(); !woken(last) {
+			t.Error("the turn is free, and a leader still waits")
+		}
+	})
+}
