@@ -17,7 +17,7 @@ var errLaterTerm = errors.New("the message brings entries of a later term: its s
 
 var errNotLeader = errors.New("only the leader may tell a follower to start an election")
 
-// raftTransport is raft's NetworkTransport with five guards:
+// raftTransport is raft's NetworkTransport with six guards:
 //
 //   - G1: it ignores raft's heartbeat handler, so heartbeats go through raft's main loop like all
 //     messages. The handler changes the term beside the main loop, and replicas can diverge
@@ -29,6 +29,7 @@ var errNotLeader = errors.New("only the leader may tell a follower to start an e
 //     if the vote could not be stored.
 //   - G9: a vote does not depend on which members this replica knows.
 //   - G15: entries and snapshots of a later term than their message are refused.
+//   - G17: entries may follow one that a snapshot has replaced (logstart.go).
 //
 // It also repeats failed replication messages as long as this node leads. Raft itself would wait up
 // to 10 s after repeated failures, also when the follower is well again.
@@ -68,6 +69,7 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 				rpc.Reader = snapshotReader{rpc.Reader, t.g.stream, t.g.c.cfg.Tuning.RPCTimeout}
 			}
 			t.openVote(rpc)
+			t.matchBeforeLog(rpc)
 			select {
 			case t.inbound <- t.g.c.withSnapshotCheck(rpc):
 			case <-stop:
