@@ -189,7 +189,8 @@ func (x *nemesis) heal(core map[*Node]bool) {
 	}
 }
 
-// replaceLost replaces core nodes with a damaged disk, so that each shard keeps its majority.
+// replaceLost replaces core nodes with a damaged disk, so that each shard keeps its majority,
+// also while its members change.
 func (x *nemesis) replaceLost(core map[*Node]bool) {
 	w := x.simulation
 	for _, n := range w.nodes {
@@ -197,9 +198,14 @@ func (x *nemesis) replaceLost(core map[*Node]bool) {
 			delete(core, n)
 		}
 	}
-	for _, r := range w.allReplicas() {
-		if !core[r.node] && !r.node.hasLostDisk() && !w.hasMajorityOf(r.shard, core) {
-			core[r.node] = true
+	for _, shard := range w.shardNumbers() {
+		for _, ids := range w.monitor.tap.PossibleVoters(uint32(shard)) {
+			voters := w.nodesOf(ids)
+			for _, n := range voters {
+				if !n.hasLostDisk() && !isMajority(core, voters) {
+					core[n] = true
+				}
+			}
 		}
 	}
 }

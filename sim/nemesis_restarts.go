@@ -200,7 +200,7 @@ func (x *nemesis) mayLoseDisk(n *Node) bool {
 	}
 	for _, shard := range n.shards() {
 		// Before its first leader, a shard cannot replace a lost disk. This is by design.
-		if x.simulation.leaders[shard] == nil || !x.simulation.hasMajorityOf(shard, others) {
+		if x.simulation.leaders[shard] == nil || !isMajority(others, x.simulation.shard(shard)) {
 			return false
 		}
 	}

@@ -37,8 +37,11 @@ type replica struct {
 func (r replica) String() string { return fmt.Sprintf("%s, shard %d", r.node.Name, r.shard) }
 
 // shard returns the nodes whose replicas vote in the shard.
-func (w *Simulation) shard(shard int) (list []*Node) {
-	for _, id := range w.monitor.tap.Voters(uint32(shard)) {
+func (w *Simulation) shard(shard int) []*Node { return w.nodesOf(w.monitor.tap.Voters(uint32(shard))) }
+
+// nodesOf returns the nodes of the replicas with these ids.
+func (w *Simulation) nodesOf(ids []string) (list []*Node) {
+	for _, id := range ids {
 		if n := w.node(tap.NodeOf(id)); n != nil {
 			list = append(list, n)
 		}
@@ -69,11 +72,11 @@ func (n *Node) shards() (list []int) {
 
 // hasMajority reports whether the nodes in the set with a good disk are a majority of each shard.
 func (w *Simulation) hasMajority(set map[*Node]bool) bool {
-	return !slices.ContainsFunc(w.shardNumbers(), func(shard int) bool { return !w.hasMajorityOf(shard, set) })
+	return !slices.ContainsFunc(w.shardNumbers(), func(shard int) bool { return !isMajority(set, w.shard(shard)) })
 }
 
-func (w *Simulation) hasMajorityOf(shard int, set map[*Node]bool) bool {
-	good, all := 0, w.shard(shard)
+func isMajority(set map[*Node]bool, all []*Node) bool {
+	good := 0
 	for _, n := range all {
 		if set[n] && !n.hasLostDisk() {
 			good++

@@ -17,6 +17,7 @@ const configurationEntry = 5
 type configuration struct {
 	index, term uint64 // of its entry
 	voters      []string
+	learners    []string
 }
 
 func (c *configuration) quorum() int { return len(c.voters)/2 + 1 }
@@ -47,6 +48,8 @@ func (s *shard) recordConfiguration(e *logEntry) {
 	for _, server := range decoded.Servers {
 		if server.Suffrage == 0 {
 			c.voters = append(c.voters, server.ID)
+		} else {
+			c.learners = append(c.learners, server.ID)
 		}
 	}
 	if !slices.Equal(c.voters, s.configurations[0].voters) || len(s.configurations) > 1 {
@@ -100,6 +103,23 @@ func (s *shard) votesSince(name string) uint64 {
 
 // Voters lists the replicas that vote in a shard, by the newest committed configuration.
 func (t *Tap) Voters(shard uint32) []string { return t.shard(shard).committedConfiguration().voters }
+
+// PossibleVoters lists the sets of voters that a replica of a shard may go by: the committed one,
+// later ones, and each of these with one of its learners, whose vote a leader may not have sent yet.
+func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
+	s := t.shard(shard)
+	committed := s.committedConfiguration()
+	for _, c := range s.configurations {
+		if c.index < committed.index {
+			continue
+		}
+		sets = append(sets, c.voters)
+		for _, learner := range c.learners {
+			sets = append(sets, append(slices.Clone(c.voters), learner))
+		}
+	}
+	return sets
+}
 
 // hasElected reports whether the votes for a candidate are a majority. It is not known which
 // configuration the candidate had, so each one counts.

@@ -46,7 +46,16 @@ func TestVotersChangeWithTheLog(t *testing.T) {
 	if got := s.tap.Voters(0); len(got) != 3 {
 		t.Errorf("before the change is committed, the voters are %v", got)
 	}
+	isPossible := func(voters ...string) bool {
+		return slices.ContainsFunc(s.tap.PossibleVoters(0), func(set []string) bool { return slices.Equal(set, voters) })
+	}
+	if !isPossible("a", "b", "c") || !isPossible("a", "b", "c", "a~1", "d") || !isPossible("a", "b", "c", "a~1", "d", "learner") {
+		t.Errorf("before the change is committed, the possible voters are %v", s.tap.PossibleVoters(0))
+	}
 	s.committed[5] = committedEntry{2, 2}
+	if isPossible("a", "b", "c") {
+		t.Error("the voters from before a committed change are still possible")
+	}
 	if got := s.tap.Voters(0); !slices.Equal(got, []string{"a", "b", "c", "a~1", "d"}) {
 		t.Errorf("the voters are %v", got)
 	}
