@@ -94,7 +94,7 @@ func (o *options) scenarios() []scenario {
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
 		{"batch", inShortRounds, slices.Concat(
 			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log", "store", "tree"))},
-		o.shardScenario(64), o.shardScenario(256),
+		o.shardScenario(64), o.shardScenario(256), o.manyShardsScenario(),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum", "bare"), reads.while(writersSaturate).on("kvorum", "etcd", "bare"))},
 		{"maintenance", inLongRounds, slices.Concat(large.as("snapshot").while(snapshotIsWritten).on("kvorum"),
@@ -114,6 +114,14 @@ func (o *options) shardScenario(clients int) scenario {
 	return scenario{fmt.Sprint("shards-", clients), inShortRounds,
 		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"),
 			one.on("tree"), three.on("store", "tree"), forwarded.on("store"))}
+}
+
+func (o *options) manyShardsScenario() scenario {
+	one := o.side(load.Put, 1024)
+	many := one.as("12-shards")
+	many.shards = 12
+	return scenario{"shards-many", inShortRounds, slices.Concat(one.on("kvorum"), many.on("kvorum"),
+		one.atAnyNode().as("forwarded").on("kvorum"), many.atAnyNode().as("12-shards-forwarded").on("kvorum"))}
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all

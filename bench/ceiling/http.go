@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -22,7 +23,11 @@ func serveMap(address string) error {
 	router.HandleFunc("/v1/kv/{key}", s.get).Methods(http.MethodGet)
 	router.HandleFunc("/v1/kv/{key}", s.put).Methods(http.MethodPut)
 	router.HandleFunc("/v1/batch", s.fill).Methods(http.MethodPost)
-	return http.ListenAndServe(address, router)
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	return serveIgnoringResets(listener, router)
 }
 
 func (s *mapServer) get(w http.ResponseWriter, r *http.Request) {

@@ -50,6 +50,7 @@ func speedRows() []row {
 			row{title, scenario, "", Rate, httpLog, goal{}},
 			row{title, scenario, "", Rate, tree, goal{}},
 			row{title + ": p99", scenario, "", P99, etcd, atMost(0.5)},
+			row{title + ": p99", scenario, "", P99, tree, goal{}},
 			row{title + ": servers' CPU for one", scenario, "", ServerCPU, etcd, atMost(0.4)})
 	}
 	for _, n := range []string{"64", "256"} {
@@ -77,6 +78,14 @@ func shardRows(clients string, share float64) []row {
 		{title + "the leader", scenario, "-3-shards", Rate, reference{"kvorum", "1 shard"}, atLeast(share)},
 		{title + "the leader", scenario, "-3-shards", Rate, reference{"log-3-shards", "3 bare logs"}, goal{}},
 		{title + "any node", scenario, "-forwarded", Rate, reference{"kvorum-3-shards", "direct"}, atLeast(0.8)},
+	}
+}
+
+func manyShardsRows() []row {
+	const title = "12 shards, 1,024 clients: put to "
+	return []row{
+		{title + "the leader", "shards-many", "-12-shards", Rate, reference{"kvorum", "1 shard"}, atLeast(0.8)},
+		{title + "any node", "shards-many", "-12-shards-forwarded", Rate, reference{"kvorum-forwarded", "1 shard"}, atLeast(0.8)},
 	}
 }
 
@@ -128,7 +137,7 @@ func keyRows() (rows []row) {
 // rows returns those for which kvorum was measured, unless they only compare it with a bare server
 // that was not.
 func (r *Results) rows() []row {
-	all := slices.Concat(speedRows(), shardRows("64", 0.7), shardRows("256", 0.9), r.sizeRows(), keyRows())
+	all := slices.Concat(speedRows(), shardRows("64", 0.7), shardRows("256", 0.9), manyShardsRows(), r.sizeRows(), keyRows())
 	return slices.DeleteFunc(all, func(w row) bool {
 		saysNothing := w.goal.bound == 0 && w.against != etcd && len(r.find(w.scenario, w.against.side).Rounds) == 0
 		return saysNothing || len(r.column(w, "kvorum").values(w.metric)) == 0
