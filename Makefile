@@ -87,7 +87,7 @@ jepsen: ## break real processes and judge what clients saw: make jepsen TIME=2m 
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	bin/jepsen-lite run --time $(TIME) --seed $(SEED) $(JEPSEN)
 
-# A million keys of 100 bytes in each of three shards, three times in memory: some 3 GB for each cluster.
+# A million keys of 100 bytes in each of three or six shards, three times in memory: up to 8 GB.
 grow: ## what clients notice while a cluster grows, shrinks, heals and restarts, in 10 runs with 1,000,000 keys in a shard (hours); GROW= for flags
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --kvorum bin/kvorum --keys 1000000 --clients 64 --many-clients 1024 --baseline 20s --runs 10 $(GROW)

@@ -18,7 +18,7 @@ import (
 
 type growCmd struct {
 	Only        []string      `placeholder:"NAME" help:"Measure only these, comma separated, such as split,nodes. Default: all."`
-	Keys        int           `default:"10000" help:"Keys in each of the first three shards, of 100 bytes each (default ${default})."`
+	Keys        int           `default:"10000" help:"Keys in each shard at the beginning, of 100 bytes each (default ${default})."`
 	Clients     int           `default:"16" help:"Clients that write and read without pause during a change (default ${default})."`
 	ManyClients int           `default:"1024" help:"Clients that only put, where 12 shards are compared with one (default ${default})."`
 	Baseline    time.Duration `default:"4s" help:"How long clients work before and after a change, for comparison, and how long a cluster is watched where nothing changes (default ${default})."`

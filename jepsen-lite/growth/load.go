@@ -151,7 +151,7 @@ func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Op
 	report := lin.Check(ctx, operations, lin.Options{Timeout: checkTimeout})
 	wrong = newWrongKeys()
 	wrong.addWrongKeys(report)
-	lost, err := l.run.countLost(ctx, c.Nodes[0])
+	lost, err := l.run.countLost(ctx, c)
 	if lost > 0 {
 		wrong.Value += float64(lost)
 		wrong.Note = fmt.Sprintf("%d of the keys stored before are lost or changed", lost)

@@ -30,9 +30,12 @@ func storedKey(number int) string {
 
 func storedValue(key string) string { return key + strings.Repeat("v", valueBytes-len(key)) }
 
+// storedKeys is the number of keys that give each of the first shards of a cluster Keys keys.
+func (r *run) storedKeys(c *cluster.Cluster) int { return r.Keys * int(c.Shards()) }
+
 // store stores Keys keys for each of the first shards.
 func (r *run) store(ctx context.Context, c *cluster.Cluster) error {
-	all := r.Keys * firstShards
+	all := r.storedKeys(c)
 	r.Say("storing %d keys", all)
 	var next atomic.Int64
 	var storing sync.WaitGroup
@@ -73,13 +76,13 @@ func storeBatches(ctx context.Context, endpoints []string, next *atomic.Int64, a
 }
 
 // countLost lists all stored keys and returns how many are missing or have another value.
-func (r *run) countLost(ctx context.Context, n *cluster.Node) (lost int, err error) {
-	kv, err := client.New(client.Config{Endpoints: []string{n.URL()}, Timeout: startTimeout})
+func (r *run) countLost(ctx context.Context, c *cluster.Cluster) (lost int, err error) {
+	kv, err := client.New(client.Config{Endpoints: []string{c.Nodes[0].URL()}, Timeout: startTimeout})
 	if err != nil {
 		return 0, err
 	}
 	defer kv.Close()
-	number, all := 0, r.Keys*firstShards
+	number, all := 0, r.storedKeys(c)
 	for item, err := range kv.List(ctx, client.ListOptions{Prefix: storedPrefix}) {
 		if err != nil {
 			return lost, err
