@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -63,16 +64,28 @@ func storeBatches(ctx context.Context, endpoints []string, next *atomic.Int64, a
 			key := storedKey(number)
 			batch = append(batch, wire.BatchOperation{Op: "put", Key: []byte(key), Value: []byte(storedValue(key))})
 		}
-		results, err := kv.Batch(ctx, batch)
-		if err != nil {
+		if err := storeBatch(ctx, kv, batch); err != nil {
 			return err
 		}
-		for _, result := range results {
-			if result.Outcome != wire.Applied {
-				return fmt.Errorf("a key could not be stored: %+v", result.Problem)
-			}
-		}
 	}
+}
+
+// storeBatch repeats a batch whose outcome is unknown: each key has only one value, and a busy
+// machine may cost a leader its role.
+func storeBatch(ctx context.Context, kv *client.Client, batch []wire.BatchOperation) (err error) {
+	const attempts = 3
+	for range attempts {
+		var results []wire.BatchResult
+		if results, err = kv.Batch(ctx, batch); err != nil {
+			continue
+		}
+		failed := slices.IndexFunc(results, func(r wire.BatchResult) bool { return r.Outcome != wire.Applied })
+		if failed < 0 {
+			return nil
+		}
+		err = fmt.Errorf("a key could not be stored: %+v", results[failed].Problem)
+	}
+	return err
 }
 
 // countLost lists all stored keys and returns how many are missing or have another value.
