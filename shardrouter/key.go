@@ -77,7 +77,7 @@ type keyRequest struct {
 // run has a shard carry out the request.
 func (k *keyRequest) run(shard uint32) error {
 	r, local := k.router, k.router.local(shard)
-	readsHere := k.req.Operation.Reads() && local != nil
+	readsHere := k.req.Operation.Reads() && local != nil && local.Controller().HasCaughtUp()
 	if readsHere { // most reads end here, so this path makes no context and no waiter
 		if err := k.answerLocally(k.http.Context(), local); err == nil || !canRetryRead(err) {
 			return err

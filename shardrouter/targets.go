@@ -21,6 +21,7 @@ func (r *Router) targetFor(shard uint32, m wire.Member) target {
 	to := target{shard: shard, node: m.ID, address: m.PeerAddress}
 	if m.ID == r.cfg.Self.Node {
 		to.local = r.local(shard)
+		to.isStarting = to.local != nil && !to.local.Controller().HasCaughtUp()
 	}
 	return to
 }
@@ -43,8 +44,9 @@ func (r *Router) targetOf(shard uint32, node string) (target, bool) {
 
 // readOrder is the order in which a shard's replicas are asked for a read: the local one, which
 // needs no hop; the leader, which needs no second hop; the others; and last those that did not
-// answer lately. With spread, which is for reads that need no leader, the local one is always the
-// first, and each read goes on with another replica.
+// answer lately, and a local one that is starting: it may need seconds to apply its log. With
+// spread, which is for reads that need no leader, the local one is always the first, and each read
+// goes on with another replica.
 func (r *Router) readOrder(shard uint32, spread bool) []target {
 	leader := r.localLeader(shard)
 	if leader == "" {
@@ -61,9 +63,9 @@ func (r *Router) ordered(targets []target, leader string, spread bool) []target 
 	ordered := make([]target, 0, len(targets))
 	rank := func(t target) int {
 		switch {
-		case t.local != nil && (spread || !r.unresponsive.has(t.node)):
+		case t.local != nil && (spread || !t.isStarting && !r.unresponsive.has(t.node)):
 			return 0
-		case r.unresponsive.has(t.node):
+		case t.isStarting || r.unresponsive.has(t.node):
 			return 3
 		case t.node == leader && !spread:
 			return 1

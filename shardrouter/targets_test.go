@@ -30,3 +30,16 @@ func TestLocalReplicaThatLagsIsAskedLast(t *testing.T) {
 		t.Errorf("asked %v, want %v", asked, want)
 	}
 }
+
+func TestLocalReplicaThatStartsIsAskedLast(t *testing.T) {
+	var r Router
+	r.unresponsive.init()
+	replicas := []target{{node: "self", local: new(replica.Replica), isStarting: true}, {node: "follower"}, {node: "leader"}}
+	var order []string
+	for _, to := range r.ordered(replicas, "leader", false) {
+		order = append(order, to.node)
+	}
+	if want := []string{"leader", "follower", "self"}; !slices.Equal(order, want) {
+		t.Errorf("order %v, want %v", order, want)
+	}
+}

@@ -24,11 +24,12 @@ import (
 
 // target is a replica to send requests to.
 type target struct {
-	shard   uint32
-	node    string           // "" for a seed: whoever is there
-	address string           // peer address
-	local   *replica.Replica // if it is in this process
-	isNode  bool             // the node itself is meant, not its replica of the shard
+	shard      uint32
+	node       string           // "" for a seed: whoever is there
+	address    string           // peer address
+	local      *replica.Replica // if it is in this process
+	isNode     bool             // the node itself is meant, not its replica of the shard
+	isStarting bool             // local has not caught up since its start
 }
 
 // Bounds of the connections to one node, in each pool. Beyond them requests wait, unsent.
