@@ -67,11 +67,15 @@ func build(ctx context.Context, module, name string, args ...string) (string, er
 
 // start runs a new, empty cluster for a side.
 func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Cluster, error) {
+	var flags []string
+	if d.maxRequests > 0 {
+		flags = append(flags, fmt.Sprint("--max-requests=", d.maxRequests))
+	}
 	systems := map[string]cluster.System{
-		"kvorum":   cluster.Kvorum(o.kvorum, d.shards, strings.Fields(o.kvorumFlags)),
+		"kvorum":   cluster.Kvorum(o.kvorum, d.shards, append(strings.Fields(o.kvorumFlags), flags...)),
 		"secure":   cluster.SecureKvorum(o.kvorum, strings.Fields(o.kvorumFlags)),
 		"wal":      cluster.Kvorum(o.kvorum, d.shards, append(strings.Fields(o.kvorumFlags), "--log-store=wal")),
-		"baseline": cluster.Kvorum(o.baseline, d.shards, nil),
+		"baseline": cluster.Kvorum(o.baseline, d.shards, flags),
 		"etcd":     cluster.Etcd(o.etcd, o.etcdConnections),
 		"redis":    cluster.Redis(o.redis),
 		"bare":     cluster.BareHTTP(o.ceiling),

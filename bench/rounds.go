@@ -29,6 +29,12 @@ func inLongRounds(ctx context.Context, o *options, s scenario) ([]report.Series,
 	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 3 * o.duration, window: 4 * o.duration, reconnect: true})
 }
 
+// inRoundsWithRetries lets each client that was refused at first come back before it measures.
+// kvorum may ask a client to wait for 8 s.
+func inRoundsWithRetries(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
+	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 12 * o.duration, window: 8 * o.duration, reconnect: true})
+}
+
 // inTurn starts the clusters of all sides, and puts load on one at a time.
 func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Series, error) {
 	runners, closeAll, err := o.startRunners(ctx, s)

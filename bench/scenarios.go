@@ -26,6 +26,7 @@ type scenario struct {
 type setup struct {
 	system                   string
 	shards, keys, valueBytes int
+	maxRequests              int // of each node of kvorum; 0: its default
 }
 
 // side is one load on one system.
@@ -99,7 +100,7 @@ func (o *options) scenarios() []scenario {
 			reads.as("calm").on("etcd", "kvorum", "bare"), reads.while(writersSaturate).on("kvorum", "etcd", "bare"))},
 		{"maintenance", inLongRounds, slices.Concat(large.as("snapshot").while(snapshotIsWritten).on("kvorum"),
 			large.as("calm").on("kvorum"), large.as("catch-up").while(followerCatchesUp).on("kvorum"))},
-		o.overloadScenario(),
+		o.overloadScenario(), o.refusalScenario(),
 		{"memory", oneByOne(measureMemory), large.on("etcd", "kvorum", "wal", "redis")},
 		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(1).on("kvorum", "secure", "bare")},
 		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
@@ -133,6 +134,15 @@ func (o *options) overloadScenario() scenario {
 	}
 	many := o.side(load.Put, o.sizes.ManyClients).atAnyNode()
 	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd", "store", "tree"))}
+}
+
+// refusalScenario is overloadScenario with nodes that take half of the clients at a time.
+func (o *options) refusalScenario() scenario {
+	many := o.side(load.Put, o.sizes.ManyClients).atAnyNode()
+	many.maxRequests = o.sizes.ManyClients / 6
+	few := many.as("peak")
+	few.clients /= 3
+	return scenario{"refusals", inRoundsWithRetries, slices.Concat(few.on("kvorum"), many.on("kvorum"))}
 }
 
 func (o *options) keyScenario(exponent int) scenario {

@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"net/http"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kvorum/kvorum/wire"
 )
@@ -12,6 +14,11 @@ import (
 type Limiter struct {
 	maxRequests atomic.Int64
 	requests    atomic.Int64
+	refusals    struct {
+		sync.Mutex
+		since time.Time // of the second that count is for
+		count int
+	}
 }
 
 // NewLimiter allows this number of requests in flight.
@@ -29,9 +36,30 @@ func (l *Limiter) SetLimit(requests int64) { l.maxRequests.Store(requests) }
 func (l *Limiter) Enter() error {
 	if limit := l.maxRequests.Load(); l.requests.Add(1) > limit {
 		l.requests.Add(-1)
-		return wire.Errorf(wire.CodeOverloaded, "%d requests are in flight, the limit of this node: try again later", limit)
+		refusal := wire.Errorf(wire.CodeOverloaded, "%d requests are in flight, the limit of this node: try again later", limit)
+		refusal.RetryAfter = l.nextRetryAfter()
+		return refusal
 	}
 	return nil
+}
+
+// A refusal takes almost as much processor time as a put. So the clients that are refused within
+// one second are told to come back in groups, one second after the other.
+const (
+	refusalsPerGroup  = 100
+	longestRetryAfter = 8 // seconds
+)
+
+// nextRetryAfter counts a refusal, and returns how many seconds its client should wait.
+func (l *Limiter) nextRetryAfter() int {
+	l.refusals.Lock()
+	defer l.refusals.Unlock()
+	if time.Since(l.refusals.since) >= time.Second {
+		l.refusals.since, l.refusals.count = time.Now(), 0
+	}
+	group := l.refusals.count / refusalsPerGroup
+	l.refusals.count++
+	return 1 + group%longestRetryAfter
 }
 
 // Leave ends a request that Enter has counted.

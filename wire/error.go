@@ -13,6 +13,8 @@ type Error struct {
 	Leader string // on CodeMisdirected: the node taken for the leader, "" if none is known
 	// MovedTo, on CodeSlotMoved, is the shard that has the key's slot now.
 	MovedTo uint32
+	// RetryAfter is how many seconds the client should wait, if more than its code says.
+	RetryAfter int
 }
 
 // Errorf makes the error that answers a request with code. The detail says what to do.
@@ -48,6 +50,6 @@ func (e *Error) Outcome() Outcome { return Codes[e.Code].Outcome }
 // Problem is the body of the reply that carries the error.
 func (e *Error) Problem() *Problem {
 	problem := NewProblem(e.Code, e.Detail)
-	problem.MovedTo = e.MovedTo
+	problem.MovedTo, problem.RetryAfter = e.MovedTo, e.RetryAfter
 	return &problem
 }

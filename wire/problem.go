@@ -134,6 +134,8 @@ type Problem struct {
 	Request  string `json:"request_id,omitempty"`
 	// between nodes, on slot-moved: the shard that has the key now
 	MovedTo uint32 `json:"moved_to,omitempty"`
+	// RetryAfter is Error.RetryAfter. It is sent as a header only.
+	RetryAfter int `json:"-"`
 }
 
 // NewProblem fills a Problem from the table.
@@ -157,7 +159,7 @@ func (p Problem) Write(w http.ResponseWriter) {
 	if p.Code == CodeUnauthorized && h["Www-Authenticate"] == nil {
 		h["Www-Authenticate"] = []string{BearerChallenge, `Basic realm="kvorum", charset="UTF-8"`}
 	}
-	if s := Codes[p.Code].RetryAfter; s > 0 {
+	if s := max(Codes[p.Code].RetryAfter, p.RetryAfter); s > 0 {
 		h.Set("Retry-After", strconv.Itoa(s))
 	}
 	p.Request = h.Get(HeaderRequestID)

@@ -38,22 +38,24 @@ func Kvorum(program string, shards int, flags []string) System {
 }
 
 // kvorumLeaders returns the leader of each slot, once each shard has three voters and no node leads
-// two shards. Until then the cluster would still change by itself.
+// more than its share. Until then the cluster would still change by itself.
 func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error) {
 	status, err := c.admins[0].ClusterStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
-	byShard, leads := map[uint32]string{}, map[string]bool{}
+	byShard, leads := map[uint32]string{}, map[string]int{}
+	share := (len(status.Shards) + replicas - 1) / replicas
 	for _, shard := range status.Shards {
 		i := slices.IndexFunc(shard.Replicas, func(r wire.ReplicaStatus) bool {
 			return r.Status != nil && r.Status.Role == "leader" && len(r.Status.Configuration.Voters) == replicas
 		})
-		if i < 0 || leads[shard.Replicas[i].APIAddress] {
-			return nil, fmt.Errorf("shard %d has no leader of its own with %d voters", shard.Shard, replicas)
+		if i < 0 || leads[shard.Replicas[i].APIAddress] == share {
+			return nil, fmt.Errorf("shard %d has no leader with %d voters, or its node leads too many", shard.Shard, replicas)
 		}
 		address := shard.Replicas[i].APIAddress
-		byShard[shard.Shard], leads[address] = address, true
+		byShard[shard.Shard] = address
+		leads[address]++
 	}
 	for _, shard := range status.Table.Slots {
 		bySlot = append(bySlot, byShard[shard])

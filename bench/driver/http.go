@@ -10,6 +10,7 @@ import (
 	"net/http/httputil"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/kvorum/kvorum/bench/load"
 )
@@ -84,13 +85,14 @@ func (c *httpClient) send(ctx context.Context, key, body []byte) error {
 	case c.reply.status == http.StatusNotFound:
 		return fmt.Errorf("%w: %s is absent", load.ErrWrong, key)
 	case c.reply.notApplied && bytes.Contains(c.reply.body, []byte(`"overloaded"`)):
-		return load.ErrRefused
+		return load.RetryAfter(time.Duration(c.reply.retryAfter) * time.Second)
 	}
 	return fmt.Errorf("%.300s: status %d", c.reply.body, c.reply.status)
 }
 
 type httpReply struct {
 	status, length      int
+	retryAfter          int // seconds
 	applied, notApplied bool
 	chunked, closes     bool
 	body                []byte
@@ -143,6 +145,8 @@ func (r *httpReply) readHeaders(from *bufio.Reader) error {
 			if r.length, err = strconv.Atoi(string(value)); err != nil || r.length < 0 {
 				return fmt.Errorf("%w: header %q", load.ErrWrong, line)
 			}
+		case "Retry-After":
+			r.retryAfter, _ = strconv.Atoi(string(value)) // 0: as if it were absent
 		case "Transfer-Encoding":
 			r.chunked = true
 		case "Connection":

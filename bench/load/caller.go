@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -16,6 +17,12 @@ var (
 	// ErrRefused marks a request that an overloaded system has certainly not executed.
 	ErrRefused = errors.New("refused")
 )
+
+// RetryAfter is ErrRefused, with the time for which the system asks its client to wait.
+type RetryAfter time.Duration
+
+func (RetryAfter) Error() string { return ErrRefused.Error() }
+func (RetryAfter) Unwrap() error { return ErrRefused }
 
 // Pair is a key with its value.
 type Pair struct{ Key, Value []byte }

@@ -18,7 +18,7 @@ import (
 const (
 	// Patience is how long a client waits for a reply at least.
 	Patience = 20 * time.Second
-	// A refused client waits as long as Retry-After asks it to.
+	// A refused client waits as long as RetryAfter asks it to, and at least this.
 	pauseAfterRefusal = time.Second
 	pauseAfterError   = 100 * time.Millisecond
 	readBackCallers   = 16
@@ -138,7 +138,8 @@ func (r *run) repeat(ctx context.Context, c *caller) {
 			if phase != warmingUp {
 				own.Refusals = append(own.Refusals, took)
 			}
-			r.pause(pauseAfterRefusal)
+			asked, _ := errors.AsType[RetryAfter](err)
+			r.pause(max(time.Duration(asked), pauseAfterRefusal))
 		case err != nil:
 			r.count(err)
 			r.pause(pauseAfterError)

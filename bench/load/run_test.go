@@ -76,8 +76,9 @@ func TestOnlySuccessWithinTheWindowCounts(t *testing.T) {
 		"gets":    {fake{}, Get, 200, 0, 0},
 		"batches": {fake{}, Batch, 200 * 128, 0, 0},
 		// The pause after a failure takes as long as 10 or 100 requests.
-		"an error":  {atTenth(func() error { return errors.New("key 7: lost") }), Put, 200 - 1 - 10, 1, 0},
-		"a refusal": {atTenth(func() error { return ErrRefused }), Get, 200 - 1 - 100, 0, 1},
+		"an error":              {atTenth(func() error { return errors.New("key 7: lost") }), Put, 200 - 1 - 10, 1, 0},
+		"a refusal":             {atTenth(func() error { return ErrRefused }), Get, 200 - 1 - 100, 0, 1},
+		"a refusal with a time": {atTenth(func() error { return RetryAfter(1500 * time.Millisecond) }), Get, 200 - 1 - 150, 0, 1},
 	} {
 		r, err := runOn(t, c.system, c.operation)
 		if err != nil || r.Elapsed != 2*time.Second || r.Operations != c.operations || r.Errors["lost"] != c.errors || len(r.Refusals) != c.refusals {

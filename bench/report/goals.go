@@ -91,7 +91,8 @@ func manyShardsRows() []row {
 
 func (r *Results) sizeRows() []row {
 	keys, clients := whole(r.Sizes.ManyKeys)+" keys: ", whole(r.Sizes.ManyClients)+" clients: "
-	without := reference{"kvorum-calm", "without"}
+	without, peak := reference{"kvorum-calm", "without"}, reference{"kvorum-peak", "peak"}
+	limited := "the same with --max-requests " + whole(r.Sizes.ManyClients/6) + ": "
 	return []row{
 		{keys + "resident after loading", "memory", "", Resident, reference{"redis", "Redis"}, limit(300)},
 		{"the same without mapped files", "memory", "", Anonymous, etcd, goal{}},
@@ -106,6 +107,9 @@ func (r *Results) sizeRows() []row {
 		{clients + "until all are connected and answered", "overload", "", Connecting, etcd, goal{}},
 		{clients + "until all are connected and answered", "overload", "", Connecting, tree, goal{}},
 		{clients + "resident", "overload", "", Resident, etcd, goal{}},
+		{limited + "put", "refusals", "", Rate, peak, atLeast(0.8)},
+		{limited + "p99", "refusals", "", P99, peak, limit(1000)},
+		{limited + "p99 of refusals", "refusals", "", RefusalP99, peak, limit(1000)},
 		{"p99 of gets while puts saturate", "reads-beside-writes", "", P99, without, atMost(1.5)},
 		{"p99 of puts while a snapshot is written", "maintenance", "-snapshot", P99, without, atMost(2)},
 		{"p99 of puts while a follower catches up", "maintenance", "-catch-up", P99, without, atMost(2)},
@@ -148,14 +152,14 @@ func (r *Results) column(w row, system string) Series { return r.find(w.scenario
 
 // spoiled says that requests failed. Only under overload is a refusal a proper answer.
 func (s Series) spoiled() bool {
-	return len(s.errors()) > 0 || (s.Scenario != "overload" && sum(s.values(Refused)) > 0)
+	return len(s.errors()) > 0 || (s.Scenario != "overload" && s.Scenario != "refusals" && sum(s.values(Refused)) > 0)
 }
 
 func (r *Results) hasFullSize(scenario string) bool {
 	switch full := FullSizes(); scenario {
 	case "memory", "maintenance":
 		return r.Sizes.ManyKeys >= full.ManyKeys
-	case "overload":
+	case "overload", "refusals":
 		return r.Sizes.ManyClients >= full.ManyClients
 	case "idle":
 		return r.Sizes.IdleConnections >= full.IdleConnections
