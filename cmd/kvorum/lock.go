@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,6 +35,8 @@ func (*lockCmd) Help() string {
 be reached, the command gets SIGTERM and soon after SIGKILL, and the exit code is 1. KVORUM_LOCK_TOKEN is a number that
 is higher than those of all earlier holders. KVORUM_LOCK_CONDITION is a comparison for transactions
 ('kvorum txn') that holds as long as this command has the lock.
+
+On Linux, and not in a terminal, the lock is held until the child processes of the command have ended, too.
 
     kvorum lock backup -- tar -cf /backup/home.tar /home
     kvorum lock backup --wait 0s -- tar -cf /backup/home.tar /home`
@@ -78,8 +81,7 @@ func (c *lockCmd) acquire(ctx context.Context, kv *client.Client) (*lock.Lock, e
 
 var errLockLost = errors.New("the lock was lost, so the command was ended")
 
-// execute runs the command until it ends. It passes signals on, and ends the command if the lock is
-// lost.
+// execute starts the command, and returns when the lock is no longer needed.
 func (c *lockCmd) execute(p *program, held *lock.Lock) error {
 	signals := make(chan os.Signal, 16)
 	terminal := isTerminal(p.stdin) || onTerminal([]io.Writer{p.stdout, p.stderr})
@@ -104,32 +106,50 @@ func (c *lockCmd) execute(p *program, held *lock.Lock) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+	return c.supervise(cmd, signals, held.Lost())
+}
+
+// groupInterval is the time between two checks for child processes that have outlived the command.
+// The system reports only the end of the command itself.
+const groupInterval = 50 * time.Millisecond
+
+// supervise returns when the command and all processes in its group have ended. It passes signals
+// on, and ends these processes if the lock is lost.
+func (c *lockCmd) supervise(cmd *exec.Cmd, signals <-chan os.Signal, lost <-chan struct{}) error {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	lost, result := held.Lost(), error(nil)
-	var kill <-chan time.Time
-	for {
+	var result error
+	var kill, check <-chan time.Time
+	for running, killed := true, false; running || !killed && groupRuns(cmd); {
+		if !running {
+			check = time.After(groupInterval)
+		}
 		select {
 		case err := <-ended:
-			if result == nil {
-				return commandResult(err)
-			}
-			if kill != nil && signalGroup(cmd, 0) { // its children have the rest of the time
-				<-kill
-				signalGroup(cmd, syscall.SIGKILL)
-			}
-			return result
+			running, result = false, cmp.Or(result, commandResult(err))
+		case <-check:
 		case received := <-signals:
-			_ = cmd.Process.Signal(received) // an error: it has just ended
+			if running && !asksToEnd(received) {
+				_ = cmd.Process.Signal(received) // an error: it has just ended
+			} else {
+				signalGroup(cmd, received.(syscall.Signal))
+			}
 		case <-lost:
 			lost, result = nil, errLockLost
 			signalGroup(cmd, syscall.SIGTERM)
 			kill = time.After(c.TTL / 20) // another one can have the lock after a tenth of the TTL
 		case <-kill:
-			kill = nil
+			killed = true
 			signalGroup(cmd, syscall.SIGKILL)
 		}
 	}
+	return result
+}
+
+// asksToEnd reports whether a signal is meant for child processes, too. Others, such as SIGHUP,
+// often tell the command to reload something, and would end children that do not expect them.
+func asksToEnd(s os.Signal) bool {
+	return s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGQUIT
 }
 
 // commandResult makes this program end like the command: with 128 and the signal that ended it, as

@@ -2,6 +2,8 @@ package main
 
 import (
 	"bufio"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/testcluster"
 )
 
@@ -107,4 +110,90 @@ func TestLockPassesSignals(t *testing.T) {
 			t.Errorf("%s: exit code %d", passed, code)
 		}
 	}
+}
+
+// supervised is a shell script in a group of its own, as 'kvorum lock' runs it.
+type supervised struct {
+	cmd     *exec.Cmd
+	signals chan os.Signal
+	lost    chan struct{}
+	result  chan error
+	in, out *os.File // all processes of the script have the other ends
+}
+
+// superviseScript returns when the script has printed a line.
+func superviseScript(t *testing.T, script string) *supervised {
+	t.Helper()
+	s := &supervised{cmd: exec.Command("sh", "-c", script), signals: make(chan os.Signal, 1), lost: make(chan struct{}), result: make(chan error, 1)}
+	stdin, in, err1 := os.Pipe()
+	out, stdout, err2 := os.Pipe()
+	s.in, s.out, s.cmd.Stdin, s.cmd.Stdout = in, out, stdin, stdout
+	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := errors.Join(err1, err2, s.cmd.Start(), stdin.Close(), stdout.Close()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { in.Close(); out.Close() })
+	go func() { s.result <- (&lockCmd{TTL: time.Second}).supervise(s.cmd, s.signals, s.lost) }()
+	_ = out.SetReadDeadline(time.Now().Add(10 * time.Second))
+	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// wantEnd waits until all processes have ended, and checks the result.
+func (s *supervised) wantEnd(t *testing.T, want error) {
+	t.Helper()
+	if _, err := io.ReadAll(s.out); err != nil {
+		t.Fatalf("a child process still runs: %v", err)
+	}
+	select {
+	case got := <-s.result:
+		if !errors.Is(got, want) {
+			t.Errorf("the result is %v, want %v", got, want)
+		}
+	case <-time.After(10 * time.Second):
+		t.Error("the lock is held although all processes have ended")
+	}
+}
+
+func TestLockEndsChildProcesses(t *testing.T) {
+	s := superviseScript(t, `sh -c 'echo ready; read line'; echo done`)
+	s.signals <- syscall.SIGTERM
+	s.wantEnd(t, cli.ExitError{Code: 128 + int(syscall.SIGTERM)})
+}
+
+func TestLockIsHeldForBackgroundJobs(t *testing.T) {
+	// The job prints its line when the command is gone.
+	const script = `exec 3<&0; (trap '' TERM; while kill -0 $$; do sleep 0.01; done; echo alone; read line <&3) & exit 7`
+	for name, test := range map[string]struct {
+		end  func(*supervised)
+		want error
+	}{
+		"the job ends":     {func(s *supervised) { s.in.Close() }, cli.ExitError{Code: 7}},
+		"a signal":         {func(s *supervised) { s.signals <- syscall.SIGUSR1 }, cli.ExitError{Code: 7}},
+		"the lock is lost": {func(s *supervised) { close(s.lost) }, errLockLost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := superviseScript(t, script)
+			if len(s.result) > 0 {
+				t.Fatal("the lock is released while a job runs")
+			}
+			test.end(s)
+			s.wantEnd(t, test.want)
+		})
+	}
+}
+
+// TestLockIsNotHeldForZombies: this test is the parent that does not remove one.
+func TestLockIsNotHeldForZombies(t *testing.T) {
+	s := superviseScript(t, "echo ready; read line; true")
+	zombie := exec.Command("true")
+	zombie.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: s.cmd.Process.Pid}
+	if err := zombie.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = zombie.Wait() }()
+	s.in.Close()
+	s.wantEnd(t, nil)
 }

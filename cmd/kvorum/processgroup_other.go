@@ -13,5 +13,8 @@ func killWithParent(*exec.Cmd) {}
 // ownGroup does nothing: signalGroup reaches only the command itself.
 func ownGroup(*exec.Cmd) {}
 
-// signalGroup sends a signal to a command, and reports whether it was there to get it.
-func signalGroup(cmd *exec.Cmd, s syscall.Signal) bool { return cmd.Process.Signal(s) == nil }
+// signalGroup sends a signal to a command. An error is ignored: the command has just ended.
+func signalGroup(cmd *exec.Cmd, s syscall.Signal) { _ = cmd.Process.Signal(s) }
+
+// groupRuns returns false: the command has no group of its own.
+func groupRuns(*exec.Cmd) bool { return false }
