@@ -31,19 +31,32 @@ func NewEventStream(w http.ResponseWriter) *EventStream {
 }
 
 // Event writes one event with data as JSON. id may be "": then the last one stays in force.
+// Large values are encoded piece by piece: otherwise each watcher that does not read holds a copy.
 func (s *EventStream) Event(event, id string, data any) error {
+	if change, ok := data.(wire.KeyEvent); ok && change.IsLarge() {
+		s.begin(event, id)
+		if _, err := change.WriteTo(s.out); err != nil {
+			return err
+		}
+		return s.out.WriteByte('\n')
+	}
 	text, err := json.Marshal(data)
 	if err != nil {
 		return err
 	}
-	_, _ = s.out.WriteString("event: " + event + "\n") // s.out keeps the first error
+	s.begin(event, id)
+	_, _ = s.out.Write(text)
+	_, err = s.out.WriteString("\n\n")
+	return err
+}
+
+// begin writes an event up to its data. s.out keeps the first error.
+func (s *EventStream) begin(event, id string) {
+	_, _ = s.out.WriteString("event: " + event + "\n")
 	if id != "" {
 		_, _ = s.out.WriteString("id: " + id + "\n")
 	}
 	_, _ = s.out.WriteString("data: ")
-	_, _ = s.out.Write(text)
-	_, err = s.out.WriteString("\n\n")
-	return err
 }
 
 // ID tells a new id without an event. It also shows that the connection is alive.

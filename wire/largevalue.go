@@ -27,25 +27,61 @@ func (r BatchResult) WriteTo(out io.Writer) (int64, error) {
 	return writeWithValue(out, r.withoutValue(), r.Value)
 }
 
+// IsLarge reports whether the event should be written with WriteTo.
+func (e KeyEvent) IsLarge() bool {
+	return len(e.Value) >= LargeValue || e.Previous != nil && len(e.Previous.Value) >= LargeValue
+}
+
+// WriteTo is Entry.WriteTo for an event.
+func (e KeyEvent) WriteTo(out io.Writer) (int64, error) {
+	j := entryJSON{Revision: e.Revision, TTL: e.TTL}
+	j.Key, j.KeyBase64 = textOrBase64(e.Key)
+	counted := &countingWriter{out: out}
+	counted.beginObject(j)
+	if e.HasValue {
+		counted.writeValue(e.Value)
+	}
+	if e.Previous != nil {
+		counted.write([]byte(`,"previous":`))
+		counted.beginObject(entryJSON{Revision: e.Previous.Revision})
+		counted.writeValue(e.Previous.Value)
+		counted.write([]byte("}"))
+	}
+	counted.write([]byte("}\n"))
+	return counted.n, counted.err
+}
+
 // writeWithValue writes a line: the fields of an object that has some, and the value behind them.
 func writeWithValue(out io.Writer, fields any, value []byte) (int64, error) {
+	counted := &countingWriter{out: out}
+	counted.beginObject(fields)
+	counted.writeValue(value)
+	counted.write([]byte("}\n"))
+	return counted.n, counted.err
+}
+
+// beginObject writes an object that has some fields, without its closing brace.
+func (c *countingWriter) beginObject(fields any) {
 	start, err := json.Marshal(fields)
 	if err != nil {
-		return 0, err
+		c.err = err
+		return
 	}
-	counted := &countingWriter{out: out}
-	counted.write(start[:len(start)-1])
+	c.write(start[:len(start)-1])
+}
+
+// writeValue adds a value to the fields of an object.
+func (c *countingWriter) writeValue(value []byte) {
 	if utf8.Valid(value) {
-		counted.write([]byte(`,"value":"`))
-		counted.writeText(value)
+		c.write([]byte(`,"value":"`))
+		c.writeText(value)
 	} else {
-		counted.write([]byte(`,"value_base64":"`))
-		encoder := base64.NewEncoder(base64.StdEncoding, counted)
-		_, _ = encoder.Write(value) // counted keeps the error
+		c.write([]byte(`,"value_base64":"`))
+		encoder := base64.NewEncoder(base64.StdEncoding, c)
+		_, _ = encoder.Write(value) // c keeps the error
 		_ = encoder.Close()
 	}
-	counted.write([]byte("\"}\n"))
-	return counted.n, counted.err
+	c.write([]byte(`"`))
 }
 
 // countingWriter keeps the first error and writes nothing after it.
