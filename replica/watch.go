@@ -17,6 +17,8 @@ type WatchQuery struct {
 	Slots  store.SlotSet `json:"slots"` // only in these; the shard must own them all
 	// After is what the watcher has seen already, in the same slots; nil: everything until now.
 	After *store.Position `json:"after,omitempty"`
+	// NoPrevious leaves out the values before the changes. See WatchURL for how it is sent.
+	NoPrevious bool `json:"-"`
 }
 
 func (q *WatchQuery) matches(key []byte) bool {
@@ -119,7 +121,7 @@ func (w *watches) begin(query WatchQuery, push func(WatchNews)) (*Watching, erro
 		}
 		for _, c := range changes {
 			if query.matches(c.Key()) {
-				push(WatchNews{Change: w.change(c)})
+				push(WatchNews{Change: w.change(c, query.NoPrevious)})
 			}
 		}
 	}
@@ -272,15 +274,20 @@ func (w *watches) passOn() {
 
 func (w *watches) passOnChange(c *store.Change) {
 	key := c.Key()
-	var change *KeyChange // one for all watchers
+	var whole, noPrevious *KeyChange // all watchers share these two
 	tell := func(group map[*watch]struct{}) {
-		if change == nil && len(group) > 0 {
-			change = w.change(c)
-		}
 		for o := range group {
-			if o.query.Slots.Has(c.Slot) {
-				o.push(WatchNews{Change: change})
+			if !o.query.Slots.Has(c.Slot) {
+				continue
 			}
+			change := &whole
+			if o.query.NoPrevious {
+				change = &noPrevious
+			}
+			if *change == nil {
+				*change = w.change(c, o.query.NoPrevious)
+			}
+			o.push(WatchNews{Change: *change})
 		}
 	}
 	tell(w.mu.byKey[string(key)])
@@ -291,7 +298,7 @@ func (w *watches) passOnChange(c *store.Change) {
 	}
 }
 
-func (w *watches) change(c *store.Change) *KeyChange {
+func (w *watches) change(c *store.Change, noPrevious bool) *KeyChange {
 	change := &KeyChange{Slot: c.Slot, Revision: uint64(c.Revision), Key: c.Key()}
 	switch c.Kind {
 	case store.Stored:
@@ -307,7 +314,7 @@ func (w *watches) change(c *store.Change) *KeyChange {
 			change.TTL = uint64(w.controller.ExpiresIn(row.Expires).Milliseconds())
 		}
 	}
-	if before, present := c.Before(); present {
+	if before, present := c.Before(); present && !noPrevious {
 		change.PreviousValue, change.PreviousRevision = before.Value, uint64(before.Revision)
 	}
 	return change

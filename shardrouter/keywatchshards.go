@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/kvorum/kvorum/replica"
@@ -22,9 +21,9 @@ type shardWatch struct {
 // open watches the keys in all shards that may have them, after the position that the client has
 // seen.
 func (k *keyWatch) open(ctx context.Context) error {
-	k.queue = replica.NewWatchQueue()
+	k.queue = replica.NewWatchQueue(k.router.cfg.Budget)
 	for shard, slots := range k.router.routing().slotsByShard(k.ids.slots) {
-		query := replica.WatchQuery{Key: k.key, Prefix: k.prefix, Slots: slots}
+		query := replica.WatchQuery{Key: k.key, Prefix: k.prefix, Slots: slots, NoPrevious: !k.previous}
 		if slots.Without(k.seen.Slots) == (store.SlotSet{}) {
 			query.After = &k.seen // it does not change before the shard has replied
 		}
@@ -78,9 +77,9 @@ func (k *keyWatch) openShard(ctx context.Context, shard uint32, query replica.Wa
 }
 
 func (k *keyWatch) openAt(ctx context.Context, to target, query replica.WatchQuery) (shardWatch, error) {
-	push := k.queue.Push
+	queue := k.queue
 	if to.local != nil {
-		local, err := to.local.Watch(ctx, query, push)
+		local, err := to.local.Watch(ctx, query, queue.Push)
 		return shardWatch{local: local}, err
 	}
 	body, err := json.Marshal(query)
@@ -91,12 +90,12 @@ func (k *keyWatch) openAt(ctx context.Context, to target, query replica.WatchQue
 		return shardWatch{}, errWatchesFull
 	}
 	stream, _, err := k.router.openLines(ctx, to, call{pool: poolOfWatches, method: http.MethodPost, header: http.Header{}, body: body,
-		url: url.URL{Path: replica.PathWatch}})
+		url: replica.WatchURL(query)})
 	if err != nil {
 		k.router.watches.leave(to.node)
 		return shardWatch{}, err
 	}
-	k.reading.Go(func() { passOnNews(stream, push) })
+	k.reading.Go(func() { passOnNews(stream, queue.PushCopy) })
 	return shardWatch{remote: stream}, nil
 }
 
@@ -146,6 +145,9 @@ func (k *keyWatch) close() {
 		}
 	}
 	k.shards = nil
+	if k.queue != nil {
+		k.queue.Close()
+	}
 }
 
 // reopen watches all shards, after what the client has seen. During a split it waits for the new
