@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -45,7 +46,7 @@ func checkDevFolder(folder string, want devSize) error {
 		return fmt.Errorf("%s is corrupt: %w; give another folder with --data", path, err)
 	}
 	if have.Nodes == 0 {
-		return fmt.Errorf("data folder %s was made by an older kvorum, with another layout: start that version, save the data with kvorum backup, and load it with kvorum restore into a new folder", folder)
+		return fmt.Errorf("data folder %s was made by an older kvorum, with another layout: %s", folder, membership.OldFolderAdvice)
 	}
 	if have.Shards != want.Shards || have.Nodes > want.Nodes {
 		return fmt.Errorf("data folder %s was made with --shards %d --nodes %d: start it with these, or give another folder with --data; 'kvorum cluster split' makes more shards", folder, have.Shards, have.Nodes)

@@ -114,3 +114,21 @@ func TestDevFolderIsPrivate(t *testing.T) {
 		}
 	}
 }
+
+// TestDevRefusesOldFolder: the folder stays unchanged, and the advice works with any older program.
+func TestDevRefusesOldFolder(t *testing.T) {
+	const old = `{"shards":2,"replicas":3}`
+	folder := t.TempDir()
+	if err := os.WriteFile(filepath.Join(folder, devFile), []byte(old), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	text := mustRefuseDev(t, folder, "127.0.0.1:0", 2)
+	for _, part := range []string{"older kvorum", "kvorum backup", "kvorum restore", "kvorum list --json", "kvorum import"} {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q does not say %q", text, part)
+		}
+	}
+	if now, err := os.ReadFile(filepath.Join(folder, devFile)); err != nil || string(now) != old {
+		t.Errorf("%s holds %s, %v", devFile, now, err)
+	}
+}
