@@ -149,11 +149,27 @@ func TestNewNodeHasRoomForItsQuotaOnly(t *testing.T) {
 	}
 }
 
+// TestSplitDoesNotPreventADrain: but a node that leaves is no reason to move the replicas of shards
+// that it does not have.
 func TestSplitDoesNotPreventADrain(t *testing.T) {
-	o := observed{cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{{Name: "n1"}}}}
-	before := o.replacesNode()
-	if o.cluster.Nodes[0].Draining = true; before || !o.replacesNode() {
-		t.Errorf("replicas of a shard that splits may move: %t without a drain, %t with one", before, o.replacesNode())
+	leaders := map[uint32]wire.NodeStatus{
+		0: {Configuration: wire.ShardMembers{Voters: []string{"other"}}},
+		1: {Configuration: wire.ShardMembers{Voters: []string{"voter~a"}, Learners: []string{"learner~a"}}},
+	}
+	for node, want := range map[placement.Node]bool{
+		{Name: "voter"}:                         false,
+		{Name: "voter", SilentFor: time.Second}: false,
+		{Name: "voter", SilentFor: time.Hour}:   true,
+		{Name: "voter", Draining: true}:         true,
+		{Name: "learner", Draining: true}:       true,
+		{Name: "other", Draining: true}:         false,
+		{Name: "empty", Draining: true}:         false,
+		{Name: "empty", SilentFor: time.Hour}:   false,
+	} {
+		o := observed{leaders: leaders, cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{node}}}
+		if got := o.replacesNode(1); got != want {
+			t.Errorf("with %+v, replicas of a shard that splits may move: %t", node, got)
+		}
 	}
 }
 
