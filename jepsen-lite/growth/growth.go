@@ -59,6 +59,8 @@ type run struct {
 	figures []Figure
 	// upgrades: nodes begin with the previous program, and clients use more kinds of requests.
 	upgrades bool
+	// restarts: nodes restart in turn. docs/operate.md promises that no operation fails then.
+	restarts bool
 }
 
 // Measure runs a measurement Config.Runs times and returns the worst value of each figure.

@@ -144,7 +144,7 @@ func (r *run) addWaits(u changeUnderLoad) {
 	before, _ := slowest(u.operations, u.before)
 	during, _ := slowest(u.operations, u.during)
 	r.add(Figure{Name: "slowest operation", Value: seconds(during), Unit: "s", Bar: 1, Note: fmt.Sprintf("before the change %.3g s", seconds(before))})
-	unanswered := Figure{Name: "operations that failed"}
+	unanswered := Figure{Name: "operations that failed", Correctness: r.restarts}
 	for _, o := range failed(u.operations) {
 		unanswered.Value++
 		unanswered.Note = fmt.Sprintf("such as %s of %q at %.1f s", o, o.Key, time.Duration(o.Call).Seconds())

@@ -87,3 +87,20 @@ func TestWorstOfRunsIsKept(t *testing.T) {
 		t.Errorf("%+v", worst)
 	}
 }
+
+// TestFailedOperationFailsARollingRestart: only figures of correctness change the exit code.
+func TestFailedOperationFailsARollingRestart(t *testing.T) {
+	unknown := lin.Operation{Kind: lin.Put, Key: "k:a", Return: lin.NoReturn, Outcome: lin.Unknown}
+	for name, want := range map[string]bool{"restart": true, Upgrade: true, "split": false} {
+		all := Measurements()
+		m := all[slices.IndexFunc(all, func(m Measurement) bool { return m.Name == name })]
+		r := &run{Config: Config{Program: "no-such-program"}, folder: t.TempDir()}
+		if m.run(t.Context(), r) == nil { // it has only prepared r
+			t.Fatal("a cluster has started")
+		}
+		r.addWaits(changeUnderLoad{operations: []lin.Operation{unknown}})
+		if got := slices.ContainsFunc(r.figures, func(f Figure) bool { return f.Correctness && !f.Reached() }); got != want {
+			t.Errorf("%s: a failed operation is an error: %t", name, got)
+		}
+	}
+}

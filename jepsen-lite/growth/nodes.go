@@ -91,6 +91,7 @@ func replaceDisk(ctx context.Context, r *run) error {
 
 // restartAll restarts all nodes, one after another, as for an upgrade.
 func restartAll(ctx context.Context, r *run) error {
+	r.restarts = true
 	u, err := r.underLoad(ctx, firstShards, false, func(c *cluster.Cluster) error {
 		for _, n := range c.Nodes {
 			if err := restart(ctx, n); err != nil {

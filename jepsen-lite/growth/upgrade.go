@@ -14,7 +14,7 @@ import (
 // upgradeAll replaces the previous program on one node after another, as docs/operate.md says. Then
 // a shard splits, to show that the data of the previous program is good for more than a start.
 func upgradeAll(ctx context.Context, r *run) error {
-	r.upgrades = true
+	r.upgrades, r.restarts = true, true
 	u, err := r.underLoad(ctx, firstShards, false, func(c *cluster.Cluster) error {
 		for _, n := range c.Nodes {
 			if err := r.upgrade(ctx, n); err != nil {
