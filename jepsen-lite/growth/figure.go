@@ -13,7 +13,7 @@ type Figure struct {
 	Unit    string  `json:"unit,omitempty"`
 	Bar     float64 `json:"bar"`
 	AtLeast bool    `json:"at_least,omitempty"` // Bar is the least good value; else the largest
-	// Correctness: a value above the bar is a broken promise, such as a wrong reply, not a slow one.
+	// Correctness: a value above the bar is a wrong reply or another broken promise.
 	Correctness bool `json:"correctness,omitempty"`
 	// Note says what the number should be compared with, or why it is bad.
 	Note string `json:"note,omitempty"`
