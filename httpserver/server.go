@@ -13,6 +13,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 )
 
@@ -41,6 +42,7 @@ type Server struct {
 	tls     *tls.Config // nil: without TLS
 	limiter *ConnectionLimiter
 	linger  lingeringConns
+	last    lastRequests
 	cancel  context.CancelFunc // of all requests
 }
 
@@ -53,7 +55,7 @@ func New(o Options) *Server {
 	requests, cancel := context.WithCancel(context.Background())
 	s := &Server{limiter: o.Limiter, cancel: cancel}
 	s.http = http.Server{
-		Handler:                      withRequestChecks(o.Handler),
+		Handler:                      s.last.handler(withRequestChecks(o.Handler)),
 		Protocols:                    &protocols,
 		DisableGeneralOptionsHandler: true, // OPTIONS * gets a reply like all others
 		ReadHeaderTimeout:            o.HeaderTimeout,
@@ -73,11 +75,23 @@ func New(o Options) *Server {
 
 // Serve accepts connections until Shutdown or Close; then it returns http.ErrServerClosed. The
 // server closes the listener.
-func (s *Server) Serve(l net.Listener) error { return s.http.Serve(listener{l, s}) }
+func (s *Server) Serve(l net.Listener) error {
+	accepting := listener{l, s, sync.OnceValue(l.Close)}
+	s.last.add(accepting)
+	err := s.http.Serve(accepting)
+	if s.last.begun.Load() {
+		return http.ErrServerClosed
+	}
+	return err
+}
 
-// Shutdown stops accepting, closes idle connections, and waits for requests under way until ctx
-// ends. Clients that are still sending get one more second to read their reply.
+// Shutdown stops accepting, answers one more request on each connection that is in use, closes
+// idle connections, and waits for requests under way until ctx ends. Clients that are still sending
+// get one more second to read their reply.
 func (s *Server) Shutdown(ctx context.Context) error {
+	if s.limiter != nil && s.limiter.Counts().Open > 0 {
+		s.last.serve(ctx)
+	}
 	s.linger.stop(time.Now().Add(time.Second))
 	if s.limiter != nil {
 		// net/http would wait five seconds for those that have not said anything yet
@@ -107,7 +121,11 @@ func (s *Server) Close() error {
 type listener struct {
 	net.Listener
 	server *Server
+	close  func() error // may be called twice
 }
+
+// Close implements net.Listener.
+func (l listener) Close() error { return l.close() }
 
 // Accept implements net.Listener.
 func (l listener) Accept() (net.Conn, error) {

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/memnet"
 )
 
-// TestG17EntriesAfterASnapshotAreTakenAgain: a follower has a snapshot and the entries after it. Its
-// reply was lost, so the leader sends them again.
+// TestG17EntriesAfterASnapshotAreTakenAgain: a follower has a snapshot and the entries after it.
+// Its reply was lost, so the leader sends them again.
 func TestG17EntriesAfterASnapshotAreTakenAgain(t *testing.T) {
 	memnet.Test(t, testG17EntriesAfterASnapshotAreTakenAgain)
 }

@@ -3,8 +3,8 @@ package controller
 import "github.com/hashicorp/raft"
 
 // matchBeforeLog lets raft take entries that begin where this log begins (guard G17). Raft looks
-// for the entry before them in the log only. If a snapshot has replaced that entry, it refuses, gets
-// a snapshot that it has already, and then the same entries again.
+// for the entry before them in the log only. If a snapshot has replaced that entry, it refuses,
+// gets a snapshot that it has already, and then the same entries again.
 //
 // The entry is applied here, so it is committed, and each leader whose term raft accepts has the
 // same one. Raft checks nothing if the message names no entry before.

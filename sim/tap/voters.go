@@ -105,7 +105,7 @@ func (s *shard) votesSince(name string) uint64 {
 func (t *Tap) Voters(shard uint32) []string { return t.shard(shard).committedConfiguration().voters }
 
 // PossibleVoters lists the sets of voters that a replica of a shard may go by: the committed one,
-// later ones, and each of these with one of its learners, whose vote a leader may not have sent yet.
+// later ones, and each of these with one of its learners, whose vote a leader may not have sent.
 func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
 	s := t.shard(shard)
 	committed := s.committedConfiguration()

@@ -1,0 +1,69 @@
+package httpserver
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Before a server closes idle connections, it waits until no request has come for quietTime, and
+// for lastRequestsTime at most.
+const (
+	quietTime        = 50 * time.Millisecond
+	lastRequestsTime = time.Second
+)
+
+// lastRequests ends the connections that are in use with a reply. If the server closed one between
+// two requests, the next one might be on its way, and its client could not know whether it was
+// executed.
+type lastRequests struct {
+	begun   atomic.Bool
+	arrived atomic.Bool // a request has come since the last look
+
+	mu struct {
+		sync.Mutex
+		listeners []net.Listener
+	}
+}
+
+func (l *lastRequests) add(listener net.Listener) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.listeners = append(l.mu.listeners, listener)
+}
+
+// handler makes each request the last one of its connection once serve has begun.
+func (l *lastRequests) handler(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if l.begun.Load() {
+			l.arrived.Store(true)
+			w.Header()["Connection"] = []string{"close"}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// serve closes the listeners. It returns when clients no longer use their connections, or ctx ends.
+func (l *lastRequests) serve(ctx context.Context) {
+	l.mu.Lock()
+	l.begun.Store(true)
+	for _, listener := range l.mu.listeners {
+		_ = listener.Close() // an error: it is closed already
+	}
+	l.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, lastRequestsTime)
+	defer cancel()
+	for {
+		select {
+		case <-time.After(quietTime):
+		case <-ctx.Done():
+			return
+		}
+		if !l.arrived.Swap(false) {
+			return
+		}
+	}
+}
