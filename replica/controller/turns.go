@@ -18,8 +18,9 @@ type Turns struct {
 	waiting []*proposer // in the order in which they came
 }
 
-// turnWait is longer than the entries of a few shards take on a busy disk.
-const turnWait = 40 * time.Millisecond
+// turnWait is longer than the entries of a few shards take on a busy machine. With 40 ms, 12 shards
+// took a tenth fewer puts.
+const turnWait = 100 * time.Millisecond
 
 // take reports whether b may propose an entry now. Otherwise turnCame tells b when to try again.
 // The same leader may take the next turn, too, while nobody else waits. One that is overdue takes
