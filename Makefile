@@ -134,7 +134,7 @@ outages: ## how long each single fault leaves a shard without service, at leader
 wasm: ## build and vet cmd/kvorum for GOOS=wasip1, as the simulator runs it
 	$(GO) run ./internal/wasmbuild -vet -o bin/kvorum.wasm
 
-bench: ## kvorum beside etcd, Redis and bare servers (some 18 minutes; QUICK=1: 4); ONLY=regexp for some scenarios, BENCHFLAGS= for flags
+bench: ## kvorum beside etcd, Redis and bare servers (some 21 minutes; QUICK=1: 4); ONLY=regexp for some scenarios, BENCHFLAGS= for flags
 	$(GO) build -C bench -o ../bin/bench .
 	bin/bench $(if $(QUICK),--quick) --only '$(ONLY)' $(BENCHFLAGS)
 

@@ -185,6 +185,9 @@ func (b *batchRun) runGets(ctx context.Context) {
 			_, reads := b.read[string(key)]
 			return reads
 		})
+		if err != nil && wire.AsError(err).Code == wire.CodeNoLeader {
+			err = b.replica.notLeading() // so the router asks the next leader, as it does for writes
+		}
 		for isFresh := true; isFresh && len(rest) > 0; rest = rest[1:] {
 			at := rest[0]
 			switch {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -36,6 +37,31 @@ func testReadDuringElectionWaitsForNewLeader(t *testing.T) {
 	before, after := term(t, written), term(t, r)
 	if after <= before {
 		t.Errorf("the read was confirmed in term %d, the write was applied in term %d", after, before)
+	}
+}
+
+// TestGetOfABatchIsForTheNextLeader: the leader begins a batch, and cannot confirm its read.
+func TestGetOfABatchIsForTheNextLeader(t *testing.T) {
+	memnet.Test(t, testGetOfABatchIsForTheNextLeader)
+}
+
+func testGetOfABatchIsForTheNextLeader(t *testing.T) {
+	c := memoryCluster(t, 1, 3)
+	leader := c.leader(t, 0)
+	given, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, n := range c.nodes() {
+		if n != leader {
+			_ = n.Close(given)
+		}
+	}
+	results, _, err := leader.Replicas().All()[0].Batch(t.Context(), []*httpapi.Request{{Operation: httpapi.Get, Key: []byte("k")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer results.Close()
+	if result, _ := results.Next(); !result.IsForAnotherReplica() {
+		t.Errorf("the router would not repeat the get after %+v", result.Problem)
 	}
 }
 
