@@ -119,6 +119,7 @@ func (w *Simulation) commitLog() (all []lin.Commit) {
 		commits := workload.WithoutApplications(replay.Commits)
 		all = append(all, commits...)
 		w.reachedByCommits(commits, entries)
+		w.reachedByTransactions(entries)
 		if w.Nodes == 1 {
 			continue
 		}

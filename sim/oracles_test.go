@@ -54,6 +54,9 @@ func TestProbesAreListed(t *testing.T) {
 	found := namedIn(t, counts, listed, "*.go", "tap/*.go")
 	// these are counted by the names of constants
 	found[ProbeLeader], found[ProbeInstall], found[ProbeLoss] = true, true, true
+	for _, p := range applicationProbes() { // the applications count these
+		found[p.ID] = true
+	}
 	for id := range listed {
 		if !found[id] {
 			t.Errorf("nothing counts %q", id)

@@ -41,7 +41,10 @@ func Probes() []Probe {
 		{ID: "several operations sent in one request", Line: "a client sent a batch"},
 		{ID: "write refused for certain", Line: "the client learnt that the write was not executed, and that is true"},
 		{ID: "write whose condition failed", Line: "the key had another revision, existed already or did not exist"},
+		{ID: "transaction across shards", Line: "a shard executed its part of a transaction that had keys in several shards"},
+		{ID: "transaction resolved after a failure", Line: "a transaction left locks or lost a reply, so a node had to ask for its decision or abort it"},
 	}
+	list = append(list, applicationProbes()...)
 	for _, p := range tap.Probes() {
 		list = append(list, Probe{ID: p.Name, Line: p.Text})
 	}

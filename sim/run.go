@@ -87,6 +87,8 @@ type Result struct {
 	Wall     float64        `json:"wall_seconds"`
 	Records  uint64         `json:"records"`
 	Found    []string       `json:"found,omitempty"` // texts of Options.Find that were found
+	// why a check of the applications came to no verdict
+	Undecided string `json:"undecided,omitempty"`
 
 	History     []lin.Operation  `json:"-"`
 	Annotations []lin.Annotation `json:"-"`
@@ -120,6 +122,9 @@ func (r *Result) Reason() string {
 		return text
 	case Vacuous:
 		return fmt.Sprintf("vacuous: %d writes acknowledged, fewer than %d prove little", r.Writes, MinWrites)
+	}
+	if r.Undecided != "" {
+		return "undecided: " + r.Undecided
 	}
 	return string(r.Verdict)
 }
@@ -196,6 +201,7 @@ func (w *Simulation) endApplications(a *client) {
 	case a.code != 0:
 		w.fail("applications", a.lastOutput())
 	}
+	w.takeApplicationsReport(a.replies)
 	a.machine.Kill()
 }
 
@@ -249,6 +255,8 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 	case len(r.Failures) > 0:
 		r.Verdict = Failed
 	case r.Verdict != "":
+	case w.undecided != "":
+		r.Verdict, r.Undecided = Undecided, w.undecided
 	case r.Writes < MinWrites:
 		r.Verdict = Vacuous
 	default:

@@ -49,6 +49,7 @@ type Simulation struct {
 	starts       map[string][]int64 // by node: when it was started
 	ended        bool               // the run is over; later failures do not count
 	stopped      bool               // the oracle Options.Until has failed
+	undecided    string             // why a check of the applications came to no verdict
 	found        map[string]bool    // texts of Options.Find that were found
 	recorder     film.Recorder
 	filmFailures []film.Failure // failures with their evidence

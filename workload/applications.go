@@ -55,16 +55,15 @@ func WithoutApplications(all []lin.Commit) []lin.Commit {
 }
 
 // Run runs all of them until ctx ends.
-func (a Applications) Run(ctx context.Context) error {
+func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	if a.Pause == 0 {
 		a.Pause = 300 * time.Millisecond
 	}
 	watched := newWatchedKeys(ctx)
 	registers := &registers{start: time.Now(), history: transactions.History{Model: transactions.Revisions}}
-	defer registers.check(a.Broken)
 	jobs, leaders := &jobs{byID: map[string]*job{}}, &fencing{tokens: map[uint64]bool{}}
 	fencing := &fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
-	defer fencing.check(a.Broken)
+	var counted successes
 	var running sync.WaitGroup
 	defer running.Wait()
 	for i, program := range []func(*application){
@@ -75,14 +74,19 @@ func (a Applications) Run(ctx context.Context) error {
 		p, err := a.program(ctx, i)
 		if err != nil {
 			watched.stopWatchers()
-			return err
+			return ApplicationsReport{}, err
 		}
+		p.successes = &counted
 		running.Go(func() {
 			defer p.client.Close()
 			program(p)
 		})
 	}
-	return nil
+	running.Wait()
+	fencing.check(a.Broken)
+	judged, undecided := registers.check(a.Broken)
+	counted.add(Serialized, judged)
+	return ApplicationsReport{Successes: counted.all(), Undecided: undecided}, nil
 }
 
 // application is one of the programs.
@@ -92,6 +96,8 @@ type application struct {
 	client *client.Client
 	random *rand.Rand
 	number int
+
+	successes *successes // nil in the programs of a Set, which has its own counts
 }
 
 func (a Applications) program(ctx context.Context, number int) (*application, error) {
@@ -99,7 +105,7 @@ func (a Applications) program(ctx context.Context, number int) (*application, er
 	if err != nil {
 		return nil, err
 	}
-	return &application{a, ctx, cl, rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number}, nil
+	return &application{Applications: a, ctx: ctx, client: cl, random: rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number: number}, nil
 }
 
 // connect returns the client of a program. Programs begin at different nodes.
@@ -160,6 +166,7 @@ func (p *application) transfer() {
 			done.missed(outcome)
 			continue
 		}
+		p.succeeded(Transferred)
 		if err := done.shows(reply.Results[2].Value); err != nil {
 			p.Broken(err)
 		}
@@ -178,6 +185,7 @@ func (p *application) audit() {
 		if err != nil || reply.Replayed {
 			continue
 		}
+		p.succeeded(Audited)
 		sum := 0
 		for _, o := range reply.Results {
 			n, _ := strconv.Atoi(string(o.Value)) // an absent account has 0
@@ -225,6 +233,7 @@ func (p *application) count() {
 			own.missed(results[0].Outcome)
 			continue
 		}
+		p.succeeded(Incremented)
 		if err := own.shows(results[0].Value); err != nil {
 			p.Broken(err)
 		}
@@ -247,6 +256,7 @@ func (p *application) expire() {
 			if !errors.Is(err, client.ErrNotFound) {
 				continue
 			}
+			p.succeeded(Expired)
 			if lived := time.Since(start); lived < p.leastLife(ttl) {
 				p.Broken(fmt.Errorf("%s was to live %s and was gone after %s", key, ttl, lived))
 			}

@@ -3,6 +3,7 @@ package workload
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/linearizability/transactions"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -23,6 +24,29 @@ func TestWrongCountIsNoticed(t *testing.T) {
 			c.missed(step.missed)
 		} else if err := c.shows([]byte(step.shows)); (err == nil) != step.good {
 			t.Errorf("%q: %v", step.shows, err)
+		}
+	}
+}
+
+// TestUndecidedTransactionsAreNoPass: a check without a verdict says why, and a history in which
+// nothing was applied has no successes.
+func TestUndecidedTransactionsAreNoPass(t *testing.T) {
+	write := func(outcome transactions.Outcome, end int64) transactions.Transaction {
+		return transactions.Transaction{Outcome: outcome, Call: 5, Return: end, Operations: []transactions.Operation{{Kind: transactions.Write, Key: "k", Value: "v", Revision: 1}}}
+	}
+	for name, test := range map[string]struct {
+		only        transactions.Transaction
+		judged      int
+		isUndecided bool
+	}{
+		"good":                  {write(transactions.Applied, 6), 1, false},
+		"nothing applied":       {write(transactions.NotApplied, 6), 0, false},
+		"ends before it begins": {write(transactions.Applied, 4), 0, true},
+	} {
+		r := registers{history: transactions.History{Model: transactions.Revisions, Transactions: []transactions.Transaction{test.only}}}
+		judged, undecided := r.check(func(err error) { t.Errorf("%s: %v", name, err) })
+		if judged != test.judged || (undecided != "") != test.isUndecided {
+			t.Errorf("%s: %d judged, undecided: %q", name, judged, undecided)
 		}
 	}
 }

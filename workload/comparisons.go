@@ -42,6 +42,7 @@ func (p *application) compare() {
 		case !reply.Succeeded && (string(reply.Results[0].Value) != value || string(reply.Results[1].Value) != value):
 			p.Broken(fmt.Errorf("two keys are %q and %q, and were left as %q", reply.Results[0].Value, reply.Results[1].Value, value))
 		}
+		p.succeeded(Compared)
 		if reply.Succeeded {
 			value = next
 		}

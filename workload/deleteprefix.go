@@ -56,6 +56,9 @@ func (p *application) deleteAndCheck(prefix string, keys []string) {
 			p.Broken(fmt.Errorf("after a delete of the prefix %s with the outcome %q, %s exists: %t", prefix, outcome, key, results[i].HasValue))
 		}
 	}
+	if err == nil {
+		p.succeeded(PrefixDeleted)
+	}
 	if count > matching { // it is lower if a reply was lost
 		p.Broken(fmt.Errorf("a delete of the prefix %s counted %d of %d keys", prefix, count, matching))
 	}

@@ -22,6 +22,7 @@ func (f *fencing) campaign(p *application) {
 		if err != nil {
 			continue
 		}
+		p.succeeded(Elected)
 		if err := f.got(leadership.Token(), before); err != nil {
 			p.Broken(fmt.Errorf("in an election: %w", err))
 		}

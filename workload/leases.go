@@ -29,6 +29,7 @@ func (p *application) holdLeases() {
 		if !l.grant(n) {
 			continue
 		}
+		p.succeeded(Leased)
 		for p.next() && p.random.IntN(8) > 0 && l.keepAlive() {
 			l.checkPresent()
 		}

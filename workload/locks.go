@@ -35,11 +35,15 @@ func (f *fencing) run(p *application) {
 		if err != nil {
 			continue
 		}
+		p.succeeded(Locked)
 		if err := f.got(l.Token(), before); err != nil {
 			p.Broken(err)
 		}
 		for p.next() && p.random.IntN(4) > 0 {
 			f.write(p, l)
+		}
+		if f.begin() > l.Token() { // it has expired, and another one has taken it
+			p.succeeded(LockTakenOver)
 		}
 		p.check(l.Release(context.Background()))
 		if p.next() { // another one may have it now

@@ -55,6 +55,7 @@ func (j *jobs) takeOne(p *application, q *queue.Queue) (isReturned bool) {
 	if err != nil {
 		return false
 	}
+	p.succeeded(JobTaken)
 	isReturned = p.random.IntN(4) == 0
 	j.change(taken.ID, func(o *job) {
 		if !o.done.IsZero() && o.done.Before(began) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -80,15 +81,22 @@ func record(t *transactions.Transaction, reply wire.TransactionReply, err error)
 	}
 }
 
-// check reports what contradicts strict serializability.
-func (r *registers) check(broken func(error)) {
+// check reports what contradicts strict serializability. It returns the number of transactions that
+// were judged, and the reason if their check came to no verdict.
+func (r *registers) check(broken func(error)) (judged int, undecided string) {
 	report := transactions.Check(r.history)
 	if report.Verdict != transactions.Violation {
-		return
+		if !slices.ContainsFunc(r.history.Transactions, isApplied) {
+			return 0, "" // a lack of successes, not a limit of the check
+		}
+		return report.Judged, strings.Join(report.Reasons, "; ")
 	}
 	var text strings.Builder
 	if err := report.WriteSummary(&text, r.history); err != nil {
 		text.WriteString(err.Error())
 	}
 	broken(fmt.Errorf("%d transactions are not strictly serializable:\n%s", len(r.history.Transactions), &text))
+	return report.Judged, ""
 }
+
+func isApplied(t transactions.Transaction) bool { return t.Outcome == transactions.Applied }

@@ -167,6 +167,12 @@ func (w *watchedKeys) watch(p *application) {
 			v.present, v.ready = map[string]uint64{}, false
 		}
 		after = p.follow(watchedPrefix, after, func(event client.Event) bool {
+			switch {
+			case v.ready && event.Kind == wire.EventReady: // each connection has one
+				p.succeeded(WatchResumed)
+			case v.ready:
+				p.succeeded(Watched)
+			}
 			if err := w.see(v, event); err != nil {
 				p.Broken(fmt.Errorf("a watcher of %s got %q with revision %d: %w", event.Item.Key, event.Kind, event.Item.Revision, err))
 			}

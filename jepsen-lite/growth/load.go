@@ -32,6 +32,7 @@ type load struct {
 	failures atomic.Int64 // failures, and replies that no correct client should get
 	err      error
 	broken   atomic.Int64 // promises to applications
+	unproved error        // why the applications have not checked their promises
 }
 
 const (
@@ -89,8 +90,14 @@ func (l *load) startApplications(ctx context.Context) {
 		l.unexpected(err)
 	}}
 	l.working.Go(func() {
-		if err := applications.Run(ctx); err != nil {
+		report, err := applications.Run(ctx)
+		if err != nil {
 			panic(err) // invalid endpoints are a bug in this package
+		}
+		if missing := report.Missing(); len(missing) > 0 {
+			l.unproved = fmt.Errorf("the applications prove too little: these never occurred: %q", missing)
+		} else if report.Undecided != "" {
+			l.unproved = fmt.Errorf("the check of the transactions is undecided: %s", report.Undecided)
 		}
 	})
 }
@@ -160,5 +167,5 @@ func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Op
 		wrong.Value += float64(broken)
 		wrong.Note = fmt.Sprintf("%d promises to applications are broken", broken)
 	}
-	return operations[:during], wrong, errors.Join(l.err, err)
+	return operations[:during], wrong, errors.Join(l.err, l.unproved, err)
 }

@@ -33,6 +33,7 @@ type clients struct {
 	rec         *Recorder
 	written     atomic.Int64 // acknowledged writes, not counting those of the probes
 	set         *workload.Set
+	report      workload.ApplicationsReport // set when run returns
 
 	registers []string
 	lists     []string
@@ -87,7 +88,8 @@ func (c *clients) run(ctx context.Context) {
 	var finishing sync.WaitGroup
 	finishing.Go(func() { c.set.Write(ctx) })
 	finishing.Go(func() {
-		if err := c.applications("applications").Run(ctx); err != nil {
+		var err error
+		if c.report, err = c.applications("applications").Run(ctx); err != nil {
 			panic(err) // invalid endpoints are a bug in this package
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
+	"github.com/kvorum/kvorum/workload"
 )
 
 func TestVerdictOfEachResult(t *testing.T) {
@@ -40,6 +41,7 @@ func TestVerdictOfEachResult(t *testing.T) {
 		r := newResult(config)
 		r.Report.Verdict, r.Writes, r.faults, r.Findings, r.Interrupted = c.history, c.writes, c.faults, c.findings, c.interrupted
 		r.reads, r.Set.Changes, r.written = 50, 50, map[uint32]int{0: c.writes - 25, 1: 25}
+		r.Applications = allSucceeded()
 		r.judge(config)
 		if doubts := strings.Join(r.Doubts, "; "); r.Verdict != c.want || !strings.Contains(doubts, c.doubt) || (c.doubt == "") != (doubts == "") {
 			t.Errorf("%s: %s, doubts %q; want %s, %q", name, r.Verdict, doubts, c.want, c.doubt)
@@ -63,9 +65,39 @@ func TestTooFewOperationsProveNothing(t *testing.T) {
 	} {
 		r := newResult(config)
 		r.Writes, r.reads, r.written = c.writes, c.reads, map[uint32]int{0: 25, 1: c.inSecond}
-		r.Set.Changes = c.changes
+		r.Set.Changes, r.Applications = c.changes, allSucceeded()
 		if got := strings.Join(r.tooLittle(config), "; "); !strings.HasPrefix(got, c.want) || (c.want == "") != (got == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func allSucceeded() workload.ApplicationsReport {
+	r := workload.ApplicationsReport{Successes: map[workload.Success]int{}}
+	for _, s := range workload.NeededSuccesses() {
+		r.Successes[s] = 1
+	}
+	return r
+}
+
+// TestApplicationsMustHaveChecked: a trial is not good if a program never succeeded, or if the
+// check of the transactions came to no verdict.
+func TestApplicationsMustHaveChecked(t *testing.T) {
+	for doubt, c := range map[string]struct {
+		change func(*workload.ApplicationsReport)
+		want   Verdict
+	}{
+		"transfer applied": {func(a *workload.ApplicationsReport) { delete(a.Successes, workload.Transferred) }, Vacuous},
+		"lock taken":       {func(a *workload.ApplicationsReport) { delete(a.Successes, workload.Locked) }, Vacuous},
+		"no order":         {func(a *workload.ApplicationsReport) { a.Undecided = "no order" }, Undecided},
+	} {
+		config := Config{Shards: 1}
+		r := newResult(config)
+		r.Report.Verdict, r.Applications = lin.Linearizable, allSucceeded()
+		c.change(&r.Applications)
+		r.judge(config)
+		if r.Verdict != c.want || len(r.Doubts) != 1 || !strings.Contains(r.Doubts[0], doubt) {
+			t.Errorf("%s: %s, doubts %q; want %s", doubt, r.Verdict, r.Doubts, c.want)
 		}
 	}
 }

@@ -50,6 +50,8 @@ type Result struct {
 	Writes     int                 `json:"writes_acknowledged"` // not counting those of the probes
 	Appends    int                 `json:"list_appends_acknowledged"`
 	Set        workload.SetCounts  `json:"set"`
+	// how often each program succeeded: transfers, locks, watches and others
+	Applications workload.ApplicationsReport `json:"applications"`
 	// bounded, stale and session reads; they are checked against the commit order, so 0 without it
 	WeakReads int              `json:"weak_reads_judged"`
 	Nemeses   map[string]Fired `json:"nemeses"`
@@ -165,7 +167,7 @@ func (r *Result) beforeRecovery(h lin.History) lin.History {
 
 // measure computes the numbers of the result.
 func (r *Result) measure(c Config, h lin.History, clients *clients) {
-	r.written = map[uint32]int{}
+	r.written, r.Applications = map[uint32]int{}, clients.report
 	r.Operations = map[lin.Outcome]int{lin.Applied: 0, lin.NotApplied: 0, lin.Unknown: 0}
 	for i := range h.Operations {
 		o := &h.Operations[i]
@@ -227,12 +229,15 @@ func (r *Result) judge(c Config) {
 	if r.Interrupted {
 		r.Doubts = append(r.Doubts, "it was interrupted")
 	}
+	if why := r.Applications.Undecided; why != "" {
+		r.Doubts = append(r.Doubts, "the check of the transactions is undecided: "+why)
+	}
 	switch {
 	case len(r.Findings) > 0 || r.Report.Verdict == lin.Violation:
 		r.Verdict = Violation
 	case r.Report.Verdict != lin.Linearizable:
 		r.Verdict = Verdict(r.Report.Verdict)
-	case r.Interrupted:
+	case r.Interrupted || r.Applications.Undecided != "":
 		r.Verdict = Undecided
 	case len(vacuous) > 0:
 		r.Verdict = Vacuous
@@ -259,6 +264,9 @@ func (r *Result) tooLittle(c Config) (doubts []string) {
 	}
 	if r.Set.Changes < least {
 		doubts = append(doubts, fmt.Sprintf("the watchers of the set saw only %d changes, fewer than %d prove too little", r.Set.Changes, least))
+	}
+	if missing := r.Applications.Missing(); len(missing) > 0 {
+		doubts = append(doubts, fmt.Sprintf("the applications prove too little: these never occurred: %q", missing))
 	}
 	return doubts
 }

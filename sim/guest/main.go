@@ -64,8 +64,8 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 		err := workload.Run(ctx, c, r)
 		return errors.Join(err, r.wrong)
 	case "applications":
-		err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25, CatchUp: catchUp}.Run(ctx)
-		return errors.Join(err, r.wrong)
+		report, err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25, CatchUp: catchUp}.Run(ctx)
+		return errors.Join(err, r.wrong, r.print(map[string]any{"action": name, "reply": report}))
 	case "read-all":
 		return workload.ReadAll(ctx, c, r)
 	case "write-all":

@@ -1,0 +1,68 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/workload"
+)
+
+// applicationProbes are the successes of the applications. If one never occurs, the oracle
+// "applications" passes without having checked that promise.
+func applicationProbes() []Probe {
+	probe := func(s workload.Success, line string) Probe { return Probe{ID: string(s), Line: line} }
+	return []Probe{
+		probe(workload.Transferred, "a transaction moved money between two accounts"),
+		probe(workload.Audited, "a transaction read all accounts, and their total was checked"),
+		probe(workload.Incremented, "an increment was answered with its sum"),
+		probe(workload.Expired, "a key with a time to live was read until it was gone"),
+		probe(workload.Watched, "a watcher got a change after the present state"),
+		probe(workload.Serialized, "a transaction took effect and was part of the checked history"),
+		probe(workload.Locked, "a program got a lock with a fencing token"),
+		probe(workload.Compared, "a transaction compared two keys and chose its operations"),
+		probe(workload.PrefixDeleted, "keys were deleted by their prefix and then read"),
+		probe(workload.Leased, "a lease began and got its keys"),
+		probe(workload.JobTaken, "a worker took a job from a queue"),
+		probe(workload.Elected, "a program became the leader in an election"),
+		probe(workload.WatchResumed, "a watcher connected again, at any node, and went on after its last event"),
+		probe(workload.LockTakenOver, "a program got a lock that its holder had not released"),
+	}
+}
+
+// takeApplicationsReport counts the successes of the applications. A client that has not ended in
+// good order has no report; that is a failure already.
+func (w *Simulation) takeApplicationsReport(replies []json.RawMessage) {
+	for _, reply := range replies {
+		var report workload.ApplicationsReport
+		if err := json.Unmarshal(reply, &report); err != nil {
+			w.fail("history", fmt.Sprintf("the applications printed %q: %v", reply, err))
+		}
+		for success, n := range report.Successes {
+			w.reached[string(success)] += n
+		}
+		if report.Undecided != "" {
+			w.undecided = "the check of the transactions: " + report.Undecided
+		}
+	}
+}
+
+// reachedByTransactions counts the steps of transactions across shards in a shard's log. Clients
+// cannot count them, because a reply does not say which shards took part.
+func (w *Simulation) reachedByTransactions(entries []commitlog.Entry) {
+	for i := range entries {
+		entry, err := store.DecodeEntry(entries[i].Data)
+		if entries[i].Type != 0 || err != nil { // the oracle "commit log" reports a bad entry
+			continue
+		}
+		for _, c := range entry.Commands {
+			switch {
+			case c.Kind == store.CommandFinish && c.Transaction.Decision != store.Abort:
+				w.reach("transaction across shards")
+			case c.Kind == store.CommandDecide && c.Transaction.Decision == store.Abort:
+				w.reach("transaction resolved after a failure")
+			}
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package workload
+
+import (
+	"maps"
+	"sync"
+)
+
+// Success is something that one of the Applications has done or seen, and so could check.
+type Success string
+
+// Each program has one of these. If it never had it, its check proves nothing.
+const (
+	Transferred   Success = "transfer applied"
+	Audited       Success = "accounts read together"
+	Incremented   Success = "counter incremented"
+	Expired       Success = "key expired"
+	Watched       Success = "change seen by a watcher"
+	Serialized    Success = "transaction checked for serializability"
+	Locked        Success = "lock taken"
+	Compared      Success = "transaction with comparisons answered"
+	PrefixDeleted Success = "prefix deleted"
+	Leased        Success = "lease granted"
+	JobTaken      Success = "job taken"
+	Elected       Success = "election won"
+)
+
+// These need faults or luck, so a single run may lack them.
+const (
+	WatchResumed  Success = "watch resumed after a break"
+	LockTakenOver Success = "lock taken over"
+)
+
+// NeededSuccesses returns the successes without which a program has checked nothing.
+func NeededSuccesses() []Success {
+	return []Success{Transferred, Audited, Incremented, Expired, Watched, Serialized, Locked, Compared, PrefixDeleted, Leased, JobTaken, Elected}
+}
+
+// ApplicationsReport says how much a run of the Applications proves.
+type ApplicationsReport struct {
+	Successes map[Success]int `json:"successes"`
+	// Undecided says why nobody knows whether the transactions were strictly serializable.
+	Undecided string `json:"undecided,omitempty"`
+}
+
+// Missing returns the needed successes that never occurred.
+func (r ApplicationsReport) Missing() (missing []Success) {
+	for _, s := range NeededSuccesses() {
+		if r.Successes[s] == 0 {
+			missing = append(missing, s)
+		}
+	}
+	return missing
+}
+
+// successes is shared by all programs of a run.
+type successes struct {
+	mu     sync.Mutex
+	counts map[Success]int
+}
+
+func (s *successes) add(what Success, n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.counts == nil {
+		s.counts = map[Success]int{}
+	}
+	s.counts[what] += n
+}
+
+func (s *successes) all() map[Success]int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.counts)
+}
+
+func (p *application) succeeded(what Success) { p.successes.add(what, 1) }
