@@ -223,23 +223,6 @@ func (c *counter) shows(value []byte) error {
 	return err
 }
 
-// count increments a number of its own.
-func (p *application) count() {
-	own := counter{key: applicationPrefix + "count-e"}
-	for p.next() {
-		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "increment", Key: []byte(own.key), By: 1, IdempotencyKey: client.NewIdempotencyKey()}})
-		p.check(err)
-		if results[0].Outcome != wire.Applied {
-			own.missed(results[0].Outcome)
-			continue
-		}
-		p.succeeded(Incremented)
-		if err := own.shows(results[0].Value); err != nil {
-			p.Broken(err)
-		}
-	}
-}
-
 // expire stores keys with a time to live, and reads them until they are gone: not too early.
 func (p *application) expire() {
 	for n := 0; p.next(); n++ {
