@@ -133,7 +133,7 @@ const (
 // runFlags holds the flags that describe a run.
 type runFlags struct {
 	Duration time.Duration `default:"60s" help:"Simulated time with clients and faults (default ${default}). A short run has fewer than 500 acknowledged writes, so its verdict is vacuous."`
-	Shards   *int          `help:"Number of shards (default: the seed decides, usually 1)."`
+	Shards   *int          `help:"Number of shards (default: the seed decides, usually 1; at least 2 with --applications)."`
 	Nodes    *int          `help:"Number of nodes (default: the seed decides, usually 3)."`
 	Clients  int           `default:"8" help:"Number of clients (default ${default}). In two of three seeds, each node also has a client that uses only this node."`
 	Faults   string        `default:"swarm" help:"Faults, separated by commas (names: kvsim faults). swarm: each seed selects some; all: every fault that kvorum must tolerate; none (default ${default})."`

@@ -28,7 +28,8 @@ type Defaults struct {
 	Grow func(d *Drawer) []Fault
 	// every seed has the faults of Grow, and a spare node, so that replicas move
 	AlwaysGrow bool
-	// every seed has Workload.Applications; otherwise one in applicationsIn
+	// every seed has Workload.Applications, and by default at least two shards; otherwise one in
+	// applicationsIn has them
 	Applications bool
 	// use all Classes in every seed; otherwise each seed has some of them
 	All bool
@@ -44,6 +45,9 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	draw := rand.New(rand.NewPCG(seed, 0x5c4ed01e))
 	s := &Schedule{Version: Version, Seed: seed, Shards: d.Shards, Nodes: d.Nodes, Duration: Duration(d.Duration)}
 	shape := drawClusterSize(draw)
+	if d.Applications || seed%acrossShardsIn == acrossShardsAt {
+		shape.shards = max(shape.shards, 2)
+	}
 	s.Shards, s.Nodes = cmp.Or(s.Shards, shape.shards), cmp.Or(s.Nodes, shape.nodes)
 	if s.Duration == 0 {
 		s.Duration = Duration(time.Minute)
@@ -120,6 +124,13 @@ func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
 const (
 	applicationsIn = 4
 	restoreIn      = 2
+)
+
+// Half of the seeds with applications have at least two shards, for transactions across shards.
+// Not all, because a second shard takes a third more time, and tests run seed 1 many times.
+const (
+	acrossShardsIn = 2 * applicationsIn
+	acrossShardsAt = 1 + applicationsIn
 )
 
 // sharedIn: in one seed in this many, the clients share one Go client.

@@ -136,6 +136,20 @@ func TestEverySeedGrowsAndHasApplicationsIfAsked(t *testing.T) {
 	}
 }
 
+func TestApplicationsGetTwoShardsUnlessToldOtherwise(t *testing.T) {
+	for seed := range uint64(50) {
+		if s := Draw(seed, Defaults{Applications: true}, someFault); s.Shards < 2 {
+			t.Errorf("seed %d with applications has one shard", seed)
+		}
+		if s := Draw(seed, Defaults{Applications: true, Shards: 1}, someFault); s.Shards != 1 {
+			t.Errorf("seed %d has %d shards, and one was asked for", seed, s.Shards)
+		}
+		if s := Draw(8*seed+5, Defaults{}, someFault); s.Shards < 2 || !s.Workload.Applications {
+			t.Errorf("seed %d has %d shards, applications: %t", s.Seed, s.Shards, s.Workload.Applications)
+		}
+	}
+}
+
 func TestDrawnNodesExist(t *testing.T) {
 	for seed := range uint64(200) {
 		s := Draw(seed, Defaults{Shards: 1 + int(seed%3), Nodes: 1 + 2*int(seed%3)}, someFault)
