@@ -2,8 +2,10 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/wire"
@@ -29,7 +31,14 @@ func (p *application) compare() {
 			request.Then = append(request.Then, wire.BatchOperation{Op: "put", Key: key, Value: []byte(next)})
 			request.Else = append(request.Else, wire.BatchOperation{Op: "get", Key: key})
 		}
+		var reading sync.WaitGroup
+		running, ended := context.WithCancel(context.Background())
+		if wrong > 1 {
+			reading.Go(func() { p.readInTurn(running, request.Else) })
+		}
 		reply, err := p.client.Transact(context.Background(), request)
+		ended()
+		reading.Wait()
 		p.check(err)
 		switch outcome := outcomeOfTransaction(reply, err); {
 		case outcome == wire.NotApplied:
@@ -46,6 +55,29 @@ func (p *application) compare() {
 		if reply.Succeeded {
 			value = next
 		}
+	}
+}
+
+// mostReadsInTurn limits the load of readInTurn while a transaction takes long.
+const mostReadsInTurn = 12
+
+// readInTurn reads keys one after the other, until the transaction that writes them has ended. They
+// get the same growing numbers together, so no read may find a lower one than the read before. Only
+// reads outside of transactions show whether a read waits for a locked key.
+func (p *application) readInTurn(running context.Context, gets []wire.BatchOperation) {
+	highest := 0
+	for i := 0; i < mostReadsInTurn && running.Err() == nil; i++ {
+		key := string(gets[i%len(gets)].Key)
+		item, err := p.client.Get(context.Background(), key)
+		p.check(err)
+		if err != nil && !errors.Is(err, client.ErrNotFound) {
+			return
+		}
+		n, _ := strconv.Atoi(string(item.Value)) // an absent key has 0
+		if n < highest {
+			p.Broken(fmt.Errorf("%s has %d, after a key that is written together with it had %d", key, n, highest))
+		}
+		highest = max(highest, n)
 	}
 }
 
