@@ -51,6 +51,18 @@ func TestUndecidedTransactionsAreNoPass(t *testing.T) {
 	}
 }
 
+// TestUnconfirmedWriteLeavesAValidHistory: one invalid transaction would leave all others
+// unchecked.
+func TestUnconfirmedWriteLeavesAValidHistory(t *testing.T) {
+	recorded := transactions.Transaction{Call: 1, Return: 2, Operations: []transactions.Operation{
+		{Kind: transactions.Write, Key: "a", Value: "v"}, {Kind: transactions.Read, Key: "b"}, {Kind: transactions.Write, Key: "c", Value: "v"},
+	}}
+	record(&recorded, wire.TransactionReply{Succeeded: true, Results: []wire.BatchResult{{Revision: 15}, {Revision: 3, HasValue: true, Value: []byte("w")}, {}}}, nil)
+	if err := recorded.Validate(transactions.Revisions); err != nil || recorded.Outcome != transactions.Unknown {
+		t.Errorf("%+v: %v", recorded, err)
+	}
+}
+
 // TestOldFencingTokenIsNoticed: holders with a token that is not new, and writes after those of a
 // later holder, are noticed.
 func TestOldFencingTokenIsNoticed(t *testing.T) {

@@ -59,10 +59,11 @@ func (p *application) nextTransaction(value string) (request wire.TransactionReq
 }
 
 // record enters the reply. If the transaction was executed by an earlier attempt, its results are
-// not known.
+// not known. A write has no revision if its shard has not confirmed in time. Then no result is
+// entered, because a history with results of an unknown outcome cannot be checked.
 func record(t *transactions.Transaction, reply wire.TransactionReply, err error) {
 	switch {
-	case errors.Is(err, client.ErrUnknownOutcome), err == nil && reply.Replayed:
+	case errors.Is(err, client.ErrUnknownOutcome), err == nil && (reply.Replayed || lacksRevision(t, reply)):
 		t.Outcome, t.Return = transactions.Unknown, transactions.NoReturn
 		return
 	case err != nil:
@@ -75,10 +76,17 @@ func record(t *transactions.Transaction, reply wire.TransactionReply, err error)
 		o.Revision = result.Revision
 		if o.Kind == transactions.Read {
 			o.Value, o.Absent = string(result.Value), !result.HasValue
-		} else if o.Revision == 0 { // its shard has not confirmed in time
-			t.Outcome, t.Return = transactions.Unknown, transactions.NoReturn
 		}
 	}
+}
+
+func lacksRevision(t *transactions.Transaction, reply wire.TransactionReply) bool {
+	for i, result := range reply.Results {
+		if t.Operations[i].Kind == transactions.Write && result.Revision == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // check reports what contradicts strict serializability. It returns the number of transactions that
