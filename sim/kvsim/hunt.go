@@ -169,7 +169,7 @@ func (h *hunter) plainPasses(s *schedule.Schedule) (bool, error) {
 	}
 	h.fine[s.Seed] = lab.Passes(r)
 	if !h.fine[s.Seed] {
-		h.say("seed %d does not count: without the patch its verdict is %s", s.Seed, r.Verdict)
+		h.say("seed %d does not count: without the patch its verdict is %s", s.Seed, r.Reason())
 	}
 	return h.fine[s.Seed], nil
 }
