@@ -55,16 +55,15 @@ func WithoutApplications(all []lin.Commit) []lin.Commit {
 }
 
 // Run runs all of them until ctx ends.
-func (a Applications) Run(ctx context.Context) error {
+func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	if a.Pause == 0 {
 		a.Pause = 300 * time.Millisecond
 	}
 	watched := newWatchedKeys(ctx)
 	registers := &registers{start: time.Now(), history: transactions.History{Model: transactions.Revisions}}
-	defer registers.check(a.Broken)
 	jobs, leaders := &jobs{byID: map[string]*job{}}, &fencing{tokens: map[uint64]bool{}}
 	fencing := &fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
-	defer fencing.check(a.Broken)
+	var counted successes
 	var running sync.WaitGroup
 	defer running.Wait()
 	for i, program := range []func(*application){
@@ -75,14 +74,19 @@ func (a Applications) Run(ctx context.Context) error {
 		p, err := a.program(ctx, i)
 		if err != nil {
 			watched.stopWatchers()
-			return err
+			return ApplicationsReport{}, err
 		}
+		p.successes = &counted
 		running.Go(func() {
 			defer p.client.Close()
 			program(p)
 		})
 	}
-	return nil
+	running.Wait()
+	fencing.check(a.Broken)
+	judged, undecided := registers.check(a.Broken)
+	counted.add(Serialized, judged)
+	return ApplicationsReport{Successes: counted.all(), Undecided: undecided}, nil
 }
 
 // application is one of the programs.
@@ -92,6 +96,8 @@ type application struct {
 	client *client.Client
 	random *rand.Rand
 	number int
+
+	successes *successes // nil in the programs of a Set, which has its own counts
 }
 
 func (a Applications) program(ctx context.Context, number int) (*application, error) {
@@ -99,7 +105,7 @@ func (a Applications) program(ctx context.Context, number int) (*application, er
 	if err != nil {
 		return nil, err
 	}
-	return &application{a, ctx, cl, rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number}, nil
+	return &application{Applications: a, ctx: ctx, client: cl, random: rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number: number}, nil
 }
 
 // connect returns the client of a program. Programs begin at different nodes.
@@ -160,6 +166,7 @@ func (p *application) transfer() {
 			done.missed(outcome)
 			continue
 		}
+		p.succeeded(Transferred)
 		if err := done.shows(reply.Results[2].Value); err != nil {
 			p.Broken(err)
 		}
@@ -178,6 +185,7 @@ func (p *application) audit() {
 		if err != nil || reply.Replayed {
 			continue
 		}
+		p.succeeded(Audited)
 		sum := 0
 		for _, o := range reply.Results {
 			n, _ := strconv.Atoi(string(o.Value)) // an absent account has 0
@@ -215,22 +223,6 @@ func (c *counter) shows(value []byte) error {
 	return err
 }
 
-// count increments a number of its own.
-func (p *application) count() {
-	own := counter{key: applicationPrefix + "count-e"}
-	for p.next() {
-		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "increment", Key: []byte(own.key), By: 1, IdempotencyKey: client.NewIdempotencyKey()}})
-		p.check(err)
-		if results[0].Outcome != wire.Applied {
-			own.missed(results[0].Outcome)
-			continue
-		}
-		if err := own.shows(results[0].Value); err != nil {
-			p.Broken(err)
-		}
-	}
-}
-
 // expire stores keys with a time to live, and reads them until they are gone: not too early.
 func (p *application) expire() {
 	for n := 0; p.next(); n++ {
@@ -247,6 +239,7 @@ func (p *application) expire() {
 			if !errors.Is(err, client.ErrNotFound) {
 				continue
 			}
+			p.succeeded(Expired)
 			if lived := time.Since(start); lived < p.leastLife(ttl) {
 				p.Broken(fmt.Errorf("%s was to live %s and was gone after %s", key, ttl, lived))
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -58,10 +59,11 @@ func (p *application) nextTransaction(value string) (request wire.TransactionReq
 }
 
 // record enters the reply. If the transaction was executed by an earlier attempt, its results are
-// not known.
+// not known. A write has no revision if its shard has not confirmed in time. Then no result is
+// entered, because a history with results of an unknown outcome cannot be checked.
 func record(t *transactions.Transaction, reply wire.TransactionReply, err error) {
 	switch {
-	case errors.Is(err, client.ErrUnknownOutcome), err == nil && reply.Replayed:
+	case errors.Is(err, client.ErrUnknownOutcome), err == nil && (reply.Replayed || lacksRevision(t, reply)):
 		t.Outcome, t.Return = transactions.Unknown, transactions.NoReturn
 		return
 	case err != nil:
@@ -74,21 +76,35 @@ func record(t *transactions.Transaction, reply wire.TransactionReply, err error)
 		o.Revision = result.Revision
 		if o.Kind == transactions.Read {
 			o.Value, o.Absent = string(result.Value), !result.HasValue
-		} else if o.Revision == 0 { // its shard has not confirmed in time
-			t.Outcome, t.Return = transactions.Unknown, transactions.NoReturn
 		}
 	}
 }
 
-// check reports what contradicts strict serializability.
-func (r *registers) check(broken func(error)) {
+func lacksRevision(t *transactions.Transaction, reply wire.TransactionReply) bool {
+	for i, result := range reply.Results {
+		if t.Operations[i].Kind == transactions.Write && result.Revision == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// check reports what contradicts strict serializability. It returns the number of transactions that
+// were judged, and the reason if their check came to no verdict.
+func (r *registers) check(broken func(error)) (judged int, undecided string) {
 	report := transactions.Check(r.history)
 	if report.Verdict != transactions.Violation {
-		return
+		if !slices.ContainsFunc(r.history.Transactions, isApplied) {
+			return 0, "" // a lack of successes, not a limit of the check
+		}
+		return report.Judged, strings.Join(report.Reasons, "; ")
 	}
 	var text strings.Builder
 	if err := report.WriteSummary(&text, r.history); err != nil {
 		text.WriteString(err.Error())
 	}
 	broken(fmt.Errorf("%d transactions are not strictly serializable:\n%s", len(r.history.Transactions), &text))
+	return report.Judged, ""
 }
+
+func isApplied(t transactions.Transaction) bool { return t.Outcome == transactions.Applied }
