@@ -36,6 +36,12 @@ func violations() map[string]func(p *play) {
 			p.send("a", "b", 2, 4, 2, 4, 2)
 			p.ack("a", "b", 2)
 		},
+		"move-caught-up: nothing was sent to it": func(p *play) { (&move{p, 4}).promoteLearner() },
+		"move-keeps-voters: removes c": func(p *play) {
+			m := &move{p, 4}
+			m.leaveThreeVoters()
+			m.change("a b", "")
+		},
 		"raft-one-leader: both lead in term 2": func(p *play) {
 			p.ask("b", "c", appendEntries, request{Term: 2})
 		},

@@ -88,7 +88,9 @@ func Oracles() []Doc {
 		{"raft-forgot", "a candidate still has everything that it has acknowledged"},
 		{"raft-reply", "a positive reply has the term of its request, and no node accepts entries or a snapshot of a later term than that of the request (guard G15)"},
 		{"raft-snapshot", "a snapshot that is sent ends at a committed entry, has its term, and can be restored"},
-		{"raft-removed", "a replica that was removed from its shard, and deleted by its node, never takes part again"},
+		{"raft-removed", "a replica that was removed from its shard is never added again under its id. When its node has deleted it, it never takes part again"},
+		{"move-caught-up", "a learner gets a vote only after it was sent all entries that were committed before it was added"},
+		{"move-keeps-voters", "a voter is removed only if three others stay, or if the disk of its node was damaged"},
 		{"raft-wrong-disk", "nodes do not exchange messages with a node whose disk was emptied or belongs to another node"},
 		{"durable-promise", "what a node has promised (its term, its vote, acknowledged entries) is durable on its disk. Checked after crashes and at random acknowledgements"},
 	}

@@ -36,6 +36,7 @@ type Tap struct {
 	connections map[uint64]*connection
 	keys        tlsKeys
 	shards      map[uint32]*shard
+	lostData    map[string]bool // nodes whose disk was ever damaged
 	failed      map[string]int
 	reached     map[string]int
 	acks        int           // number of acknowledgements so far
@@ -55,7 +56,7 @@ func New(c Config) *Tap {
 	if c.DurableEvery == 0 {
 		c.DurableEvery = 256
 	}
-	t := &Tap{config: c, decoder: newDecoder(), connections: map[uint64]*connection{}, keys: tlsKeys{}, shards: map[uint32]*shard{}, failed: map[string]int{}, reached: map[string]int{}}
+	t := &Tap{config: c, decoder: newDecoder(), connections: map[uint64]*connection{}, keys: tlsKeys{}, shards: map[uint32]*shard{}, lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
 	return t
 }
 
@@ -122,6 +123,7 @@ func (t *Tap) Started(shard uint32, node string) {
 // Forget removes all promises of a node. Call it when a fault has destroyed durable data of the
 // node (an empty disk, an old copy, a sync without effect). The shard may then lose data.
 func (t *Tap) Forget(shard uint32, node string) {
+	t.lostData[node] = true // for all shards: a later split hands the lost ids to a new one
 	for _, replica := range t.shard(shard).replicasOn(node) {
 		t.shard(shard).node(replica).forget()
 	}
@@ -208,7 +210,8 @@ type shard struct {
 	number uint32
 	nodes  map[string]*node // by id of the replica
 
-	configurations []*configuration // all that were sent; the first one is that of the start
+	configurations []*configuration     // all that were sent; the first one is that of the start
+	progress       map[string]*progress // by id of the replica
 
 	entries map[uint64]map[uint64]*sentEntry // by index and term
 	terms   map[uint64]*termState            // by term
@@ -252,7 +255,7 @@ type termState struct {
 
 func newShard(t *Tap, number uint32) *shard {
 	return &shard{
-		tap: t, number: number, configurations: []*configuration{{voters: t.firstVoters(number)}}, nodes: map[string]*node{},
+		tap: t, number: number, configurations: []*configuration{{voters: t.firstVoters(number)}}, nodes: map[string]*node{}, progress: map[string]*progress{},
 		entries: map[uint64]map[uint64]*sentEntry{}, terms: map[uint64]*termState{}, votes: map[voteGiven]bool{}, committed: map[uint64]committedEntry{},
 	}
 }
@@ -299,6 +302,7 @@ func (s *shard) started(name string) {
 // requested is called for each request when it is sent.
 func (s *shard) requested(c *connection, q *request) {
 	s.checkRemoved(q.from, q)
+	s.recordProgress(q)
 	if q.kind != requestPreVote && q.kind != timeoutNow {
 		s.checkTerm(q.from, q.Term, q.String())
 	}

@@ -56,6 +56,7 @@ func (s *shard) recordConfiguration(e *logEntry) {
 		s.tap.reach("members of a shard changed")
 	}
 	s.configurations = append(s.configurations, c)
+	s.checkMove(c)
 }
 
 // configurationOf is the newest configuration in the log of a leader, as far as it is known.

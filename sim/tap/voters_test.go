@@ -10,6 +10,10 @@ import (
 
 // members is a log entry that makes these replicas the voters, and one more a learner.
 func members(t *testing.T, index, term uint64, voters ...string) *logEntry {
+	return configurationOf(t, index, term, voters, []string{"learner"})
+}
+
+func configurationOf(t *testing.T, index, term uint64, voters, learners []string) *logEntry {
 	type server struct {
 		Suffrage    int
 		ID, Address string
@@ -18,7 +22,9 @@ func members(t *testing.T, index, term uint64, voters ...string) *logEntry {
 	for _, v := range voters {
 		c.Servers = append(c.Servers, server{0, v, v})
 	}
-	c.Servers = append(c.Servers, server{1, "learner", "learner"})
+	for _, l := range learners {
+		c.Servers = append(c.Servers, server{1, l, l})
+	}
 	var b bytes.Buffer
 	if err := codec.NewEncoder(&b, &codec.MsgpackHandle{}).Encode(&c); err != nil {
 		t.Fatal(err)

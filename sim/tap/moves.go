@@ -1,0 +1,92 @@
+package tap
+
+import "slices"
+
+// A replica moves in three changes of the members: a new one is added as a learner, it gets a vote,
+// and an old one is removed. Raft is safe in any order, so clients notice a wrong one only if
+// further replicas fail just then. These checks see it in the log.
+
+// fewestVoters is how many voters a move must leave.
+const fewestVoters = 3
+
+// progress is how far a replica that began without a log can be.
+type progress struct {
+	// The commit index before the first message to it. It learns from this message whom to ask for
+	// a read, and has caught up only after a read. Later entries may be missing for good reasons.
+	needed uint64
+	// All entries up to this index were sent to it. Replies would not do: it may have applied
+	// entries whose acknowledgement was never sent.
+	sent uint64
+}
+
+// recordProgress is called for each request, before its commit index is recorded.
+func (s *shard) recordProgress(q *request) {
+	p := s.progress[q.to]
+	if p == nil {
+		p = &progress{}
+		if n := len(s.commitIndexes); n > 0 {
+			p.needed = s.commitIndexes[n-1].index
+		}
+		s.progress[q.to] = p
+	}
+	if q.kind == installSnapshot || q.kind == appendEntries && q.PrevLogEntry <= p.sent {
+		p.sent = max(p.sent, q.end().index)
+	}
+}
+
+// checkMove compares a new configuration with those before it in the log.
+func (s *shard) checkMove(c *configuration) {
+	earlier := s.configurationsBefore(c)
+	if len(earlier) == 0 {
+		return
+	}
+	before := earlier[0]
+	for _, id := range slices.Concat(c.voters, c.learners) {
+		if !before.has(id) && slices.ContainsFunc(earlier, func(old *configuration) bool { return old.has(id) }) {
+			s.fail("raft-removed", "%s was removed, and entry %d adds it again", id, c.index)
+		}
+	}
+	for _, id := range c.voters {
+		if !slices.Contains(before.voters, id) {
+			s.checkPromotion(id, c)
+		}
+	}
+	for _, id := range before.voters {
+		if !slices.Contains(c.voters, id) && len(c.voters) < fewestVoters && !s.tap.lostData[NodeOf(id)] {
+			s.fail("move-keeps-voters", "entry %d removes %s, which has lost no data, and leaves only the voters %q", c.index, id, c.voters)
+		}
+	}
+}
+
+func (s *shard) checkPromotion(id string, c *configuration) {
+	switch p := s.progress[id]; {
+	case p == nil:
+		s.fail("move-caught-up", "entry %d gives %s a vote, and nothing was sent to it", c.index, id)
+	case p.sent < p.needed:
+		s.fail("move-caught-up", "entry %d gives %s a vote. It can have entries up to %d only, and %d were committed before it was added", c.index, id, p.sent, p.needed)
+	}
+}
+
+// configurationsBefore lists the configurations that come before c in its log, the newest first. It
+// ends at an entry that was never sent. It follows the entries, because a leader may know earlier
+// than this package that a change is committed.
+func (s *shard) configurationsBefore(c *configuration) (list []*configuration) {
+	for index, term := c.index, c.term; index > 1; {
+		previous, known := s.previous(index, term)
+		if !known {
+			return list
+		}
+		index, term = index-1, previous
+		if index == 1 {
+			return append(list, s.configurations[0])
+		}
+		if at := slices.IndexFunc(s.configurations, func(old *configuration) bool { return old.index == index && old.term == term }); at >= 0 {
+			list = append(list, s.configurations[at])
+		}
+	}
+	return nil
+}
+
+func (c *configuration) has(id string) bool {
+	return slices.Contains(c.voters, id) || slices.Contains(c.learners, id)
+}
