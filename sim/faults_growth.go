@@ -116,7 +116,7 @@ func DrawGrowth(d *schedule.Drawer) (list []schedule.Fault) {
 		shard := d.IntN(d.Schedule.Shards + i) // also one that an earlier split has made
 		add("split", schedule.Fault{Mode: strconv.Itoa(shard), For: schedule.Duration(6 * time.Second)}, 0.05, 0.6)
 	}
-	for i, id := range []string{"drain", "remove-node", "lost-node"} {
+	for i, id := range departures() {
 		if d.Schedule.Spares > 0 && d.IntN(4-i) == 0 { // each in one seed in four
 			add(id, growth()[id].draw(d), 0.3, 0.7)
 			break
@@ -133,8 +133,11 @@ func DrawGrowth(d *schedule.Drawer) (list []schedule.Fault) {
 		}
 		add(id, f, 0, 0.3)
 	}
-	return list
+	return append(list, drawSequences(d, list)...)
 }
+
+// departures lists the ways in which a node gives up all its replicas.
+func departures() []string { return []string{"drain", "remove-node", "lost-node"} }
 
 // drawGrowthStep returns a step of a split or of a move, or one of the next accesses to the disk.
 func drawGrowthStep(d *schedule.Drawer) *schedule.Event {
