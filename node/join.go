@@ -188,6 +188,9 @@ func (n *Node) staleJoin() (stale []string) {
 // reopenReplicas opens the replicas that the node has made before. Those of shards that were made
 // by a split, and have no snapshot yet, wait for their part: see makeParts.
 func (n *Node) reopenReplicas() error {
+	if err := n.deleteUnrecorded(); err != nil { // the next start does it
+		n.cfg.Logger.Warn("an unused folder could not be deleted", "error", err)
+	}
 	for _, made := range n.member.Replicas() {
 		folder := n.replicaFolder(made.Shard)
 		switch {

@@ -2,7 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -68,6 +71,28 @@ func TestFolderOfUnknownReplicaIsReplaced(t *testing.T) {
 	}
 	if id, err := n.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err != nil || id == left.ID {
 		t.Errorf("replica %s and %v", id, err)
+	}
+}
+
+// The node may never be asked for that shard again. Folders with data, or with a record, stay.
+func TestFolderOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
+	n := openAlone(t)
+	const unknown, withData, recorded = 7, 8, 9
+	for _, shard := range []uint32{unknown, withData, recorded} {
+		cfg, err := n.joinedConfig(membership.Replica{Shard: shard, ID: "a", Joined: true})
+		if err := errors.Join(err, controller.MakeFolder(cfg)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	waitsForPart := membership.Replica{Shard: recorded, ID: "a", Parent: new(uint32)}
+	err := os.WriteFile(filepath.Join(n.replicaFolder(withData), "raft.db"), nil, 0o600)
+	if err := errors.Join(err, n.member.SetMade(waitsForPart), n.reopenReplicas()); err != nil {
+		t.Fatal(err)
+	}
+	for shard, stays := range map[uint32]bool{unknown: false, withData: true, recorded: true} {
+		if _, err := os.Stat(n.replicaFolder(shard)); (err == nil) != stays {
+			t.Errorf("the folder of shard %d must stay: %t; got %v", shard, stays, err)
+		}
 	}
 }
 

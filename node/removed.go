@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/membership"
+	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -107,4 +109,21 @@ func (n *Node) deleteRemains(shard uint32) error {
 		return nil // the folder is that of a newer replica
 	}
 	return os.RemoveAll(n.replicaFolder(shard))
+}
+
+// deleteUnrecorded deletes folders of replicas that a crash has kept from being recorded. The node
+// may never get another replica of their shards. It runs only at the start: later, a record whose
+// write has failed may be on the disk all the same.
+func (n *Node) deleteUnrecorded() error {
+	entries, err := os.ReadDir(n.cfg.DataDir)
+	for _, e := range entries {
+		var shard uint32
+		if _, err := fmt.Sscanf(e.Name(), replicaFolderName, &shard); err != nil {
+			continue
+		}
+		if raftstore.IsUnused(n.replicaFolder(shard)) {
+			err = errors.Join(err, n.deleteRemains(shard))
+		}
+	}
+	return err
 }

@@ -15,9 +15,11 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
+const replicaFolderName = "shard-%d"
+
 // replicaFolder is the data folder of the replica of a shard.
 func (n *Node) replicaFolder(shard uint32) string {
-	return filepath.Join(n.cfg.DataDir, fmt.Sprintf("shard-%d", shard))
+	return filepath.Join(n.cfg.DataDir, fmt.Sprintf(replicaFolderName, shard))
 }
 
 // replicaConfig is the configuration of a replica, without what was settled when its cluster was

@@ -82,6 +82,17 @@ func refuseForeignFiles(path string) error {
 	return nil
 }
 
+// IsUnused reports whether a folder has at most its identity: no log, no vote, and no other file.
+func IsUnused(path string) bool {
+	entries, err := os.ReadDir(path)
+	for _, e := range entries {
+		if e.Name() != IdentityFile && e.Name() != IdentityFile+".tmp" {
+			return false
+		}
+	}
+	return err == nil
+}
+
 // NewID returns 128 random bits in hexadecimal, for a disk or a cluster.
 func NewID() string {
 	var b [16]byte
