@@ -123,9 +123,20 @@ func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
 }
 
 // hasElected reports whether the votes for a candidate are a majority. It is not known which
-// configuration the candidate had, so each one counts.
+// configuration the candidate had, so each one counts. An earlier leader may also go by a change
+// that it has not sent, for which it needs one vote less: see commitsAfterChange.
 func (s *shard) hasElected(candidate string, term uint64) bool {
-	return slices.ContainsFunc(s.configurations, func(c *configuration) bool { return s.votesFor(c, candidate, term) >= c.quorum() })
+	hasLed := false
+	for _, t := range s.terms {
+		hasLed = hasLed || t.term < term && t.leader == candidate
+	}
+	return slices.ContainsFunc(s.configurations, func(c *configuration) bool {
+		needed := c.quorum()
+		if hasLed && len(c.voters)%2 == 0 {
+			needed--
+		}
+		return s.votesFor(c, candidate, term) >= needed
+	})
 }
 
 // votesText describes the votes for a candidate.

@@ -138,3 +138,26 @@ func TestLostReplicaIsNotTheNewOne(t *testing.T) {
 		t.Error("a start of the node is not one of its new replica")
 	}
 }
+
+// TestElectionMayFollowAChangeThatWasNotSent: the candidate a has the votes of some replicas.
+func TestElectionMayFollowAChangeThatWasNotSent(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters, votes []string
+		lastLeader    string
+		isElected     bool
+	}{
+		"it has removed one of four voters": {[]string{"a", "b", "c", "d"}, []string{"a", "b"}, "a", true},
+		"it has never led":                  {[]string{"a", "b", "c", "d"}, []string{"a", "b"}, "b", false},
+		"one of four votes":                 {[]string{"a", "b", "c", "d"}, []string{"a"}, "a", false},
+		"one of three votes":                {[]string{"a", "b", "c"}, []string{"a"}, "a", false},
+	} {
+		s := New(Config{Voters: map[uint32][]string{0: c.voters}}).shard(0)
+		s.terms[2] = &termState{term: 2, leader: c.lastLeader}
+		for _, voter := range c.votes {
+			s.votes[voteGiven{3, voter, "a"}] = true
+		}
+		if got := s.hasElected("a", 3); got != c.isElected {
+			t.Errorf("%s: elected: %t", name, got)
+		}
+	}
+}
