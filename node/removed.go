@@ -117,11 +117,8 @@ func (n *Node) deleteRemains(shard uint32) error {
 func (n *Node) deleteUnrecorded() error {
 	entries, err := os.ReadDir(n.cfg.DataDir)
 	for _, e := range entries {
-		var shard uint32
-		if _, err := fmt.Sscanf(e.Name(), replicaFolderName, &shard); err != nil {
-			continue
-		}
-		if raftstore.IsUnused(n.replicaFolder(shard)) {
+		shard, isReplica := shardOfFolder(e.Name())
+		if isReplica && raftstore.IsUnused(n.replicaFolder(shard)) {
 			err = errors.Join(err, n.deleteRemains(shard))
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,11 +17,18 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-const replicaFolderName = "shard-%d"
+const replicaFolderPrefix = "shard-"
 
 // replicaFolder is the data folder of the replica of a shard.
 func (n *Node) replicaFolder(shard uint32) string {
-	return filepath.Join(n.cfg.DataDir, fmt.Sprintf(replicaFolderName, shard))
+	return filepath.Join(n.cfg.DataDir, fmt.Sprintf("%s%d", replicaFolderPrefix, shard))
+}
+
+// shardOfFolder returns the shard that the name of a replica's folder stands for.
+func shardOfFolder(name string) (shard uint32, ok bool) {
+	number, ok := strings.CutPrefix(name, replicaFolderPrefix)
+	parsed, err := strconv.ParseUint(number, 10, 32)
+	return uint32(parsed), ok && err == nil
 }
 
 // replicaConfig is the configuration of a replica, without what was settled when its cluster was
