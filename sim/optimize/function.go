@@ -185,9 +185,15 @@ func (f *function) markResumed() {
 	afterCall := true // the first segment is resumed when the stack has grown
 	for i := range f.segments {
 		s := &f.segments[i]
-		s.isResumed = afterCall || len(s.pieces) > 0 && bytes.HasPrefix(s.pieces[0].code, startOfCall())
+		s.isResumed = afterCall || s.beginsWithCall()
 		afterCall = slices.ContainsFunc(s.pieces, func(p piece) bool { return p.exit == stopIfAsked && p.depth == 0 })
 	}
+}
+
+// beginsWithCall skips the instructions nop, which Go writes where it has inlined a function.
+func (s *segment) beginsWithCall() bool {
+	const nop = "\x01"
+	return len(s.pieces) > 0 && bytes.HasPrefix(bytes.TrimLeft(s.pieces[0].code, nop), startOfCall())
 }
 
 // firstPC returns the least pc of a segment, or one more than the greatest if there is none.

@@ -1,12 +1,15 @@
 // Command program has each kind of jump and of resumption, and short copies.
 package main
 
-import "runtime"
+import (
+	"fmt"
+	"runtime"
+)
 
 func main() {
 	results := make(chan int)
 	for seed := range 4 {
-		go func() { results <- loops(seed) + depth(2000) + recovered(seed) + copies(seed) }()
+		go func() { results <- loops(seed) + depth(2000) + recovered(seed) + scanned() + copies(seed) }()
 	}
 	for range 4 {
 		println(<-results)
@@ -64,6 +67,13 @@ func recovered(n int) (result int) {
 		return *missing
 	}
 	return 1 / (n - 1)
+}
+
+// scanned makes fmt recover in a function whose call of deferreturn follows a nop.
+func scanned() int {
+	var number int
+	count, _ := fmt.Sscanf("other", "shard-%d", &number)
+	return count
 }
 
 var buffer [200]byte
