@@ -192,7 +192,7 @@ func (f *function) markResumed() {
 
 // beginsWithCall skips the instructions nop, which Go writes where it has inlined a function.
 func (s *segment) beginsWithCall() bool {
-	const nop = "\x01"
+	const nop = string(rune(opNop))
 	return len(s.pieces) > 0 && bytes.HasPrefix(bytes.TrimLeft(s.pieces[0].code, nop), startOfCall())
 }
 
