@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -82,6 +83,9 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 	s.record(failure)
 	again := s.mayRepeat(failure) && failure.Attempts != s.policy.MaxAttempts
 	wait := s.policy.wait(failure.Attempts-1, failure, last.otherNext)
+	if failure.Code == wire.CodeOverloaded && wait == failure.retryAfter {
+		wait = min(wait, longestOverloadWait(ctx, last))
+	}
 	if last.triedAll && s.unreachable(wait) {
 		again = false
 	}
@@ -103,6 +107,18 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 		return finalOutcome(failure, proved)
 	}
 	return nil
+}
+
+// longestOverloadWait bounds the Retry-After of an overloaded node, which may be many seconds. The
+// next endpoint may be idle, and a call should use its time for one more attempt.
+func longestOverloadWait(ctx context.Context, last failedAttempt) time.Duration {
+	if last.otherNext && !last.triedAll {
+		return time.Second
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		return max(time.Until(deadline)/2, time.Second)
+	}
+	return math.MaxInt64
 }
 
 // provedBy reports whether failure tells the outcome of all attempts: either no earlier one can

@@ -146,6 +146,27 @@ func TestRetryWaitsGrow(t *testing.T) {
 	}
 }
 
+func TestLongRetryAfterLeavesAnotherAttempt(t *testing.T) {
+	for name, c := range map[string]struct {
+		last           failedAttempt
+		deadline, want time.Duration
+	}{
+		"another endpoint was not tried": {failedAttempt{otherNext: true}, time.Minute, time.Second},
+		"all endpoints were tried":       {failedAttempt{otherNext: true, triedAll: true}, time.Minute, 8 * time.Second},
+		"the deadline is earlier":        {failedAttempt{triedAll: true}, 6 * time.Second, 3 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
+			defer cancel()
+			s := attempts{request: &request{}, start: time.Now(), policy: RetryPolicy{Base: time.Millisecond, Max: time.Second}}
+			c.last.failure = &Error{Status: 429, Code: wire.CodeOverloaded, Outcome: wire.NotApplied, Attempts: 1, retryAfter: 8 * time.Second}
+			if err := s.prepareRetry(ctx, c.last); err != nil || time.Since(s.start) != c.want {
+				t.Errorf("%s: %v after %s, want another attempt after %s", name, err, time.Since(s.start), c.want)
+			}
+		})
+	}
+}
+
 // TestSleepEndsBeforeTheDeadline: a wait that would pass the deadline fails at once.
 func TestSleepEndsBeforeTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

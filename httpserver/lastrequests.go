@@ -21,7 +21,7 @@ const (
 // executed.
 type lastRequests struct {
 	begun   atomic.Bool
-	arrived atomic.Bool // a request has come since the last look
+	arrived atomic.Bool // a request has come or ended since the last look
 
 	mu struct {
 		sync.Mutex
@@ -43,6 +43,9 @@ func (l *lastRequests) handler(next http.Handler) http.Handler {
 			w.Header()["Connection"] = []string{"close"}
 		}
 		next.ServeHTTP(w, r)
+		if l.begun.Load() { // it may have come earlier: then its connection stays open for one more
+			l.arrived.Store(true)
+		}
 	})
 }
 

@@ -105,7 +105,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// OnShutdown has f called when Shutdown begins: it must end requests that would go on for ever.
+// OnShutdown has f called when Shutdown begins to wait for requests under way: it must end those
+// that would go on for ever.
 func (s *Server) OnShutdown(f func()) { s.http.RegisterOnShutdown(f) }
 
 // Close closes all connections at once, and cancels their requests.

@@ -81,7 +81,8 @@ func refusalOf(response *http.Response) error {
 	if _, known := wire.Codes[problem.Code]; err != nil || !known {
 		return &wire.Error{Code: wire.CodeInternal, Detail: fmt.Sprintf("a node answered %s: %v", response.Status, errors.Join(err, fmt.Errorf("code %q", problem.Code)))}
 	}
-	return &wire.Error{Code: problem.Code, Detail: problem.Detail, Leader: leader, MovedTo: uint32(movedTo)}
+	retryAfter, _ := strconv.Atoi(response.Header.Get("Retry-After")) // 0: as its code says
+	return &wire.Error{Code: problem.Code, Detail: problem.Detail, Leader: leader, MovedTo: uint32(movedTo), RetryAfter: retryAfter}
 }
 
 // codeOfStatus is the problem code that a replica's status for a key usually stands for, where the

@@ -92,7 +92,7 @@ func manyShardsRows() []row {
 func (r *Results) sizeRows() []row {
 	keys, clients := whole(r.Sizes.ManyKeys)+" keys: ", whole(r.Sizes.ManyClients)+" clients: "
 	without, peak := reference{"kvorum-calm", "without"}, reference{"kvorum-peak", "peak"}
-	limited := "the same with --max-requests " + whole(r.Sizes.ManyClients/6) + ": "
+	limited := fmt.Sprintf("the same with --max-requests %d: ", r.Sizes.ManyClients/6)
 	return []row{
 		{keys + "resident after loading", "memory", "", Resident, reference{"redis", "Redis"}, limit(300)},
 		{"the same without mapped files", "memory", "", Anonymous, etcd, goal{}},
