@@ -99,7 +99,7 @@ func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (mo
 	plan := placement.Rebalance(o.cluster)
 	for _, step := range plan.Steps {
 		shard := uint32(step.Shard)
-		if busy[shard] || r.isSplitting(shard) && !o.replacesNode(shard) || step.Kind == placement.MoveLeader && !moves.isDue(shard, step.Node) {
+		if busy[shard] || r.isSplitting(shard) && !o.replacesNode() || step.Kind == placement.MoveLeader && !moves.isDue(shard, step.Node) {
 			continue
 		}
 		busy[shard] = true
@@ -121,12 +121,18 @@ func (r *Router) isSplitting(shard uint32) bool {
 	return slices.ContainsFunc(r.routing().table.Splits, func(s wire.Split) bool { return s.Shard == shard || s.NewShard == shard })
 }
 
-// replacesNode reports whether a shard has a replica on a node that leaves: it has been silent for
-// long, or somebody drains it. A split may be waiting for just that node, if its disk is full.
-func (o *observed) replacesNode(shard uint32) bool {
+// replacesNode reports whether a node that leaves still has a replica: it has been silent for long,
+// or somebody drains it. A split may be waiting for just that node, if its disk is full. Each shard
+// counts: the old one keeps its replicas until the moves of the new one have ended.
+func (o *observed) replacesNode() bool {
 	return slices.ContainsFunc(o.cluster.Nodes, func(n placement.Node) bool {
 		leaves := n.SilentFor >= o.cluster.ReplaceAfter || n.Draining
-		return leaves && memberOn(o.leaders[shard], n.Name) != ""
+		for _, leader := range o.leaders {
+			if leaves && memberOn(leader, n.Name) != "" {
+				return true
+			}
+		}
+		return false
 	})
 }
 

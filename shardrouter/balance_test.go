@@ -149,8 +149,8 @@ func TestNewNodeHasRoomForItsQuotaOnly(t *testing.T) {
 	}
 }
 
-// TestSplitDoesNotPreventADrain: but a node that leaves is no reason to move the replicas of shards
-// that it does not have.
+// TestSplitDoesNotPreventADrain: but a node that leaves is no reason for moves once it has no
+// replicas.
 func TestSplitDoesNotPreventADrain(t *testing.T) {
 	leaders := map[uint32]wire.NodeStatus{
 		0: {Configuration: wire.ShardMembers{Voters: []string{"other"}}},
@@ -162,12 +162,12 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 		{Name: "voter", SilentFor: time.Hour}:   true,
 		{Name: "voter", Draining: true}:         true,
 		{Name: "learner", Draining: true}:       true,
-		{Name: "other", Draining: true}:         false,
+		{Name: "other", Draining: true}:         true,
 		{Name: "empty", Draining: true}:         false,
 		{Name: "empty", SilentFor: time.Hour}:   false,
 	} {
 		o := observed{leaders: leaders, cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{node}}}
-		if got := o.replacesNode(1); got != want {
+		if got := o.replacesNode(); got != want {
 			t.Errorf("with %+v, replicas of a shard that splits may move: %t", node, got)
 		}
 	}
