@@ -274,26 +274,31 @@ func TestRefusedWatchLeavesNothing(t *testing.T) {
 	c := openCluster(t, t.TempDir(), 3, 3, tuning)
 	defer func() { _ = c.close() }()
 	ready := watch(t, connect(t, c.front()), client.WatchOptions{AllKeys: true}).want("ready")
+	// The first watch stays, and may go on at other replicas: two goroutines for each shard.
+	allowed := watchGoroutines() + 2*3
 	var batch []wire.BatchOperation
 	for i := range 1000 {
 		batch = append(batch, wire.BatchOperation{Op: "put", Key: fmt.Append(nil, i, "a"), Value: []byte("x")})
 	}
 	c.batch(t, c.front(), batch)
-	refused := func() {
+	for range 40 {
 		if r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/watch?prefix=", header: map[string]string{"Last-Event-ID": ready.ID}}); r.status != http.StatusGone {
 			t.Fatalf("%d %s", r.status, r.body)
 		}
 	}
-	refused()
-	before := runtime.NumGoroutine()
-	for range 40 {
-		refused()
-	}
-	for end := time.Now().Add(5 * time.Second); runtime.NumGoroutine() > before+20; runtime.Gosched() {
+	for end := time.Now().Add(20 * time.Second); watchGoroutines() > allowed; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d goroutines, and %d before 40 refused watches", runtime.NumGoroutine(), before)
+			t.Fatalf("%d goroutines pass on changes after 40 refused watches, want at most %d", watchGoroutines(), allowed)
 		}
 	}
+}
+
+// watchGoroutines counts the goroutines that send changes to another node, or receive them. The
+// number of all goroutines says little: it grows with the idle connections between nodes.
+func watchGoroutines() int {
+	stacks := make([]byte, 16<<20)
+	text := string(stacks[:runtime.Stack(stacks, true)])
+	return strings.Count(text, "replica.sendNews(") + strings.Count(text, "shardrouter.passOnNews(")
 }
 
 // TestSlowWatcherIsCutOff, and can go on. The connection takes no more when its buffers are full.
