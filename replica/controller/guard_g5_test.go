@@ -15,12 +15,18 @@ import (
 // installSnapshot sends view to node i as a snapshot, as a leader would.
 func (s *testShard) installSnapshot(from, to int, term uint64, view *store.View, content []byte) (raft.InstallSnapshotResponse, error) {
 	s.t.Helper()
+	return s.installSnapshotFrom(from, to, term, view, bytes.NewReader(content), len(content))
+}
+
+// installSnapshotFrom is installSnapshot for content of size bytes that may arrive slowly.
+func (s *testShard) installSnapshotFrom(from, to int, term uint64, view *store.View, content io.Reader, size int) (raft.InstallSnapshotResponse, error) {
+	s.t.Helper()
 	configuration := s.nodes[to].raft().GetConfiguration().Configuration()
 	var response raft.InstallSnapshotResponse
 	err := s.fakePeer(from).InstallSnapshot(raft.ServerID(s.members[to].ID), raft.ServerAddress(s.members[to].ID), &raft.InstallSnapshotRequest{
 		RPCHeader: s.header(from), SnapshotVersion: raft.SnapshotVersionMax, Term: term, LastLogIndex: view.Index(), LastLogTerm: view.Term(),
-		Configuration: raft.EncodeConfiguration(configuration), ConfigurationIndex: 1, Size: int64(len(content)),
-	}, &response, bytes.NewReader(content))
+		Configuration: raft.EncodeConfiguration(configuration), ConfigurationIndex: 1, Size: int64(size),
+	}, &response, content)
 	return response, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -84,6 +85,48 @@ func testG8UnrestoredSnapshotIsRestored(t *testing.T) {
 	_, err = io.Copy(sink, state)
 	must(t, errors.Join(err, state.Close(), sink.Close()))
 	eventually(t, "the snapshot to be restored", func() bool { return value(s.nodes[2].View(), "k") == "meanwhile" })
+	s.heal()
+	s.mustPut("k", "after")
+	s.allSee("k", "after")
+}
+
+// TestG8OverwrittenSnapshotIsRestored: a follower begins a snapshot of its own while it receives a
+// newer one. Its own ends last, and raft takes it for the newest. Raft then refuses all entries,
+// and guard G5 refuses the snapshots that a leader sends instead. Found by seed 6757.
+func TestG8OverwrittenSnapshotIsRestored(t *testing.T) {
+	memnet.Test(t, testG8OverwrittenSnapshotIsRestored)
+}
+
+func testG8OverwrittenSnapshotIsRestored(t *testing.T) {
+	s := newLinkedShard(t, 3, nil)
+	s.lead(0)
+	s.mustPut("k", "before")
+	s.allSee("k", "before")
+	s.cutBoth(2, 0, 1)
+	for _, key := range []string{"a", "b", "c"} { // more than the sender's buffer
+		s.mustPut(key, string(make([]byte, 300<<10)))
+	}
+	view, r := s.nodes[0].View(), s.nodes[2].raft()
+	content := snapshotBytes(t, view)
+	slow, sender := io.Pipe()
+	own := make(chan raft.SnapshotFuture, 1)
+	go func() {
+		_, _ = sender.Write(content[:len(content)-1])
+		time.Sleep(time.Millisecond) // virtual time passes when all goroutines wait
+		own <- r.Snapshot()
+		time.Sleep(time.Millisecond)
+		_, _ = sender.Write(content[len(content)-1:])
+		sender.Close()
+	}()
+	_, err := s.installSnapshotFrom(0, 2, view.Term(), view, slow, len(content))
+	must(t, errors.Join(err, (<-own).Error()))
+	if r.LastIndex() >= view.Index() {
+		t.Fatal("raft still knows the newer snapshot: this test proves nothing")
+	}
+	eventually(t, "raft to know the newer snapshot", func() bool {
+		r := s.nodes[2].raft()
+		return r != nil && r.LastIndex() >= view.Index()
+	})
 	s.heal()
 	s.mustPut("k", "after")
 	s.allSee("k", "after")

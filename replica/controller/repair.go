@@ -33,7 +33,7 @@ func (c *Controller) repair() {
 		// A snapshot from the leader was stored but could not be read at once. If the next one ends
 		// earlier, raft deletes it as the older one, and can never restore it. A new instance
 		// restores the newest.
-		c.replaceRaft("a snapshot that was installed was never restored", nil)
+		c.replaceRaft("raft does not use the newest snapshot", nil)
 		c.unrestoredSince = time.Time{}
 		return
 	}
@@ -100,11 +100,17 @@ func (c *Controller) halfTruncated() bool {
 	return time.Since(c.missingEntriesSince) > 2*c.cfg.Tuning.DiskStallTimeout
 }
 
-// snapshotForgotten reports whether a readable snapshot is ahead of what raft has applied, for
-// longer than it takes to begin restoring it.
+// snapshotForgotten reports whether a readable snapshot is ahead of what raft knows, for longer
+// than it takes to begin restoring it. Either raft never restored it, or it did, and then took an
+// older snapshot of its own, which ended later, for the newest.
 func (c *Controller) snapshotForgotten() bool {
 	r := c.raft()
-	if r == nil || c.stores.Snapshots.Begun() <= r.AppliedIndex() || c.restoring.Load() || !c.stores.Snapshots.Covers(r.AppliedIndex()+1) {
+	if r == nil {
+		c.unrestoredSince = time.Time{}
+		return false
+	}
+	known := min(r.AppliedIndex(), r.LastIndex())
+	if c.stores.Snapshots.Begun() <= known || c.restoring.Load() || !c.stores.Snapshots.Covers(known+1) {
 		c.unrestoredSince = time.Time{}
 		return false
 	}

@@ -93,10 +93,7 @@ func (t *raftTransport) answerLateSnapshot(rpc raft.RPC) bool {
 		return false
 	}
 	have := max(r.CommitIndex(), t.g.c.View().Index())
-	// Raft forgets a snapshot that it has installed if an older one of its own ends afterwards. It
-	// then refuses all entries, until it installs that snapshot again.
-	isForgotten := request.LastLogIndex == have && r.LastIndex() < have
-	if have == 0 || request.LastLogIndex > have || isForgotten {
+	if have == 0 || request.LastLogIndex > have {
 		return false
 	}
 	term := r.CurrentTerm()
