@@ -14,9 +14,6 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// maxLine bounds a line, in bytes: a value of 16 MiB in the longest JSON spelling.
-const maxLine = 100 << 20
-
 // Reader reads a backup and checks it. Only when Next has given io.EOF is it known that the backup
 // is whole.
 type Reader struct {
@@ -137,7 +134,7 @@ func (r *Reader) line() ([]byte, error) {
 	if errors.Is(err, bufio.ErrBufferFull) {
 		r.long = r.long[:0]
 		for errors.Is(err, bufio.ErrBufferFull) {
-			if r.long = append(r.long, line...); len(r.long) > maxLine {
+			if r.long = append(r.long, line...); len(r.long) > wire.MaxLineBytes {
 				return nil, errLongLine
 			}
 			line, err = r.lines.ReadSlice('\n')

@@ -18,9 +18,6 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// maxLine bounds one line of a streamed reply, bytes: a value of 16 MiB in the worst JSON escaping.
-const maxLine = 100 << 20
-
 var errCut = errors.New("the stream ended without its last line")
 
 // ListOptions choose what List yields.
@@ -148,7 +145,7 @@ func (l *lister) consume(response *http.Response, silence *watchdog.Watchdog) er
 // eachLine calls f for each line until it says done. A stream that ends before is an error.
 func eachLine(body io.Reader, silence *watchdog.Watchdog, f func(line []byte) (done bool, err error)) error {
 	scanner := bufio.NewScanner(body)
-	scanner.Buffer(make([]byte, 32<<10), maxLine)
+	scanner.Buffer(make([]byte, 32<<10), wire.MaxLineBytes)
 	for scanner.Scan() {
 		silence.Start()
 		done, err := f(scanner.Bytes())

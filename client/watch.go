@@ -121,7 +121,7 @@ type watcher struct {
 // event: then the retry policy says when to connect again.
 func (w *watcher) read(response *http.Response, silence *watchdog.Watchdog) error {
 	lines := bufio.NewScanner(response.Body)
-	lines.Buffer(make([]byte, 4<<10), maxLine)
+	lines.Buffer(make([]byte, 4<<10), wire.MaxLineBytes)
 	progress := false
 	w.ready, w.refused = false, false
 	kind, id := "", w.after

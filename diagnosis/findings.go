@@ -55,7 +55,8 @@ func IDNoLeader(shard uint32) string { return fmt.Sprint("no-leader/", shard) }
 // Findings lists what is wrong with a cluster, and what is under way. Failures come first.
 func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 	nodes := Nodes(status)
-	failedNodes, noLeaders := ofNodes(nodes, plan), ofLeaders(status.Shards)
+	noLeaders := ofLeaders(status.Shards)
+	failedNodes := ofNodes(nodes, plan, len(noLeaders) == 0)
 	if len(noLeaders) > 0 {
 		// Leaders come first: without them no node can be removed, and nothing can move.
 		plan.Blocked = nil
@@ -66,8 +67,12 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status))
 }
 
-func ofNodes(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
+func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Finding) {
 	for _, n := range nodes {
+		if n.lostData {
+			all = append(all, ofLostData(n, hasLeaders))
+			continue
+		}
 		switch n.Ready {
 		case Silent:
 			all = append(all, ofSilentNode(n, plan))
@@ -86,6 +91,14 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	return all
 }
 
+func ofLostData(n *Node, hasLeaders bool) Finding {
+	advice := "it gets new replicas"
+	if !hasLeaders {
+		advice = "if a shard has no majority without it, bring its old data folder back, or restore a backup into a new cluster"
+	}
+	return Finding{ID: "lost-data/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s runs without its data: %s", n.Name, advice)}
+}
+
 func ofSilentNode(n *Node, plan wire.PlacementPlan) Finding {
 	why := strings.TrimPrefix(n.whySilent, "node "+n.Name+" could not be reached: ")
 	f := Finding{ID: "silent/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s does not answer: start it, or repair the network (%s)", n.Name, why)}
@@ -102,7 +115,7 @@ func ofSilentNode(n *Node, plan wire.PlacementPlan) Finding {
 // ofLinks finds nodes that are silent only for the leader of shard 0, which will replace them.
 func ofLinks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	for _, planned := range plan.Nodes {
-		isSilent := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && n.Ready == Silent })
+		isSilent := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && (n.Ready == Silent || n.lostData) })
 		if planned.SilentSeconds > 0 && !isSilent {
 			text := fmt.Sprintf("node %s does not answer the leader of shard 0: check the network between them", planned.Name)
 			all = append(all, Finding{ID: "silent/" + planned.Name, Severity: Warning, Text: text, Seconds: planned.SilentSeconds})

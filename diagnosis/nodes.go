@@ -34,6 +34,7 @@ type Node struct {
 	Version   string    `json:"version"`
 
 	whySilent string
+	lostData  bool
 	reasons   byReason // why replicas are not ready, or could not be asked
 }
 
@@ -57,7 +58,9 @@ func Nodes(status wire.ClusterStatus) []*Node {
 		}
 	}
 	for _, state := range status.Nodes {
-		switch n := find(state.Name, ""); {
+		n := find(state.Name, "")
+		n.lostData = state.LostData
+		switch {
 		case state.Error != "":
 			n.Ready, n.whySilent = Silent, state.Error
 		case !state.Joined:

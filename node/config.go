@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -125,6 +126,9 @@ func (c Config) withDefaults() Config {
 // and may change.
 func (c Config) checkAddresses() error {
 	errs := []error{checkName("--cluster", c.Cluster), checkName("--name", c.Node), checkAddress("--listen", c.Listen), checkAddress("--peer-listen", c.PeerListen), checkAddressList("--join", c.Join)}
+	if controller.NodeOf(c.Node) != c.Node {
+		errs = append(errs, fmt.Errorf("--name: %q contains ~, which the ids of replicas use: choose a name without it", c.Node))
+	}
 	if c.AdvertiseAPI != "" {
 		errs = append(errs, checkAddress("--advertise-api", c.AdvertiseAPI))
 	}
@@ -132,6 +136,14 @@ func (c Config) checkAddresses() error {
 		errs = append(errs, checkAddress("--advertise-peer", c.AdvertisePeer))
 	}
 	return errors.Join(append(errs, checkHosts(c.AllowedHosts))...)
+}
+
+// checkMaxValueBytes refuses a limit above what listings, watches and backups can carry.
+func checkMaxValueBytes(limit int64) error {
+	if limit > wire.HighestMaxValueBytes {
+		return fmt.Errorf("--max-value-bytes may be at most %d MiB: store larger values in parts", wire.HighestMaxValueBytes>>20)
+	}
+	return nil
 }
 
 // The flags of the program need these types. So package main need not import the packages that they

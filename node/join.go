@@ -92,13 +92,23 @@ func (n *Node) join(ctx context.Context) error {
 		return err
 	}
 	n.hasJoined.Store(true)
+	return n.stayMember(ctx)
+}
+
+// stayMember does what a member of a cluster does all the time, until ctx ends.
+func (n *Node) stayMember(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var running sync.WaitGroup
 	running.Go(func() { n.makeParts(ctx) })
 	running.Go(func() { n.dropRemoved(ctx) })
 	running.Go(func() { n.rememberTable(ctx) })
-	running.Go(func() { n.router.KeepNodeRegistered(ctx, n.asMember()) })
+	err := n.router.KeepNodeRegistered(ctx, n.asMember())
+	if err != nil {
+		cancel()
+	}
 	running.Wait()
-	return nil
+	return err
 }
 
 // tableInterval is the least time between two writes of the slot table.

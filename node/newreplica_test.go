@@ -102,7 +102,7 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	other := wire.Node{Name: "b", Disk: "disk of b", PeerAddress: "127.0.0.1:1", APIAddress: "127.0.0.1:2"}
 	registering, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); n.router.KeepNodeRegistered(registering, other) }()
+	go func() { defer close(ended); _ = n.router.KeepNodeRegistered(registering, other) }()
 	for known := false; !known; _, known = n.router.Node("b") {
 		runtime.Gosched()
 	}
@@ -117,7 +117,7 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	}
 	trying, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if n.router.KeepNodeRegistered(trying, other); trying.Err() != nil {
+	if err := n.router.KeepNodeRegistered(trying, other); err != nil || trying.Err() != nil {
 		t.Error("it goes on trying")
 	}
 }

@@ -59,7 +59,7 @@ type Router struct {
 // OpenRouter starts a router. The nodes need not be up yet.
 func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	limits := Config{Listen: cfg.Listen, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger}.withDefaults()
-	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name), checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
+	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name), checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
 		return nil, err
 	}
 	if cfg.Name == "" {

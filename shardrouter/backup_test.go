@@ -224,3 +224,14 @@ func TestIndexIsLinearizable(t *testing.T) {
 		}
 	}
 }
+
+// TestRefusedRestoreChangesNothing, also in the shards that are empty.
+func TestRefusedRestoreChangesNothing(t *testing.T) {
+	c := ownCluster(t, 2, 1)
+	c.put(t, c.front(), "a", "in use")
+	refused := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":1000000}`)})
+	wantStatus(t, refused, http.StatusConflict, wire.NotApplied)
+	if r := c.put(t, c.front(), "b", "in the other shard"); r.header.Get("Etag") != `"1"` {
+		t.Errorf("the first revision of an empty slot is %s", r.header.Get("Etag"))
+	}
+}

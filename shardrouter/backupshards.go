@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"sync"
 
-	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -152,42 +151,17 @@ func (r *Router) shardIndex(ctx context.Context, shard uint32) (uint64, error) {
 	err := r.read(ctx, shard, false, func(ctx context.Context, to target) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 		defer cancel()
-		if to.local != nil {
-			reply, err = to.local.Index(ctx)
-			return err
-		}
-		return r.ask(ctx, to, http.MethodGet, replica.PathIndex, nil, &reply)
+		reply, err = r.indexAt(ctx, to)
+		return err
 	})
 	return reply.Index, err
 }
 
-// servePrepareRestore makes all shards ready for the keys of a backup. It can be repeated.
-func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a restore"); err != nil {
-		return err
+// indexAt is a linearizable read of a replica's index.
+func (r *Router) indexAt(ctx context.Context, to target) (reply replica.IndexReply, err error) {
+	if to.local != nil {
+		return to.local.Index(ctx)
 	}
-	var request wire.RestoreRequest
-	if err := r.readJSON(w, req, &request); err != nil {
-		return err
-	}
-	if request.SlotRevision == 0 || request.SlotRevision > wire.MaxSlotRevision {
-		return wire.Invalid("slot_revision is missing, or above %d: give one that is far above all revisions in the backup", uint64(wire.MaxSlotRevision))
-	}
-	h := r.routing()
-	if len(h.table.Slots) == 0 {
-		return errNoTable
-	}
-	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
-	defer cancel()
-	if err := forAll(h.shards(), func(_ int, shard uint32) error {
-		return r.write(ctx, shard, func(ctx context.Context, to target) error {
-			if to.local != nil {
-				return to.local.PrepareRestore(ctx, request)
-			}
-			return r.ask(ctx, to, http.MethodPost, replica.PathPrepareRestore, request, nil)
-		})
-	}); err != nil {
-		return err
-	}
-	return httpapi.WriteJSON(w, request)
+	err = r.ask(ctx, to, http.MethodGet, replica.PathIndex, nil, &reply)
+	return reply, err
 }

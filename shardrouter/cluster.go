@@ -58,12 +58,12 @@ func (r *Router) clusterStatus(ctx context.Context) (wire.ClusterStatus, error) 
 func (r *Router) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 	state := wire.NodeState{Name: n.Name}
 	if r.cfg.Local != nil && n.Name == r.cfg.Self.Node {
-		state.Joined = r.report().Joined
+		state.Joined, state.LostData = r.report().Joined, n.Disk != r.cfg.Self.Disk
 		return state
 	}
 	report, err := r.reportOf(ctx, n)
 	if err != nil {
-		state.Error = err.Error()
+		state.Error, state.LostData = err.Error(), err == errBlank || err == errOtherDisk
 		return state
 	}
 	state.Joined = report.Joined

@@ -132,6 +132,8 @@ type directory struct {
 	addresses map[string]wire.Member // Config.Addresses
 	current   atomic.Pointer[routingTable]
 	refresh   chan struct{} // one token: the table may be out of date, fetch it now
+	// by node; nil: none. See keepFindingNewAddresses.
+	newAddresses atomic.Pointer[map[string]newAddress]
 
 	mu struct {
 		sync.Mutex
@@ -279,6 +281,11 @@ func (d *directory) mergeMembers(table wire.Table) map[uint32][]wire.Member {
 func (d *directory) locate(node wire.Member) wire.Member {
 	if now, known := d.addresses[node.ID]; known {
 		return now
+	}
+	if all := d.newAddresses.Load(); all != nil {
+		if found, known := (*all)[node.ID]; known && found.old == node.PeerAddress {
+			return found.now
+		}
 	}
 	return node
 }

@@ -15,12 +15,12 @@ import (
 
 // lineStream is an NDJSON reply of another node. close may be called at any time, also twice.
 type lineStream struct {
-	from  target
-	reply http.Header
-	body  io.ReadCloser
-	lines *bufio.Reader
-	limit int            // bytes of one line
-	held  *budget.Holder // for the buffers, and for a line that does not fit into them
+	from    target
+	reply   http.Header
+	body    io.ReadCloser
+	lines   *bufio.Reader
+	largest int            // bytes of the largest key and value that this node takes; others may take more
+	held    *budget.Holder // for the buffers, and for a line that does not fit into them
 }
 
 const (
@@ -34,7 +34,7 @@ const (
 // there is no memory for the reply, nothing was sent. Other errors are those of send and the other
 // node's refusals.
 func (r *Router) openLines(ctx context.Context, to target, c call) (*lineStream, httpapi.Session, error) {
-	s := &lineStream{from: to, limit: r.lineLimit(), held: r.cfg.Budget.Holder()}
+	s := &lineStream{from: to, largest: int(r.cfg.MaxValueBytes) + wire.MaxKeyBytes, held: r.cfg.Budget.Holder()}
 	if err := httpapi.TakeMemory(s.held, lineStreamBytes); err != nil {
 		return nil, nil, err
 	}
@@ -92,7 +92,7 @@ func (s *lineStream) longLine(part []byte) ([]byte, error) {
 	size, room, err := 0, true, error(bufio.ErrBufferFull)
 	for {
 		size += len(part)
-		if size > s.limit {
+		if size > wire.MaxLineBytes {
 			return nil, errLongLine
 		}
 		if room && size > cap(long) {
@@ -113,7 +113,7 @@ func (s *lineStream) longLine(part []byte) ([]byte, error) {
 		part, err = s.lines.ReadSlice('\n')
 	}
 	if room { // for the value that is made of the line: a byte of it has at most six in JSON
-		room = s.held.Take(int64(min(size, s.limit/6)))
+		room = s.held.Take(int64(max(size/6, min(size, s.largest))))
 	}
 	if err == nil && !room {
 		return nil, wire.Errorf(wire.CodeOverloaded, "this node has no memory at the moment for a value of another one: try again later, or read its key alone")

@@ -2,7 +2,6 @@ package shardrouter
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -24,96 +23,26 @@ func (r *Router) Node(name string) (wire.Member, bool) {
 		return now, true
 	}
 	n, known := r.routing().node(name)
-	return wire.Member{ID: n.Name, PeerAddress: n.PeerAddress, APIAddress: n.APIAddress}, known
+	return r.locate(memberOf(n)), known
 }
 
-// KeepNodeRegistered registers the local node at shard 0, again whenever its addresses have
-// changed, until ctx ends or the node was removed from the cluster.
-func (r *Router) KeepNodeRegistered(ctx context.Context, self wire.Node) {
-	var warned time.Time
-	for ctx.Err() == nil {
-		switch {
-		case r.nodeIsRegistered(self):
-		case r.nameIsTaken(ctx, self):
-			if time.Since(warned) > nameWarningInterval {
-				r.log.Error("another node of this name is running, so this one gets no data: give it another --name, and an empty data folder", "name", self.Name)
-				warned = time.Now()
-			}
-		default:
-			err := r.changeNode(ctx, store.CommandRegisterNode, self)
-			if err != nil && wire.AsError(err).Code == wire.CodeConflict { // for good; each attempt costs a log entry
-				r.log.Error("this node does not belong to the cluster any more, and only passes requests on", "reason", err)
-				return
-			}
-			if err != nil {
-				r.log.Debug("the node is not registered yet", "error", err)
-			}
-		}
-		sleep(ctx, registerInterval)
-	}
-}
-
-// CheckCopy returns an error if another process runs with a copy of this node's data folder: at the
-// address where the cluster last knew the node. Both would vote with the same id.
-func (r *Router) CheckCopy(ctx context.Context, self wire.Node) error {
-	n, known := r.routing().node(self.Name)
-	if !known || n.Disk != self.Disk || n.PeerAddress == self.PeerAddress {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	report, err := r.reportOf(ctx, n)
-	if err != nil || report.Started.Equal(r.started) { // it has moved, or the old address leads here, too
-		return nil
-	}
-	return fmt.Errorf("node %s runs already at %s, with the same data: this data folder is a copy; stop one of the two, and delete its folder", self.Name, n.PeerAddress)
-}
-
-const (
-	nameWarningInterval = time.Minute
-	// how often a node of the same name may fail to answer before it counts as gone
-	nameAttempts = 3
-)
-
-// nameIsTaken reports whether another node of the same name answers: one with another disk. When it
-// is silent, this node takes its place.
-func (r *Router) nameIsTaken(ctx context.Context, self wire.Node) bool {
-	n, known := r.routing().node(self.Name)
-	if !known || n.Disk == self.Disk {
-		return false
-	}
-	if n.PeerAddress == self.PeerAddress { // this one is there now
-		return false
-	}
-	for range nameAttempts {
-		asking, cancel := context.WithTimeout(ctx, reportTimeout)
-		_, err := r.reportOf(asking, n)
-		cancel()
-		if err == nil {
-			return true
-		}
-		sleep(ctx, registerInterval)
-	}
-	return false
-}
-
-func (r *Router) nodeIsRegistered(self wire.Node) bool {
-	n, _ := r.routing().node(self.Name)
-	n.Draining = self.Draining // the cluster decides about it
-	return n == self
+func memberOf(n wire.Node) wire.Member {
+	return wire.Member{ID: n.Name, PeerAddress: n.PeerAddress, APIAddress: n.APIAddress}
 }
 
 // changeNode has shard 0 carry out a command for a node.
 func (r *Router) changeNode(ctx context.Context, kind store.CommandKind, node wire.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
+	return r.write(ctx, 0, func(ctx context.Context, to target) error { return r.changeNodeAt(ctx, to, kind, node) })
+}
+
+func (r *Router) changeNodeAt(ctx context.Context, to target, kind store.CommandKind, node wire.Node) error {
 	change := replica.NodeChange{Kind: kind, Node: store.Node(node)}
-	return r.write(ctx, 0, func(ctx context.Context, to target) error {
-		if to.local != nil {
-			return to.local.ChangeNode(ctx, change)
-		}
-		return r.ask(ctx, to, http.MethodPost, replica.PathChangeNode, change, nil)
-	})
+	if to.local != nil {
+		return to.local.ChangeNode(ctx, change)
+	}
+	return r.ask(ctx, to, http.MethodPost, replica.PathChangeNode, change, nil)
 }
 
 // nodeOfPath finds the node that a path names.
@@ -136,6 +65,9 @@ func (r *Router) nodeOfPath(req *http.Request) (wire.Node, error) {
 // serveDrain has the replicas and leaders of a node move to others, or lets it have some again. It
 // refuses if they have nowhere to go.
 func (r *Router) serveDrain(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a drain"); err != nil {
+		return err
+	}
 	node, err := r.nodeOfPath(req)
 	if err != nil {
 		return err
@@ -188,6 +120,9 @@ func (r *Router) planDrain(ctx context.Context, node string) (placement.Plan, er
 
 // serveRemoveNode removes a node from the cluster for good. It must have no replicas.
 func (r *Router) serveRemoveNode(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the removal of a node"); err != nil {
+		return err
+	}
 	node, err := r.nodeOfPath(req)
 	if err != nil {
 		return err

@@ -130,7 +130,10 @@ func (o *observed) replicaOn(node string, shard uint32) wire.NodeStatus {
 }
 
 // errBlank says that a node has lost its data: it has another disk, and belongs to no cluster.
-var errBlank = errors.New("the node has lost its data")
+var (
+	errBlank     = errors.New("the node has lost its data")
+	errOtherDisk = wire.Errorf(wire.CodeUnreachable, "the node has another disk than the cluster knows")
+)
 
 // reportOf asks a node how it is. One with another disk than in the slot table is another node.
 func (r *Router) reportOf(ctx context.Context, n wire.Node) (*wire.NodeReport, error) {
@@ -142,7 +145,7 @@ func (r *Router) reportOf(ctx context.Context, n wire.Node) (*wire.NodeReport, e
 		return nil, errBlank
 	}
 	if report.Disk != n.Disk {
-		return nil, wire.Errorf(wire.CodeUnreachable, "node %s has another disk than the cluster knows", n.Name)
+		return nil, errOtherDisk
 	}
 	return &report, nil
 }

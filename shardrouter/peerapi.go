@@ -44,6 +44,9 @@ func (r *Router) PeerHandler() http.Handler {
 // report is what this node says of itself to the others.
 func (r *Router) report() wire.NodeReport {
 	report := wire.NodeReport{TableVersion: r.routing().table.Version, Name: r.cfg.Self.Node, Disk: r.cfg.Self.Disk, Version: r.cfg.Version, Started: r.started, Has: map[uint32]string{}, Joined: r.cfg.Waiting == nil || r.cfg.Waiting() == ""}
+	if self := r.self.Load(); self != nil {
+		report.PeerAddress, report.APIAddress = self.PeerAddress, self.APIAddress
+	}
 	if r.cfg.Has != nil {
 		report.Has = r.cfg.Has()
 	}

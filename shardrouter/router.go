@@ -150,6 +150,7 @@ type Router struct {
 	hosts        hostRule
 	origins      originRule
 	handler      http.Handler
+	self         atomic.Pointer[wire.Node] // as the local node registers; nil before it has joined
 
 	commitDeadlines commitDeadlines
 

@@ -90,10 +90,6 @@ func (s remoteRows) position() *store.Position {
 	return p
 }
 
-// lineLimit is the longest line of another node: the longest key and value, with six bytes of JSON
-// for each of their bytes.
-func (r *Router) lineLimit() int { return int(r.cfg.MaxValueBytes)*6 + wire.MaxKeyBytes*6 + 1<<12 }
-
 func (s remoteRows) next() (wire.Entry, bool, error) {
 	line, err := s.line()
 	if err != nil {

@@ -26,6 +26,18 @@ func (r *Router) askSeeds(ctx context.Context) {
 }
 
 func (r *Router) askAllSeeds(ctx context.Context) {
+	r.forAllSeeds(ctx, func(report wire.NodeReport) {
+		for _, status := range report.Replicas {
+			r.learnMembers(status)
+			if status.Role == "leader" {
+				r.leaders.learn(status.Shard, status.Node)
+			}
+		}
+	})
+}
+
+// forAllSeeds calls use with the report of each seed that answers, from several goroutines.
+func (r *Router) forAllSeeds(ctx context.Context, use func(wire.NodeReport)) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -35,14 +47,8 @@ func (r *Router) askAllSeeds(ctx context.Context) {
 		asking.Go(func() {
 			defer func() { <-slots }()
 			var report wire.NodeReport
-			if err := r.ask(ctx, target{address: address}, http.MethodGet, pathReport, nil, &report); err != nil {
-				return
-			}
-			for _, status := range report.Replicas {
-				r.learnMembers(status)
-				if status.Role == "leader" {
-					r.leaders.learn(status.Shard, status.Node)
-				}
+			if err := r.ask(ctx, target{address: address}, http.MethodGet, pathReport, nil, &report); err == nil {
+				use(report)
 			}
 		})
 	}

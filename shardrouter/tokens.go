@@ -48,6 +48,9 @@ func (r *Router) serveListTokens(w http.ResponseWriter, req *http.Request) error
 }
 
 func (r *Router) serveCreateToken(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the creation of a token"); err != nil {
+		return err
+	}
 	var body wire.CreateToken
 	if err := r.readJSON(w, req, &body); err != nil {
 		return err
@@ -75,6 +78,9 @@ func (r *Router) serveCreateToken(w http.ResponseWriter, req *http.Request) erro
 }
 
 func (r *Router) serveRevokeToken(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the revocation of a token"); err != nil {
+		return err
+	}
 	name := mux.Vars(req)["token"]
 	if decoded, err := url.PathUnescape(name); err == nil {
 		name = decoded

@@ -154,6 +154,9 @@ type NodeReport struct {
 	// As in NodeStatus, also for a node without replicas. Older releases leave them out.
 	Quota     uint64 `json:"quota_bytes,omitempty"`
 	DiskState string `json:"disk_state,omitempty"`
+	// The addresses that the node registers. Older releases leave them out.
+	PeerAddress string `json:"peer_address,omitempty"`
+	APIAddress  string `json:"api_address,omitempty"`
 }
 
 // PathNewReplica is where a node is asked on its peer port to make a replica.
@@ -329,6 +332,8 @@ type NodeState struct {
 	Name   string `json:"name"`
 	Joined bool   `json:"joined"`
 	Error  string `json:"error,omitempty"` // why it could not be asked
+	// LostData: the node answers, but with another data folder than the cluster knows.
+	LostData bool `json:"lost_data,omitempty"`
 }
 
 // ShardStatus is one shard as the answering node sees it.

@@ -49,10 +49,16 @@ const (
 // proves that the write was not applied there.
 const MaxRefusals = 3
 
+// MaxLineBytes bounds a line of a listing, a watch or a backup: a key and two values, with six
+// bytes of JSON for each of their bytes. It does not depend on a flag, which may have been higher
+// when a value was stored.
+const MaxLineBytes = 6*(MaxKeyBytes+2*HighestMaxValueBytes) + 1<<12
+
 // Limits of the API. MaxValueBytes is the default of a flag, the others are fixed.
 const (
 	MaxKeyBytes            = 1024
 	MaxValueBytes          = 1 << 20
+	HighestMaxValueBytes   = 16 << 20 // that the flag may have
 	MaxIdempotencyKeyBytes = 255
 	MaxIdempotencyNumber   = 1<<40 - 1
 	MaxBatchOperations     = 10_000

@@ -1686,6 +1686,7 @@ components:
             properties:
               name: {type: string}
               joined: {type: boolean, description: It has opened its replicas}
+              lost_data: {type: boolean, description: "It answers, but with another data folder than the cluster knows"}
               error: {type: string, description: Why the node could not be asked}
         shards:
           type: array

@@ -147,5 +147,8 @@ func (c *backupVerifyCmd) Run(p *program) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
+	if _, err := slotRevisionFor(r); err != nil {
+		return fmt.Errorf("%s is complete, but cannot be restored: %w", c.File, err)
+	}
 	return describeBackup(p.stdout, r)
 }

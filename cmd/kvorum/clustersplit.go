@@ -42,6 +42,11 @@ func (c *splitCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
+	if c.All {
+		if shards, err = divisible(p, kv, shards); err != nil {
+			return err
+		}
+	}
 	if after := len(plan.Shards) + len(shards); after > shardsForANode*len(plan.Nodes) {
 		fmt.Fprintf(p.stderr, "Note: %d shards on %s cost more than they bring. Up to %d for each node can make the cluster faster.\n", after, counted(len(plan.Nodes), "node"), shardsForANode)
 	}
@@ -85,6 +90,29 @@ func (c *splitCmd) choose(shards []wire.PlacementShard) (chosen []uint32, err er
 	}
 	slices.Sort(chosen)
 	return chosen, nil
+}
+
+// divisible leaves out the shards that have only one slot, and says so.
+func divisible(p *program, kv *client.Client, shards []uint32) (left []uint32, err error) {
+	table, err := kv.Table(p.ctx)
+	if err != nil {
+		return nil, err
+	}
+	slots := map[uint32]int{}
+	for _, owner := range table.Slots {
+		slots[owner]++
+	}
+	for _, shard := range shards {
+		if slots[shard] == 1 {
+			fmt.Fprintf(p.stderr, "Note: shard %d has only one slot, and cannot be split.\n", shard)
+		} else {
+			left = append(left, shard)
+		}
+	}
+	if len(left) == 0 {
+		return nil, errors.New("no shard can be split")
+	}
+	return left, nil
 }
 
 // splitShard splits one shard and says how far it is.

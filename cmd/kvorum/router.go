@@ -16,7 +16,7 @@ type routerCmd struct {
 
 	HAProxySocket string `name:"haproxy-socket" group:"haproxy" placeholder:"SOCKET" help:"HAProxy's admin socket, a path or host:port: tell it where shards, replicas and leaders are."`
 
-	MaxValueBytes   byteSize      `default:"1MiB" group:"limits" help:"Largest value (default ${default})."`
+	MaxValueBytes   byteSize      `default:"1MiB" group:"limits" help:"Largest value, at most 16MiB (default ${default})."`
 	RequestTimeout  time.Duration `default:"10s" group:"limits" help:"Time for one request (default ${default})."`
 	MaxRequests     int64         `default:"8192" group:"limits" help:"Requests in flight; more get 429 (default ${default})."`
 	MaxRequestBytes byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for requests, replies and connections of clients; more gets 429. Default: about an eighth of the memory, at most 1GiB."`

@@ -54,7 +54,7 @@ func (c newCluster) validate() (node.SlotFunction, error) {
 
 // limits bound what clients may ask and how long a stop may take.
 type limits struct {
-	MaxValueBytes    byteSize      `default:"1MiB" group:"limits" help:"Largest value (default ${default})."`
+	MaxValueBytes    byteSize      `default:"1MiB" group:"limits" help:"Largest value, at most 16MiB (default ${default})."`
 	MemoryQuota      byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for data and writes under way; puts that would need more get 507. Default: depends on the available memory, for example 48MiB of 256MiB and 157MiB of 768MiB."`
 	IdempotencyBytes byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for idempotency keys, beside --memory-quota. Chosen when the cluster is created. Default: up to 64MiB, depending on the available memory."`
 	RequestTimeout   time.Duration `default:"10s" group:"limits" help:"Time for one request (default ${default})."`
