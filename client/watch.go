@@ -82,6 +82,9 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 				yield(Event{}, failure)
 				return
 			}
+			if w.broke && ctx.Err() == nil { // a node that has fallen silent would cost another timeout
+				c.avoid(c.endpoints[c.preferred.Load()])
+			}
 			c.pauseIfRefused(ctx, &w)
 			if err := context.Cause(ctx); err != nil && !w.stopped {
 				w.failed = &Error{Operation: "watch", Key: r.key, Outcome: wire.NotApplied, Err: err}
@@ -114,6 +117,7 @@ type watcher struct {
 	failed  *Error // that a new connection does not fix
 
 	ready, refused bool // the last connection had EventReady; it had EventEnd before that
+	broke          bool // the last connection ended with an error after some events
 	refusals       int  // connections in a row that were refused
 }
 
@@ -123,7 +127,7 @@ func (w *watcher) read(response *http.Response, silence *watchdog.Watchdog) erro
 	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(make([]byte, 4<<10), wire.MaxLineBytes)
 	progress := false
-	w.ready, w.refused = false, false
+	w.ready, w.refused, w.broke = false, false, false
 	kind, id := "", w.after
 	var data []byte
 	for lines.Scan() {
@@ -153,6 +157,7 @@ func (w *watcher) read(response *http.Response, silence *watchdog.Watchdog) erro
 		}
 	}
 	if progress {
+		w.broke = lines.Err() != nil
 		return nil
 	}
 	return errors.Join(errCut, lines.Err())

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -96,5 +97,30 @@ func TestWatchLeavesANodeThatEndsItAtOnce(t *testing.T) {
 			t.Errorf("after %d requests to the first node: %+v, %v", len(full.requests()), event, err)
 		}
 		break
+	}
+}
+
+// TestWatchLeavesANodeThatFallsSilent: its machine may be off, and then connecting takes as long
+// again. Found by seeds 6797 and 6799.
+func TestWatchLeavesANodeThatFallsSilent(t *testing.T) {
+	ready := value("event: ready\nid: x\ndata: {}\n\n")
+	var asked atomic.Int32
+	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		asked.Add(1)
+		ready(w, req)
+		_ = http.NewResponseController(w).Flush()
+		<-req.Context().Done()
+	}))
+	second := httptest.NewServer(ready)
+	defer first.Close()
+	defer second.Close()
+	c, events := connect(t, func(c *Config) { c.AttemptTimeout = time.Second }, first.URL, second.URL), 0
+	for _, err := range c.Watch(testContext(t), WatchOptions{Key: "a"}) {
+		if events++; err != nil || events == 2 {
+			break
+		}
+	}
+	if events != 2 || asked.Load() != 1 {
+		t.Errorf("%d events, and %d requests to the silent node", events, asked.Load())
 	}
 }

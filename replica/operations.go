@@ -41,8 +41,12 @@ func (r *Replica) operation(key string, row store.IdempotencyRow) wire.Idempoten
 	if row.Result.Code.Applied() {
 		outcome = wire.Applied
 	}
+	var succeeded *bool
+	if code := row.Result.Code; code == store.ExecutedThen || code == store.ExecutedElse {
+		succeeded = new(code == store.ExecutedThen)
+	}
 	return wire.IdempotencyResult{
-		IdempotencyKey: key, Outcome: outcome, Status: status, Revision: uint64(row.Result.Revision),
+		Succeeded: succeeded, IdempotencyKey: key, Outcome: outcome, Status: status, Revision: uint64(row.Result.Revision),
 		Shard: uint32(r.shard), Slot: uint8(row.Slot), Number: row.Number, Time: time.UnixMilli(int64(row.Time)).UTC(),
 	}
 }

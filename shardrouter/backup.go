@@ -23,9 +23,11 @@ import (
 // between 2 and 3: a write that was acknowledged before is in its view, or the index in 3 would be
 // higher; and a write that is in a view was called before 2 ended. Else it starts again.
 const (
-	backupAttempts   = 8
-	firstBackupPause = 10 * time.Millisecond // after the first failed attempt; doubles each time
-	holdTimeout      = time.Second           // for all leaders to hold writes, or to let them go on
+	backupAttempts = 8
+	// Transactions that have begun end during a hold. After them the shards are at rest.
+	collectsInOneHold = 3
+	firstBackupPause  = 10 * time.Millisecond // after the first failed attempt; doubles each time
+	holdTimeout       = time.Second           // for all leaders to hold writes, or to let them go on
 )
 
 func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
@@ -88,6 +90,17 @@ func errWritten() error {
 func (r *Router) tryBackup(ctx context.Context, shards []uint32) ([]backupPart, error) {
 	held := r.holdWrites(ctx, shards)
 	defer held.release()
+	for collects, begun := 1, time.Now(); ; collects++ {
+		parts, err := r.collectParts(ctx, shards)
+		isDisturbed := err != nil && wire.AsError(err).Code == wire.CodeBackupDisturbed
+		if !isDisturbed || collects == collectsInOneHold || time.Since(begun) > holdTimeout/4 {
+			return parts, err
+		}
+	}
+}
+
+// collectParts does the steps 2 and 3.
+func (r *Router) collectParts(ctx context.Context, shards []uint32) ([]backupPart, error) {
 	parts := make([]backupPart, len(shards))
 	err := forAll(shards, func(i int, shard uint32) (err error) {
 		parts[i], err = r.openPart(ctx, shard)

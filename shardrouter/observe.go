@@ -132,7 +132,7 @@ func (o *observed) replicaOn(node string, shard uint32) wire.NodeStatus {
 // errBlank says that a node has lost its data: it has another disk, and belongs to no cluster.
 var (
 	errBlank     = errors.New("the node has lost its data")
-	errOtherDisk = wire.Errorf(wire.CodeUnreachable, "the node has another disk than the cluster knows")
+	errOtherDisk = errors.New("the node has another disk than the cluster knows")
 )
 
 // reportOf asks a node how it is. One with another disk than in the slot table is another node.

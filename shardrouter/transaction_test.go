@@ -228,3 +228,31 @@ func TestTransfersKeepTheTotal(t *testing.T) {
 		}
 	}
 }
+
+func TestMisspelledTransactionIsRefused(t *testing.T) {
+	c := sharedCluster(t)
+	const condition, put = `[{"key":"typo","present":true}]`, `[{"op":"put","key":"typo","value":"x"}]`
+	for _, body := range []string{
+		`{"if":` + condition + `,"then":` + put + `}`,
+		`{"compare":` + condition + `,"compare":[],"then":` + put + `}`,
+		`{"compare":null,"then":` + put + `}`,
+	} {
+		if r, _ := c.transact(t, c.front(), body); r.status != http.StatusBadRequest {
+			t.Errorf("%s: %d %s", body, r.status, r.body)
+		}
+	}
+}
+
+// TestOperationSaysWhetherTransactionSucceeded: both branches count as applied.
+func TestOperationSaysWhetherTransactionSucceeded(t *testing.T) {
+	c := sharedCluster(t)
+	for _, other := range []string{"branch2a", "branchb"} { // in the same shard, and in another
+		for condition, want := range map[string]string{"absent": `"succeeded":true`, "present": `"succeeded":false`} {
+			id := "branch-" + condition + other
+			c.transact(t, c.front(), `{"compare":[{"key":"branch1a","`+condition+`":true}],"then":[{"op":"put","key":"`+other+`","value":"x"}]}`, "Idempotency-Key", id)
+			if r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/operations/" + id}); !strings.Contains(string(r.body), want) {
+				t.Errorf("%s: %d %s", id, r.status, r.body)
+			}
+		}
+	}
+}

@@ -51,6 +51,14 @@ func (c *Change) bytes() uint64 {
 	return changeOverhead + uint64(len(c.row)+len(c.before))
 }
 
+// addedBytes is the memory that the change takes besides what the rows took before it.
+func (c *Change) addedBytes() uint64 {
+	if c.Kind != Stored {
+		return changeOverhead
+	}
+	return changeOverhead + uint64(len(c.row))
+}
+
 const changeOverhead = 96
 
 // changeLog keeps the latest changes in memory, for those who watch keys. It is no part of the
@@ -62,6 +70,7 @@ type changeLog struct {
 	blocks []*changeBlock // all, the oldest first
 	limit  uint64         // bytes; the newest block stays in any case
 	kept   uint64         // bytes of all blocks
+	added  uint64         // the part of kept that is Change.addedBytes
 	views  uint64         // how many were published
 }
 
@@ -69,8 +78,9 @@ const (
 	// A block is full with so many changes or bytes. Blocks are dropped as a whole.
 	changeBlockSize  = 128
 	changeBlockBytes = 256 << 10
-	// The changes of the last two views may take so many times the limit. Otherwise one large entry
-	// would end all watches, as none could have passed on its changes yet.
+	// The changes of the last two views may add so many times the limit. Otherwise one large entry
+	// would end all watches, as none could have passed on its changes yet. Rows that they removed
+	// do not count: those only stay in memory a little longer.
 	recentChangesFactor = 4
 )
 
@@ -78,6 +88,7 @@ type changeBlock struct {
 	changes [changeBlockSize]Change
 	count   int // of changes; only the machine reads and writes it
 	bytes   uint64
+	added   uint64 // see changeLog.added
 	view    uint64 // changeLog.views at its last change
 	// The block before, of which the first olderCount changes count; nil: there was none (isFirst),
 	// or it was dropped.
@@ -100,9 +111,12 @@ func (l *changeLog) record(c Change) {
 	b.bytes += c.bytes()
 	b.view = l.views
 	l.kept += c.bytes()
+	b.added += c.addedBytes()
+	l.added += c.addedBytes()
 	for len(l.blocks) > 1 && l.mustDrop(l.blocks[0]) {
 		l.blocks[1].older.Store(nil)
 		l.kept -= l.blocks[0].bytes
+		l.added -= l.blocks[0].added
 		l.blocks[0] = nil
 		l.blocks = l.blocks[1:]
 	}
@@ -110,7 +124,7 @@ func (l *changeLog) record(c Change) {
 
 func (l *changeLog) mustDrop(oldest *changeBlock) bool {
 	isRecent := oldest.view+2 > l.views
-	return l.kept > l.limit && (!isRecent || l.kept/recentChangesFactor > l.limit)
+	return l.kept > l.limit && (!isRecent || l.added/recentChangesFactor > l.limit)
 }
 
 // begin adds a block.

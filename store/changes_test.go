@@ -145,3 +145,21 @@ func TestLargeValuesLeaveAHistory(t *testing.T) {
 		t.Errorf("%d bytes are still kept", m.changes.kept)
 	}
 }
+
+// TestLargeDeletionEndsNoWatch: one entry may remove many times the bytes that are kept.
+func TestLargeDeletionEndsNoWatch(t *testing.T) {
+	m := started(t, identity(LastByte))
+	m.KeepChanges(1 << 20)
+	for i := range 40 {
+		do(t, m, 1, put(fmt.Sprint("large", i), string(make([]byte, 256<<10))))
+	}
+	before := m.View()
+	do(t, m, 1, Command{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "large", Slots: before.Slots()}})
+	if changes, ok := m.View().ChangesAfter(before); !ok || len(changes) != 40 {
+		t.Errorf("%d changes, %v", len(changes), ok)
+	}
+	do(t, m, 1, put("k", "v"))
+	if do(t, m, 1, put("k", "v")); m.changes.kept > 1<<20 {
+		t.Errorf("%d bytes are still kept", m.changes.kept)
+	}
+}

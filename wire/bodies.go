@@ -96,6 +96,8 @@ type IdempotencyResult struct {
 	Revision       uint64  `json:"revision"`
 	Shard          uint32  `json:"shard"`
 	Slot           uint8   `json:"slot"`
+	// of a transaction that was executed: whether its comparisons held
+	Succeeded *bool `json:"succeeded,omitempty"`
 	// of numbered writes: the last one, which this is
 	Number uint64 `json:"idempotency_number,omitempty"`
 	// when it was applied, by the leader's clock, in whole seconds

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -21,6 +22,9 @@ func readObject(text []byte, into any, known []string) error {
 	var wrong *json.UnmarshalTypeError
 	if errors.As(err, &wrong) && wrong.Field != "" { // said without Go's types
 		want := map[string]string{"string": "text in quotes", "bool": "true or false", "uint64": "a whole number from 0", "int64": "a whole number"}[wrong.Type.String()]
+		if wrong.Type.Kind() == reflect.Slice {
+			want = "a list, [...]"
+		}
 		return fmt.Errorf("field %q holds a JSON %s: want %s", wrong.Field, wrong.Value, want)
 	}
 	return err

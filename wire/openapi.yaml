@@ -1465,6 +1465,7 @@ components:
         revision: {type: integer, minimum: 0}
         shard: {type: integer, minimum: 0}
         slot: {type: integer, minimum: 0, maximum: 255}
+        succeeded: {type: boolean, description: 'Of a transaction that was executed: whether its comparisons held'}
         idempotency_number: {type: integer, minimum: 1, description: 'Of numbered writes: the last one, which this is'}
         time: {type: string, format: date-time, description: "When it was executed, by the leader's clock, in whole seconds"}
     Member:

@@ -21,6 +21,13 @@ type TransactionRequest struct {
 	Else    []BatchOperation `json:"else,omitempty"`
 }
 
+// UnmarshalJSON refuses unknown, doubled and null fields: without a misspelled "compare" the
+// transaction would have no condition.
+func (t *TransactionRequest) UnmarshalJSON(b []byte) error {
+	type plain TransactionRequest // without this method
+	return readObject(b, (*plain)(t), []string{"compare", "then", "else"})
+}
+
 // Comparison is a condition on a key. Exactly one of the other fields is used.
 type Comparison struct {
 	Key      []byte

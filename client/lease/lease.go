@@ -70,12 +70,12 @@ func (l *Lease) ID() string { return l.id }
 
 func (l *Lease) key() string { return "lease:" + l.id }
 
-// Put stores a key that belongs to the lease from now on. It replaces a value that is there, also
-// one of another lease. After a *LostError the value was stored, but the key may have been
-// overwritten since, and does not belong to the lease.
+// Put stores a key that belongs to the lease from now on, for the time that the lease has left. It
+// replaces a value that is there, also one of another lease. After a *LostError the value was
+// stored, but the key may have been overwritten since, and does not belong to the lease.
 //
 // If the outcome is unknown (client.ErrUnknownOutcome), call Put again. If you do not, and the
-// value was stored, the key does not belong to the lease: it expires after the time to live.
+// value was stored, the key does not belong to the lease: it expires by itself.
 func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,14 +83,18 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	if owned == nil && len(l.keys) == MaxKeys {
 		return ErrFull
 	}
-	revision, err := l.write(ctx, wire.BatchOperation{Op: "put", Key: []byte(key), Value: value, TTL: l.milliseconds()})
+	left, err := l.millisecondsLeft(ctx)
+	if err != nil {
+		return err
+	}
+	revision, err := l.write(ctx, wire.BatchOperation{Op: "put", Key: []byte(key), Value: value, TTL: left})
 	if err != nil {
 		return err // if the key was the lease's and was stored nevertheless, KeepAlive reports it
 	}
 	for revision == 0 {
 		// The value was stored, but the reply with its revision was lost. While the value is still
 		// the same, another write of it changes nothing for others.
-		revision, err = l.write(ctx, wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: l.milliseconds()},
+		revision, err = l.write(ctx, wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: left},
 			wire.Comparison{Key: []byte(key), HasValue: true, Value: value})
 		if err != nil {
 			delete(l.keys, key)
@@ -103,6 +107,16 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 	}
 	owned.revision, owned.unknown = revision, false
 	return nil
+}
+
+// millisecondsLeft asks the cluster how long the lease lives: its clock stands still while a shard
+// has no leader.
+func (l *Lease) millisecondsLeft(ctx context.Context) (uint64, error) {
+	item, err := l.client.Get(ctx, l.key())
+	if errors.Is(err, client.ErrNotFound) {
+		return 0, ErrEnded
+	}
+	return uint64(max(item.ExpiresIn, wire.MinTTL).Milliseconds()), err
 }
 
 // KeepAlive lets the lease and its keys live for the whole time again. Call it every third of that

@@ -103,3 +103,22 @@ func testLeaseIsBounded(t *testing.T) {
 		t.Error("a lease without time was granted")
 	}
 }
+
+func TestLateKeyDoesNotOutliveTheLease(t *testing.T) {
+	memnet.Test(t, testLateKeyDoesNotOutliveTheLease)
+}
+
+func testLateKeyDoesNotOutliveTheLease(t *testing.T) {
+	c, ctx := connect(t), t.Context()
+	l, err := Grant(ctx, c, 10*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(8 * time.Second) // virtual time
+	if err := l.Put(ctx, "late", nil); err != nil {
+		t.Fatal(err)
+	}
+	if item, err := c.Get(ctx, "late"); err != nil || (item.ExpiresIn-2*time.Second).Abs() > 100*time.Millisecond {
+		t.Errorf("the lease has 2s left, and its key %v: %v", item.ExpiresIn, err)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -47,5 +48,21 @@ func testHeldWritesWait(t *testing.T) {
 	}
 	if err := c.HoldWrites(ctx, "backup"); err == nil {
 		t.Error("a hold began right after one of a second")
+	}
+}
+
+// TestForgettingWaitsForABackup: other ends of transactions go on during a hold. This one comes
+// later than they do, and would change the index that the backup compares.
+func TestForgettingWaitsForABackup(t *testing.T) { memnet.Test(t, testForgettingWaitsForABackup) }
+
+func testForgettingWaitsForABackup(t *testing.T) {
+	s := newTestShard(t, 1, nil)
+	s.allReady()
+	c := s.nodes[0]
+	must(t, c.HoldWrites(t.Context(), "backup"))
+	defer c.ReleaseWrites("backup")
+	c.Start(store.Command{Kind: store.CommandForget, Key: []byte("a"), Transaction: &store.Transaction{}})
+	if queued, _ := c.proposer.queued(); queued != 1 {
+		t.Errorf("%d writes wait", queued)
 	}
 }

@@ -115,6 +115,9 @@ func (b *proposer) isUrgent(p *Proposal) bool {
 	if p.command.Kind == store.CommandCommit && b.mu.hold.id == "" {
 		return len(b.mu.urgent) < t.BatchOperations/2 && p.size <= t.BatchBytes/t.BatchOperations
 	}
+	if p.command.Kind == store.CommandForget && b.mu.hold.id != "" {
+		return false // nobody waits for it, and it would disturb the backup
+	}
 	return p.command.Kind.EndsTransaction()
 }
 
