@@ -8,7 +8,7 @@
 // To read and write files:
 //
 //   - ReadHistory, Reader and Writer: histories as JSON lines
-//   - ReadEDN: register histories of Jepsen
+//   - ReadEDN and ReadJepsenJSON: register histories of Jepsen
 //   - ReadCommits and CommitWriter: commit logs
 //   - WriteReport: a report as HTML pages and text
 //

@@ -13,9 +13,19 @@ const jepsenKey = "register"
 // :f :cas, :value [1 2]}, one after another or in one vector. README.md lists what the members can
 // be. The order of the maps is the order of the events; :time, in nanoseconds, is kept where it
 // agrees with it. Operations of :nemesis become annotations. Errors name the line.
-func ReadEDN(r io.Reader) (History, error) {
+func ReadEDN(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsen) }
+
+// ReadJepsenJSON is ReadEDN for the same history in JSON: objects like {"process":0,
+// "type":"invoke","f":"cas","value":[1,2]}, one after another or in one array.
+func ReadJepsenJSON(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsenJSON) }
+
+// IsJepsenJSON reports whether a file that begins like this is a history of Jepsen in JSON, of
+// registers or of transactions. It is false for all that ReadHistory can read.
+func IsJepsenJSON(beginning []byte) bool { return format.IsJepsenJSON(beginning) }
+
+func readJepsen(r io.Reader, read func(io.Reader, func(format.JepsenEvent) error) error) (History, error) {
 	j := &jepsen{pending: map[int]invocation{}, history: History{Model: Register}}
-	if err := format.ReadJepsen(r, j.event); err != nil {
+	if err := read(r, j.event); err != nil {
 		return History{}, err
 	}
 	j.nemesis.end(j.now)

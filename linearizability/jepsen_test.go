@@ -240,18 +240,21 @@ func FuzzReadEDN(f *testing.F) {
 	f.Add(goodEDN)
 	f.Add("[{:process 0 :type :invoke :f :write :value [:k 1]} #_ #{1} \\newline #tag [] ; end")
 	f.Fuzz(func(t *testing.T, text string) {
-		h, err := ReadEDN(strings.NewReader(text))
-		if err != nil {
-			return
-		}
-		var out strings.Builder
-		w := NewModelWriter(&out, Register)
-		for _, o := range h.Operations {
-			if err := w.Write(o); err != nil {
-				t.Fatalf("read but can't be written: %v", err)
-			}
+		if h, err := ReadEDN(strings.NewReader(text)); err == nil {
+			mustBeWritable(t, h)
 		}
 	})
+}
+
+func mustBeWritable(t *testing.T, h History) {
+	t.Helper()
+	var out strings.Builder
+	w := NewModelWriter(&out, Register)
+	for _, o := range h.Operations {
+		if err := w.Write(o); err != nil {
+			t.Fatalf("read but can't be written: %v", err)
+		}
+	}
 }
 
 func FuzzReadCommits(f *testing.F) {

@@ -47,8 +47,8 @@ Exit codes:
 
 // check is the command line, as kong reads it.
 type check struct {
-	Model   string        `enum:",register,kvorum" default:"" placeholder:"register|kvorum" help:"A key is a plain register, or one with revisions as in kvorum. Default: from the file, else kvorum; register for EDN."`
-	Format  string        `enum:",jsonl,edn" default:"" placeholder:"jsonl|edn" help:"Format of FILE. Default: edn if its name ends in .edn, else jsonl."`
+	Model   string        `enum:",register,kvorum" default:"" placeholder:"register|kvorum" help:"A key is a plain register, or one with revisions as in kvorum. Default: from the file, else kvorum; register for histories of Jepsen."`
+	Format  string        `enum:",jsonl,edn" default:"" placeholder:"jsonl|edn" help:"Format of FILE. Default: edn if its name ends in .edn, else jsonl, which includes Jepsen's JSON."`
 	Commits string        `placeholder:"FILE" help:"The complete commit log of the store: replay it, too."`
 	Report  string        `placeholder:"DIR" help:"Write index.html, search.html and report.txt into this directory. It must be new, empty or from an earlier report."`
 	Timeout time.Duration `default:"5m" help:"Time limit of the whole check; keys without a verdict by then are undecided. 0: no limit."`
@@ -126,10 +126,12 @@ func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writ
 	}
 	defer in.Close()
 	content := bufio.NewReaderSize(in, transactions.RecognizeBytes)
-	if beginning, _ := content.Peek(transactions.RecognizeBytes); transactions.Recognize(beginning) { // reading returns the error again
-		return c.runTransactions(content, stdout)
+	beginning, _ := content.Peek(transactions.RecognizeBytes) // reading returns the error again
+	jepsenJSON := linearizability.IsJepsenJSON(beginning)
+	if transactions.Recognize(beginning) {
+		return c.runTransactions(content, jepsenJSON, stdout)
 	}
-	history, err := c.read(content)
+	history, err := c.read(content, jepsenJSON)
 	if err != nil {
 		return "", err
 	}
@@ -169,10 +171,15 @@ func (c *check) open(stdin io.Reader) (io.ReadCloser, error) {
 	return os.Open(c.File)
 }
 
-func (c *check) read(in io.Reader) (h linearizability.History, err error) {
-	if c.edn() {
+func (c *check) read(in io.Reader, jepsenJSON bool) (h linearizability.History, err error) {
+	switch {
+	case c.edn():
 		h, err = linearizability.ReadEDN(in)
-	} else {
+	case jepsenJSON && c.Model == string(linearizability.Kvorum):
+		return h, cli.Usagef("a history of Jepsen has no revisions: its model is register")
+	case jepsenJSON:
+		h, err = linearizability.ReadJepsenJSON(in)
+	default:
 		h, err = linearizability.ReadHistory(in, linearizability.Model(c.Model))
 	}
 	if err != nil {

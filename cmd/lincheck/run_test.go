@@ -21,6 +21,11 @@ const (
 	later  = `{"shard":0,"index":8,"op":"put","key":"x","input":{"value":"new"},"output":{"result":"ok","revision":2}}` + "\n"
 )
 
+const (
+	jepsenWrite = `{"process":0,"type":"invoke","f":"write","value":1}` + "\n" + `{"process":0,"type":"ok","f":"write","value":1}`
+	jepsenRead  = `[{"process":0,"type":"invoke","value":[["r",1,null]]},{"process":0,"type":"ok","value":[["r",1,[2]]]}]`
+)
+
 func file(t *testing.T, name, content string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -59,6 +64,9 @@ func TestVerdictsAndExitCodes(t *testing.T) {
 		{"edn by its name", []string{file(t, "h.edn", edn+"{:process 0 :type :ok :f :read :value 1}")}, exitLinearizable, "linearizable: 2 of 2", ""},
 		{"edn by flag", []string{"--format", "edn", file(t, "h", edn+"{:process 0 :type :ok :f :read :value 2}")}, exitViolation, "violation", ""},
 		{"edn has no revisions", []string{"--format", "edn", "--model", "kvorum", good}, exitUsage, "", "no revisions"},
+		{"JSON of Jepsen", []string{file(t, "h", jepsenWrite)}, exitLinearizable, "linearizable: 1 of 1", ""},
+		{"JSON of Jepsen has no revisions", []string{"--model", "kvorum", file(t, "h", jepsenWrite)}, exitUsage, "", "no revisions"},
+		{"JSON of Jepsen, transactions", []string{file(t, "h.json", jepsenRead)}, exitViolation, "unwritten-read", ""},
 		{"damaged", []string{file(t, "h", write1+"{")}, exitUsage, "", "line 2"},
 		{"damaged edn", []string{file(t, "h.edn", "{:process")}, exitUsage, "", "line 1"},
 		{"damaged commits", []string{"--commits", file(t, "c", "{}"), good}, exitUsage, "", "line 1"},

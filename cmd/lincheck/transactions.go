@@ -15,13 +15,15 @@ import (
 
 // runTransactions checks a history of transactions. Like run, it returns the verdict together with
 // an error if only the output failed.
-func (c *check) runTransactions(in io.Reader, stdout io.Writer) (linearizability.Verdict, error) {
+func (c *check) runTransactions(in io.Reader, jepsenJSON bool, stdout io.Writer) (linearizability.Verdict, error) {
 	if c.Commits != "" || c.Model != "" {
 		return "", cli.Usagef("%s is a history of transactions: --commits and --model do not apply to it", c.File)
 	}
 	read := transactions.ReadHistory
 	if c.edn() {
 		read = transactions.ReadEDN
+	} else if jepsenJSON {
+		read = transactions.ReadJepsenJSON
 	}
 	history, err := read(in)
 	if err != nil {

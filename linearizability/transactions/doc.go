@@ -11,7 +11,7 @@
 // To read and write files:
 //
 //   - ReadHistory, Reader and Writer: histories as JSON lines
-//   - ReadEDN: histories of Jepsen with :f :txn
+//   - ReadEDN and ReadJepsenJSON: histories of Jepsen with :f :txn
 //   - WriteReport: a report as an HTML page and text
 //
 // The steps of a check, in order: index, versions (one file for each model), graph, cycle,

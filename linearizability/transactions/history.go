@@ -33,13 +33,18 @@ func exampleHeader(m Model) string {
 const RecognizeBytes = 64 << 10
 
 // Recognize reports whether a file that begins like this is a history of transactions: one that a
-// Writer wrote, or one of Jepsen with :f :txn or a :value like [[:r 5 nil]].
+// Writer wrote, or one of Jepsen with :f :txn or a :value like [[:r 5 nil]], in EDN or JSON.
 func Recognize(beginning []byte) bool {
+	if format.IsJepsenJSON(beginning) {
+		return jepsenJSONTransaction.Match(beginning)
+	}
 	line, _, _ := bytes.Cut(bytes.TrimSpace(beginning), []byte("\n"))
 	return bytes.Contains(line, []byte(`"`+historyFormat+`"`)) || jepsenTransaction.Match(beginning)
 }
 
 var jepsenTransaction = regexp.MustCompile(`:f\s+:txn\b|\[\s*\[\s*:(r|w|append)\s`)
+
+var jepsenJSONTransaction = regexp.MustCompile(`"f"\s*:\s*"txn"|"value"\s*:\s*\[\s*\[\s*"(r|w|append)"`)
 
 // Reader reads a history line by line, in constant memory. It is not safe for concurrent use.
 type Reader struct {

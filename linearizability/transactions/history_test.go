@@ -137,7 +137,11 @@ func TestHistoriesOfTransactionsAreRecognized(t *testing.T) {
 		`{:process 0, :type :invoke, :f :txn, :value []}`:                        true,
 		`{:process 0, :type :invoke, :value [[:append 5 1]]}`:                    true,
 		`{:process 0, :type :invoke, :f :write, :value [:r 1]}`:                  false,
-		"": false,
+		`[{"type":"invoke","f": "txn","value":[]}`:                               true,
+		`{"type":"invoke","value":[["append",5,1]]}`:                             true,
+		`{"type":"invoke","f":"write","value":":f :txn"}`:                        false,
+		`{"op":"get","_from":{"f":"txn"}}`:                                       false,
+		"":                                                                       false,
 	} {
 		if Recognize([]byte(beginning)) != want {
 			t.Errorf("%s: want %v", beginning, want)
@@ -164,6 +168,18 @@ func FuzzReadEDN(f *testing.F) {
 	f.Add(`{:process 0 :type :invoke :f :txn :value [[:w x 1] [:r y]]} {:process 0 :type :ok :f :txn :value [[:w x 1] [:r y 2]]}`)
 	f.Fuzz(func(t *testing.T, file string) {
 		h, err := ReadEDN(strings.NewReader(file))
+		if err == nil {
+			checkAll(t, h)
+		}
+	})
+}
+
+func FuzzReadJepsenJSON(f *testing.F) {
+	for _, c := range sameHistories {
+		f.Add(c.json)
+	}
+	f.Fuzz(func(t *testing.T, file string) {
+		h, err := ReadJepsenJSON(strings.NewReader(file))
 		if err == nil {
 			checkAll(t, h)
 		}

@@ -12,9 +12,15 @@ import (
 // {:process 0, :type :ok, :f :txn, :value [[:append 5 1] [:r 5 [1 2]]]}. The order of the maps is
 // the order of the events; :time, in nanoseconds, is kept where it agrees with it. Operations of
 // :nemesis are left out. Errors name the line.
-func ReadEDN(r io.Reader) (History, error) {
+func ReadEDN(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsen) }
+
+// ReadJepsenJSON is ReadEDN for the same history in JSON: objects like {"process":0,"type":"ok",
+// "f":"txn","value":[["append",5,1]]}, one after another or in one array.
+func ReadJepsenJSON(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsenJSON) }
+
+func readJepsen(r io.Reader, read func(io.Reader, func(format.JepsenEvent) error) error) (History, error) {
 	j := &jepsen{pending: map[int]int{}}
-	if err := format.ReadJepsen(r, j.event); err != nil {
+	if err := read(r, j.event); err != nil {
 		return History{}, err
 	}
 	if j.history.Model == "" {
@@ -96,22 +102,22 @@ func (j *jepsen) operations(value any) ([]Operation, error) {
 	operations := make([]Operation, len(list))
 	for i, v := range list {
 		step, ok := v.(format.EDNList)
-		if !ok || len(step) != 3 && (len(step) != 2 || step[0] != any(format.EDNAtom(":r"))) {
+		if !ok || len(step) != 3 && (len(step) != 2 || stepName(step[0]) != ":r") {
 			return nil, fmt.Errorf("%s is no operation such as [:r 5 nil], [:w 5 1] or [:append 5 1]", format.EDNShort(v))
 		}
 		o := &operations[i]
 		o.Key = format.EDNText(step[1])
 		var model Model
-		switch step[0] {
-		case any(format.EDNAtom(":r")):
+		switch stepName(step[0]) {
+		case ":r":
 			o.Kind = Read
 			if len(step) == 3 {
 				o.setRead(step[2])
 			}
 			continue
-		case any(format.EDNAtom(":append")):
+		case ":append":
 			o.Kind, model = Append, Lists
-		case any(format.EDNAtom(":w")):
+		case ":w":
 			o.Kind, model = Write, Registers
 		default:
 			return nil, fmt.Errorf("%s is none of :r, :w, :append", format.EDNShort(step[0]))
@@ -123,6 +129,15 @@ func (j *jepsen) operations(value any) ([]Operation, error) {
 		o.Value = format.EDNText(step[2])
 	}
 	return operations, nil
+}
+
+// stepName gives the first element of an operation as a keyword. In JSON it is a string.
+func stepName(v any) format.EDNAtom {
+	if s, ok := v.(string); ok {
+		return format.EDNAtom(":" + s)
+	}
+	name, _ := v.(format.EDNAtom)
+	return name
 }
 
 // setRead sets what was read, before it is known whether the keys are lists or registers.

@@ -43,3 +43,32 @@ func TestErrorsInEDN(t *testing.T) {
 		}
 	}
 }
+
+var sameHistories = []struct{ name, json, edn string }{
+	{
+		"lists in an array",
+		`[{"process":3,"type":"invoke","f":"txn","value":[["append",5,1],["r",5,null]]},
+		  {"process":3,"type":"ok","f":"txn","value":[["append",5,1],["r",5,[1]]]}]`,
+		`{:process 3 :type :invoke :f :txn :value [[:append 5 1] [:r 5 nil]]}
+		 {:process 3 :type :ok :f :txn :value [[:append 5 1] [:r 5 [1]]]}`,
+	},
+	{
+		"registers in lines",
+		`{"process":3,"type":"invoke","value":[["w","r","w"],["r","y"]]}
+		 {"process":3,"type":"ok","value":[["w","r","w"],["r","y",null]]}`,
+		`{:process 3 :type :invoke :value [[:w "r" "w"] [:r "y"]]}
+		 {:process 3 :type :ok :value [[:w "r" "w"] [:r "y" nil]]}`,
+	},
+}
+
+func TestJepsenJSONGivesTheSameHistoryAsEDN(t *testing.T) {
+	for _, c := range sameHistories {
+		want, err := ReadEDN(strings.NewReader(c.edn))
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+		if h, err := ReadJepsenJSON(strings.NewReader(c.json)); err != nil || !reflect.DeepEqual(h, want) {
+			t.Errorf("%s: %v\ngot  %+v\nwant %+v", c.name, err, h, want)
+		}
+	}
+}

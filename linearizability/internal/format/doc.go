@@ -1,3 +1,3 @@
 // Package format has what the file formats of histories share: JSON lines that refuse unknown
-// members, EDN as Jepsen writes it, and texts that show long values in short.
+// members, EDN and JSON as Jepsen writes them, and texts that show long values in short.
 package format

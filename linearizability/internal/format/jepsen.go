@@ -26,20 +26,28 @@ func ReadJepsen(r io.Reader, yield func(JepsenEvent) error) error {
 	in := NewEDNReader(r)
 	err := checkEDN(in)
 	if err == nil {
-		var now int64
-		err = in.elements(func(v any) error {
-			e, err := jepsenEvent(v, now)
-			if err != nil {
-				return err
-			}
-			now = e.Time
-			return yield(e)
-		})
+		events := jepsenEvents{yield: yield}
+		err = in.elements(events.add)
 	}
 	if err != nil {
 		return fmt.Errorf("line %d: %w", in.line, err)
 	}
 	return nil
+}
+
+// jepsenEvents turns the maps of one history into events, whatever the syntax of the file is.
+type jepsenEvents struct {
+	yield func(JepsenEvent) error
+	now   int64
+}
+
+func (s *jepsenEvents) add(v any) error {
+	e, err := jepsenEvent(v, s.now)
+	if err != nil {
+		return err
+	}
+	s.now = e.Time
+	return s.yield(e)
 }
 
 // checkEDN returns an error for a file that is not EDN. The EDN reader's own errors would be hard
