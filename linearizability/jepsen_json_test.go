@@ -97,6 +97,7 @@ func FuzzReadJepsenJSON(f *testing.F) {
 	for _, text := range jsonForms() {
 		f.Add(text)
 	}
+	f.Add(`{"type":"invoke","f":"read"} {"type":"ok","f":"read","value":1}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if IsJepsenJSON([]byte(text)) {
 			if _, err := ReadHistory(strings.NewReader(text), Register); err == nil {

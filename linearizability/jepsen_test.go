@@ -238,6 +238,7 @@ func TestNemesisBecomesAnnotations(t *testing.T) {
 
 func FuzzReadEDN(f *testing.F) {
 	f.Add(goodEDN)
+	f.Add("{:type :invoke :f :write :value 1} {:type :info :f :write} {:type :invoke :f :read}")
 	f.Add("[{:process 0 :type :invoke :f :write :value [:k 1]} #_ #{1} \\newline #tag [] ; end")
 	f.Fuzz(func(t *testing.T, text string) {
 		if h, err := ReadEDN(strings.NewReader(text)); err == nil {

@@ -13,7 +13,7 @@ import (
 // operation.
 type JepsenEvent struct {
 	Type    EDNAtom // :invoke, :ok, :fail or :info
-	Process int     // the client, from 0 on
+	Process int     // the client, from 0 on; 0 in a history without :process
 	Nemesis bool    // no client, but the part of Jepsen that causes faults
 	Time    int64   // nanoseconds; it grows with each event
 	Members EDNMap
@@ -39,15 +39,43 @@ func ReadJepsen(r io.Reader, yield func(JepsenEvent) error) error {
 type jepsenEvents struct {
 	yield func(JepsenEvent) error
 	now   int64
+	// Whether events of clients with and without :process were seen.
+	named, unnamed bool
+	open           bool // an invocation without :process has not completed
 }
 
 func (s *jepsenEvents) add(v any) error {
 	e, err := jepsenEvent(v, s.now)
+	if err == nil && !e.Nemesis {
+		err = s.checkProcess(e)
+	}
 	if err != nil {
 		return err
 	}
 	s.now = e.Time
 	return s.yield(e)
+}
+
+// checkProcess allows events without :process only if no two operations overlap. Otherwise the
+// invocation of a completion would be a guess, and a wrong guess could make up a violation.
+func (s *jepsenEvents) checkProcess(e JepsenEvent) error {
+	named := e.Members.Get(":process") != nil
+	s.named, s.unnamed = s.named || named, s.unnamed || !named
+	invokes := e.Type == ":invoke"
+	switch {
+	case named && s.unnamed:
+		return errors.New("an event with :process after events without it: all need it, or none")
+	case named:
+		return nil
+	case s.named:
+		return fmt.Errorf("an event without :process: it has %s; all need it, or none", e.Members.Names())
+	case invokes && s.open:
+		return errors.New("operations without :process overlap: add :process, so that each completion can be matched with its :invoke")
+	case !invokes && !s.open:
+		return fmt.Errorf("%s without :process must follow its :invoke, which says when the operation began", e.Type)
+	}
+	s.open = invokes
+	return nil
 }
 
 // checkEDN returns an error for a file that is not EDN. The EDN reader's own errors would be hard
@@ -81,12 +109,14 @@ func jepsenEvent(v any, last int64) (e JepsenEvent, err error) {
 	process, kind := m.Get(":process"), m.Get(":type")
 	e.Type, _ = kind.(EDNAtom)
 	switch {
-	case process == nil:
-		return e, fmt.Errorf("an event without :process: it has %s", m.Names())
+	case process == nil && kind == nil:
+		return e, fmt.Errorf("an event without :type and without :process: it has %s", m.Names())
 	case e.Type != ":invoke" && e.Type != ":ok" && e.Type != ":fail" && e.Type != ":info":
 		return e, fmt.Errorf(":type %s is none of :invoke, :ok, :fail, :info", EDNShort(kind))
 	case process == any(EDNAtom(":nemesis")):
 		e.Nemesis = true
+		return e, nil
+	case process == nil:
 		return e, nil
 	}
 	number, _ := process.(EDNAtom)
