@@ -164,6 +164,7 @@ func FuzzReadHistory(f *testing.F) {
 }
 
 func FuzzReadEDN(f *testing.F) {
+	f.Add(`{:type :invoke :f :write :value [[:w x 1]]} {:type :ok :f :write :value [[:w x 1]]}`)
 	f.Add(`[{:process 0 :type :invoke :f :txn :value [[:append 5 1] [:r 5 nil]]} {:process 0 :type :ok :f :txn :value [[:append 5 1] [:r 5 [1]]]}]`)
 	f.Add(`{:process 0 :type :invoke :f :txn :value [[:w x 1] [:r y]]} {:process 0 :type :ok :f :txn :value [[:w x 1] [:r y 2]]}`)
 	f.Fuzz(func(t *testing.T, file string) {

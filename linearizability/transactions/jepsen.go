@@ -47,8 +47,8 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 	if e.Nemesis {
 		return nil
 	}
-	if f := e.Members.Get(":f"); f != nil && f != any(format.EDNAtom(":txn")) {
-		return fmt.Errorf(":f %s is not :txn: only transactions can be checked here", format.EDNShort(f))
+	if !isTransaction(e) {
+		return fmt.Errorf(":f %s is not :txn: only transactions can be checked here", format.EDNShort(e.Members.Get(":f")))
 	}
 	i, busy := j.pending[e.Process]
 	if e.Type == ":invoke" {
@@ -75,6 +75,19 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 	return nil
 }
 
+// isTransaction also accepts :f :read and :write with a list of operations, because Jepsen's test
+// for long forks names its transactions so.
+func isTransaction(e format.JepsenEvent) bool {
+	switch e.Members.Get(":f") {
+	case nil, format.EDNAtom(":txn"):
+		return true
+	case format.EDNAtom(":read"), format.EDNAtom(":write"):
+		_, isList := e.Members.Get(":value").(format.EDNList)
+		return isList || e.Type != ":invoke"
+	}
+	return false
+}
+
 // result replaces what a transaction asked for by what it did. Both must have the same writes.
 func (j *jepsen) result(t *Transaction, value any) error {
 	done, err := j.operations(value)
@@ -92,6 +105,10 @@ func (j *jepsen) result(t *Transaction, value any) error {
 	t.Operations = done
 	return nil
 }
+
+// Read as :r and :w, a correct history of this kind could look like a violation.
+var errMultiRegister = errors.New(":read and :write inside a transaction (multi-register of Knossos) can't be checked: " +
+	"such histories leave out the initial values and repeat values; use :r and :w if keys start absent and no value is written twice")
 
 // operations reads [[:append 5 1] [:r 5 [1 2]]], or the same with :w for registers.
 func (j *jepsen) operations(value any) ([]Operation, error) {
@@ -119,6 +136,8 @@ func (j *jepsen) operations(value any) ([]Operation, error) {
 			o.Kind, model = Append, Lists
 		case ":w":
 			o.Kind, model = Write, Registers
+		case ":read", ":write":
+			return nil, errMultiRegister
 		default:
 			return nil, fmt.Errorf("%s is none of :r, :w, :append", format.EDNShort(step[0]))
 		}

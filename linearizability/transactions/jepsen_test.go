@@ -33,6 +33,10 @@ func TestErrorsInEDN(t *testing.T) {
 		{begin + "{:process 0 :type :ok :f :txn :value [[:w x 2]]}", "did not begin the transaction that it ends"},
 		{begin + "{:process 1 :type :invoke :f :txn :value [[:append x 1]]}", "both :w and :append"},
 		{"{:process 0 :type :invoke :f :write :value 1}", ":f :write is not :txn"},
+		{"{:process 0 :type :invoke :f :add :value [[:w x 1]]}", ":f :add is not :txn"},
+		{"{:process 0 :type :invoke :f :read :value [1 2]}", "1 is no operation"},
+		{"{:process 0 :type :invoke :f :txn :value [[:read x nil]]}", "leave out the initial values"},
+		{"{:process 0 :type :invoke :f :txn :value [[:write x 1]]}", "leave out the initial values"},
 		{"{:process 0 :type :invoke :f :txn :value 1}", "must be a list"},
 		{"{:process 0 :type :invoke :f :txn :value [[:cas x 1]]}", ":cas is none of :r, :w, :append"},
 		{"{:process 0 :type :invoke :f :txn :value [[:w x]]}", "is no operation"},
@@ -58,6 +62,13 @@ var sameHistories = []struct{ name, json, edn string }{
 		 {"process":3,"type":"ok","value":[["w","r","w"],["r","y",null]]}`,
 		`{:process 3 :type :invoke :value [[:w "r" "w"] [:r "y"]]}
 		 {:process 3 :type :ok :value [[:w "r" "w"] [:r "y" nil]]}`,
+	},
+	{
+		"named read and write, without process",
+		`{"type":"invoke","f":"write","value":[["w",7,1]]} {"type":"info","f":"write"}
+		 {"type":"invoke","f":"read","value":[["r",7,null]]} {"type":"ok","f":"read","value":[["r",7,1]]}`,
+		`{:process 0 :type :invoke :f :txn :value [[:w 7 1]]} {:process 0 :type :info :f :txn}
+		 {:process 0 :type :invoke :f :txn :value [[:r 7 nil]]} {:process 0 :type :ok :f :txn :value [[:r 7 1]]}`,
 	},
 }
 
