@@ -12,9 +12,15 @@ import (
 // {:process 0, :type :ok, :f :txn, :value [[:append 5 1] [:r 5 [1 2]]]}. The order of the maps is
 // the order of the events; :time, in nanoseconds, is kept where it agrees with it. Operations of
 // :nemesis are left out. Errors name the line.
-func ReadEDN(r io.Reader) (History, error) {
+func ReadEDN(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsen) }
+
+// ReadJepsenJSON is ReadEDN for the same history in JSON: objects like {"process":0,"type":"ok",
+// "f":"txn","value":[["append",5,1]]}, one after another or in one array.
+func ReadJepsenJSON(r io.Reader) (History, error) { return readJepsen(r, format.ReadJepsenJSON) }
+
+func readJepsen(r io.Reader, read func(io.Reader, func(format.JepsenEvent) error) error) (History, error) {
 	j := &jepsen{pending: map[int]int{}}
-	if err := format.ReadJepsen(r, j.event); err != nil {
+	if err := read(r, j.event); err != nil {
 		return History{}, err
 	}
 	if j.history.Model == "" {
@@ -41,8 +47,8 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 	if e.Nemesis {
 		return nil
 	}
-	if f := e.Members.Get(":f"); f != nil && f != any(format.EDNAtom(":txn")) {
-		return fmt.Errorf(":f %s is not :txn: only transactions can be checked here", format.EDNShort(f))
+	if !isTransaction(e) {
+		return fmt.Errorf(":f %s is not :txn: only transactions can be checked here", format.EDNShort(e.Members.Get(":f")))
 	}
 	i, busy := j.pending[e.Process]
 	if e.Type == ":invoke" {
@@ -69,6 +75,19 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 	return nil
 }
 
+// isTransaction also accepts :f :read and :write with a list of operations, because Jepsen's test
+// for long forks names its transactions so.
+func isTransaction(e format.JepsenEvent) bool {
+	switch e.Members.Get(":f") {
+	case nil, format.EDNAtom(":txn"):
+		return true
+	case format.EDNAtom(":read"), format.EDNAtom(":write"):
+		_, isList := e.Members.Get(":value").(format.EDNList)
+		return isList || e.Type != ":invoke"
+	}
+	return false
+}
+
 // result replaces what a transaction asked for by what it did. Both must have the same writes.
 func (j *jepsen) result(t *Transaction, value any) error {
 	done, err := j.operations(value)
@@ -87,6 +106,10 @@ func (j *jepsen) result(t *Transaction, value any) error {
 	return nil
 }
 
+// Read as :r and :w, a correct history of this kind could look like a violation.
+var errMultiRegister = errors.New(":read and :write inside a transaction (multi-register of Knossos) can't be checked: " +
+	"such histories leave out the initial values and repeat values; use :r and :w if keys start absent and no value is written twice")
+
 // operations reads [[:append 5 1] [:r 5 [1 2]]], or the same with :w for registers.
 func (j *jepsen) operations(value any) ([]Operation, error) {
 	list, ok := value.(format.EDNList)
@@ -96,23 +119,25 @@ func (j *jepsen) operations(value any) ([]Operation, error) {
 	operations := make([]Operation, len(list))
 	for i, v := range list {
 		step, ok := v.(format.EDNList)
-		if !ok || len(step) != 3 && (len(step) != 2 || step[0] != any(format.EDNAtom(":r"))) {
+		if !ok || len(step) != 3 && (len(step) != 2 || stepName(step[0]) != ":r") {
 			return nil, fmt.Errorf("%s is no operation such as [:r 5 nil], [:w 5 1] or [:append 5 1]", format.EDNShort(v))
 		}
 		o := &operations[i]
 		o.Key = format.EDNText(step[1])
 		var model Model
-		switch step[0] {
-		case any(format.EDNAtom(":r")):
+		switch stepName(step[0]) {
+		case ":r":
 			o.Kind = Read
 			if len(step) == 3 {
 				o.setRead(step[2])
 			}
 			continue
-		case any(format.EDNAtom(":append")):
+		case ":append":
 			o.Kind, model = Append, Lists
-		case any(format.EDNAtom(":w")):
+		case ":w":
 			o.Kind, model = Write, Registers
+		case ":read", ":write":
+			return nil, errMultiRegister
 		default:
 			return nil, fmt.Errorf("%s is none of :r, :w, :append", format.EDNShort(step[0]))
 		}
@@ -123,6 +148,15 @@ func (j *jepsen) operations(value any) ([]Operation, error) {
 		o.Value = format.EDNText(step[2])
 	}
 	return operations, nil
+}
+
+// stepName gives the first element of an operation as a keyword. In JSON it is a string.
+func stepName(v any) format.EDNAtom {
+	if s, ok := v.(string); ok {
+		return format.EDNAtom(":" + s)
+	}
+	name, _ := v.(format.EDNAtom)
+	return name
 }
 
 // setRead sets what was read, before it is known whether the keys are lists or registers.

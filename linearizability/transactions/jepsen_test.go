@@ -33,6 +33,10 @@ func TestErrorsInEDN(t *testing.T) {
 		{begin + "{:process 0 :type :ok :f :txn :value [[:w x 2]]}", "did not begin the transaction that it ends"},
 		{begin + "{:process 1 :type :invoke :f :txn :value [[:append x 1]]}", "both :w and :append"},
 		{"{:process 0 :type :invoke :f :write :value 1}", ":f :write is not :txn"},
+		{"{:process 0 :type :invoke :f :add :value [[:w x 1]]}", ":f :add is not :txn"},
+		{"{:process 0 :type :invoke :f :read :value [1 2]}", "1 is no operation"},
+		{"{:process 0 :type :invoke :f :txn :value [[:read x nil]]}", "leave out the initial values"},
+		{"{:process 0 :type :invoke :f :txn :value [[:write x 1]]}", "leave out the initial values"},
 		{"{:process 0 :type :invoke :f :txn :value 1}", "must be a list"},
 		{"{:process 0 :type :invoke :f :txn :value [[:cas x 1]]}", ":cas is none of :r, :w, :append"},
 		{"{:process 0 :type :invoke :f :txn :value [[:w x]]}", "is no operation"},
@@ -40,6 +44,42 @@ func TestErrorsInEDN(t *testing.T) {
 	} {
 		if _, err := ReadEDN(strings.NewReader(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.text, err, c.want)
+		}
+	}
+}
+
+var sameHistories = []struct{ name, json, edn string }{
+	{
+		"lists in an array",
+		`[{"process":3,"type":"invoke","f":"txn","value":[["append",5,1],["r",5,null]]},
+		  {"process":3,"type":"ok","f":"txn","value":[["append",5,1],["r",5,[1]]]}]`,
+		`{:process 3 :type :invoke :f :txn :value [[:append 5 1] [:r 5 nil]]}
+		 {:process 3 :type :ok :f :txn :value [[:append 5 1] [:r 5 [1]]]}`,
+	},
+	{
+		"registers in lines",
+		`{"process":3,"type":"invoke","value":[["w","r","w"],["r","y"]]}
+		 {"process":3,"type":"ok","value":[["w","r","w"],["r","y",null]]}`,
+		`{:process 3 :type :invoke :value [[:w "r" "w"] [:r "y"]]}
+		 {:process 3 :type :ok :value [[:w "r" "w"] [:r "y" nil]]}`,
+	},
+	{
+		"named read and write, without process",
+		`{"type":"invoke","f":"write","value":[["w",7,1]]} {"type":"info","f":"write"}
+		 {"type":"invoke","f":"read","value":[["r",7,null]]} {"type":"ok","f":"read","value":[["r",7,1]]}`,
+		`{:process 0 :type :invoke :f :txn :value [[:w 7 1]]} {:process 0 :type :info :f :txn}
+		 {:process 0 :type :invoke :f :txn :value [[:r 7 nil]]} {:process 0 :type :ok :f :txn :value [[:r 7 1]]}`,
+	},
+}
+
+func TestJepsenJSONGivesTheSameHistoryAsEDN(t *testing.T) {
+	for _, c := range sameHistories {
+		want, err := ReadEDN(strings.NewReader(c.edn))
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+		if h, err := ReadJepsenJSON(strings.NewReader(c.json)); err != nil || !reflect.DeepEqual(h, want) {
+			t.Errorf("%s: %v\ngot  %+v\nwant %+v", c.name, err, h, want)
 		}
 	}
 }
