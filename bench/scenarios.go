@@ -122,7 +122,8 @@ func (o *options) manyShardsScenario() scenario {
 	many := one.as("12-shards")
 	many.shards = 12
 	return scenario{"shards-many", inShortRounds, slices.Concat(one.on("kvorum"), many.on("kvorum"),
-		one.atAnyNode().as("forwarded").on("kvorum"), many.atAnyNode().as("12-shards-forwarded").on("kvorum"))}
+		one.atAnyNode().as("forwarded").on("kvorum"), many.atAnyNode().as("12-shards-forwarded").on("kvorum"),
+		one.on("tree", "log"), many.on("tree", "log"))}
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all
