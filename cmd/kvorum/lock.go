@@ -44,6 +44,12 @@ On Linux, and not in a terminal, the lock is held until the child processes of t
 
 // Run runs the command under the lock.
 func (c *lockCmd) Run(p *program) error {
+	if c.Name == "" { // usually a shell variable that was never set
+		return cli.Usagef("the name of the lock is empty")
+	}
+	if c.TTL < lock.MinTTL {
+		return cli.Usagef("--ttl %s is too short: write at least %s", c.TTL, lock.MinTTL)
+	}
 	if _, err := exec.LookPath(c.Command[0]); err != nil {
 		return err
 	}
@@ -74,9 +80,21 @@ func (c *lockCmd) acquire(ctx context.Context, kv *client.Client) (*lock.Lock, e
 	if *c.Wait == 0 {
 		return lock.TryAcquire(ctx, kv, c.Name, options)
 	}
-	ctx, cancel := context.WithTimeout(ctx, *c.Wait)
+	// --wait may be shorter than a request takes. The first attempt has the time of any operation.
+	end := time.Now().Add(*c.Wait)
+	trying, cancel := context.WithTimeout(ctx, max(*c.Wait, c.Timeout))
 	defer cancel()
-	return lock.Acquire(ctx, kv, c.Name, options)
+	held, refused := lock.TryAcquire(trying, kv, c.Name, options)
+	if !errors.Is(refused, lock.ErrHeld) {
+		return held, refused
+	}
+	waiting, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	held, err := lock.Acquire(waiting, kv, c.Name, options)
+	if err != nil && !errors.Is(err, lock.ErrHeld) && !time.Now().Before(end) {
+		return nil, refused
+	}
+	return held, err
 }
 
 var errLockLost = errors.New("the lock was lost, so the command was ended")
@@ -100,6 +118,7 @@ func (c *lockCmd) execute(p *program, held *lock.Lock) error {
 	killWithParent(cmd)
 	if !terminal { // a terminal gives its input and signals to one group only
 		ownGroup(cmd)
+		defer refuseSuspension()()
 	}
 	runtime.LockOSThread() // killWithParent means the thread that starts the command
 	defer runtime.UnlockOSThread()

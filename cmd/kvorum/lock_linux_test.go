@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -108,6 +109,67 @@ func TestLockPassesSignals(t *testing.T) {
 		<-ended
 		if code := cmd.ProcessState.ExitCode(); code != 5 {
 			t.Errorf("%s: exit code %d", passed, code)
+		}
+	}
+}
+
+func TestLockRefusesEmptyNameAndNoTTL(t *testing.T) {
+	for want, args := range map[string][]string{
+		"the name of the lock is empty": {"lock", ""},
+		"--ttl 0s is too short":         {"lock", "a", "--ttl=0s"},
+	} {
+		_, stderr, code := kvorum(t, "", append(args, "--endpoint=127.0.0.1:1", "--attempts=1", "--", "true")...)
+		if code != exitUsage || !strings.Contains(stderr, want) {
+			t.Errorf("%q: exit code %d, %s", args, code, stderr)
+		}
+	}
+}
+
+// TestLockWithWaitShorterThanARequest: --wait limits the wait for another holder, not for a reply.
+func TestLockWithWaitShorterThanARequest(t *testing.T) {
+	url := testcluster.Start(t)
+	args := []string{"lock", "a", "--wait=1ns", "--endpoint=" + url, "--", "true"}
+	if _, stderr, code := kvorum(t, "", args...); code != exitOK {
+		t.Errorf("a free lock: exit code %d, %s", code, stderr)
+	}
+	if _, stderr, code := kvorum(t, "", "put", "lock:a", "taken", "--endpoint="+url); code != exitOK {
+		t.Fatal(stderr)
+	}
+	if _, stderr, code := kvorum(t, "", args...); code != exitNotMatched || strings.Contains(stderr, "is a node running") {
+		t.Errorf("a taken lock: exit code %d, %s", code, stderr)
+	}
+}
+
+// TestLockIsNotSuspendedWithoutItsCommand: a suspended kvorum would not pass SIGUSR1 on.
+func TestLockIsNotSuspendedWithoutItsCommand(t *testing.T) {
+	const script = `trap 'echo heard' USR1; grep SigIgn /proc/self/status; while :; do sleep 0.01; done`
+	cmd := exec.Command(ownProgram(t), "lock", "a", "--endpoint="+testcluster.Start(t), "--", "sh", "-c", script)
+	cmd.Env = append(os.Environ(), actAsProgram+"=1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // in an orphaned group the signals do nothing
+	out, stdout, err := os.Pipe()
+	cmd.Stdout = stdout
+	if err := errors.Join(err, cmd.Start(), stdout.Close()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait(); out.Close() }()
+	_ = out.SetReadDeadline(time.Now().Add(20 * time.Second))
+	lines := bufio.NewScanner(out)
+	lines.Scan()
+	var ignored uint64
+	if _, err := fmt.Sscanf(lines.Text(), "SigIgn: %x", &ignored); err != nil {
+		t.Fatalf("%q: %v", lines.Text(), err)
+	}
+	for _, stop := range []syscall.Signal{syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU} {
+		if ignored&(1<<(stop-1)) != 0 {
+			t.Errorf("the command ignores %q", stop)
+		}
+		for _, sent := range []syscall.Signal{stop, syscall.SIGUSR1} {
+			if err := cmd.Process.Signal(sent); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !lines.Scan() {
+			t.Fatalf("after %q the command runs without kvorum: %v", stop, lines.Err())
 		}
 	}
 }

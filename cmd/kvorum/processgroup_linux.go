@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,6 +22,15 @@ func killWithParent(cmd *exec.Cmd) {
 // ownGroup has a command and its children run in a process group of their own. Call it after
 // killWithParent.
 func ownGroup(cmd *exec.Cmd) { cmd.SysProcAttr.Setpgid = true }
+
+// refuseSuspension keeps job control, such as Ctrl-Z, from suspending this program until allow is
+// called. A command in a group of its own would go on while nobody renews its lock. The signals are
+// caught and dropped, because the command would inherit ignored ones.
+func refuseSuspension() (allow func()) {
+	dropped := make(chan os.Signal, 1)
+	signal.Notify(dropped, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
+	return func() { signal.Stop(dropped) }
+}
 
 // signalGroup sends a signal to a command, and to its children if they are in a group of their own.
 // Errors are ignored: the processes have just ended, or belong to another user.
