@@ -1,8 +1,9 @@
 // Package election chooses one leader among several processes.
 //
 // The leader has a lock of package client/lock, so the same rules hold: when Lost closes it must
-// stop to act as the leader, and a process that was paused may learn of it too late. So send the
-// token with each write that only the leader may make.
+// stop to act as the leader, and a process that was paused may learn of it too late. So protect
+// each write that only the leader may make: with Leadership.Condition in kvorum, and with
+// Leadership.Token elsewhere.
 package election
 
 import (
@@ -40,6 +41,9 @@ func Campaign(ctx context.Context, c *client.Client, name, value string, ttl tim
 // Token is higher than those of all earlier leaders of this election: see lock.Lock.Token.
 func (l *Leadership) Token() uint64 { return l.lock.Token() }
 
+// Condition holds as long as this process leads: see lock.Lock.Condition.
+func (l *Leadership) Condition() wire.Comparison { return l.lock.Condition() }
+
 // Lost is closed when another one may soon lead, and by Resign.
 func (l *Leadership) Lost() <-chan struct{} { return l.lock.Lost() }
 
@@ -47,8 +51,9 @@ func (l *Leadership) Lost() <-chan struct{} { return l.lock.Lost() }
 func (l *Leadership) Resign(ctx context.Context) error { return l.lock.Release(ctx) }
 
 // Observe yields the value of the present leader, "" if there is none, and then that of each later
-// one, with "" between them. It ends after an error, such as that of ctx. A leader that this
-// reports may have lost its leadership meanwhile, or may never have learned that it had it.
+// one, with "" between them. After a long loss of the connection it can miss leaders. It ends after
+// an error, such as that of ctx. A leader that this reports may have lost its leadership meanwhile,
+// or may never have learned that it had it.
 func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		o := observer{yield: yield}
@@ -76,6 +81,10 @@ func (o *observer) follow(events iter.Seq2[client.Event, error]) bool {
 		case event.Kind == wire.EventPut:
 			if leader, err = lock.ParseHolder(event.Item.Value); err != nil {
 				o.yield("", err)
+				return false
+			}
+			// The end of the last leader may have been in a gap of the watch.
+			if o.last != "" && o.last != leader.ID && !o.yield("", nil) {
 				return false
 			}
 		case event.Kind != wire.EventReady:

@@ -3,14 +3,21 @@ package election_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/election"
 	"github.com/kvorum/kvorum/client/lock"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // TestLeadersFollowEachOther: an observer sees each leader once, whatever renewals come between.
@@ -50,9 +57,11 @@ func testLeadersFollowEachOther(t *testing.T) {
 			t.Errorf("token %d after %d", leader.Token(), token)
 		}
 		token = leader.Token()
+		wantCondition(t, c, leader, true)
 		if err := leader.Resign(ctx); err != nil {
 			t.Error(err)
 		}
+		wantCondition(t, c, leader, false)
 		<-leader.Lost()
 		want("")
 	}
@@ -64,5 +73,42 @@ func testLeadersFollowEachOther(t *testing.T) {
 	}
 	if _, err, _ := next(); err == nil {
 		t.Error("another value of the key is taken for a leader")
+	}
+}
+
+func wantCondition(t *testing.T, c *client.Client, leader *election.Leadership, holds bool) {
+	t.Helper()
+	reply, err := c.Transact(t.Context(), wire.TransactionRequest{
+		Compare: []wire.Comparison{leader.Condition()},
+		Then:    []wire.BatchOperation{{Op: "put", Key: []byte("k"), Value: []byte("v")}},
+	})
+	if err != nil || reply.Succeeded != holds {
+		t.Errorf("the condition holds: %t, want %t: %v", reply.Succeeded, holds, err)
+	}
+}
+
+func TestObserverSeesNoLeaderBetweenTwoAfterAGap(t *testing.T) {
+	leaders := []string{"A", "A", "B"} // one for each watch
+	var watches atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		leader := leaders[min(int(watches.Add(1)), len(leaders))-1]
+		holder := fmt.Sprintf(`{"value":%q,"id":%q}`, leader, leader)
+		w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
+		fmt.Fprintf(w, "event: put\ndata: {\"key\":\"election:e\",\"value\":%q}\n\n", holder)
+		fmt.Fprintf(w, "event: end\ndata: {\"code\":%q}\n\n", wire.CodeWatchGap)
+	}))
+	defer server.Close()
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{server.URL}})
+	var seen []string
+	for leader, err := range election.Observe(t.Context(), c, "e") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if seen = append(seen, leader); leader == "B" {
+			break
+		}
+	}
+	if want := []string{"A", "", "B"}; !slices.Equal(seen, want) {
+		t.Errorf("saw %q, want %q", seen, want)
 	}
 }
