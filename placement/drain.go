@@ -21,7 +21,9 @@ func Drain(c Cluster, node string) (Plan, error) {
 	n.Draining = true
 	after, plan := c.rebalance()
 	if replicas, _ := after.held(node); replicas > 0 {
-		return plan, fmt.Errorf("drain %s: %s cannot leave it: %s", node, count(replicas, "replica"), strings.Join(plan.Blocked, "; "))
+		// The node is drained only in this plan, so the error must not say that it is.
+		why := strings.ReplaceAll(strings.Join(plan.Blocked, "; "), whyLeaves(n)+", but ", "")
+		return plan, fmt.Errorf("drain %s: %s cannot leave it: %s", node, count(replicas, "replica"), why)
 	}
 	return plan, nil
 }

@@ -23,7 +23,7 @@ func TestDrainAndStop(t *testing.T) {
 		{
 			name:  "there is no other node",
 			nodes: four[:3], shards: three, node: "n2",
-			drain: "drain n2: 2 replicas cannot leave it: node n2 is drained, but there is no other node for shards 0 and 1: add a node",
+			drain: "drain n2: 2 replicas cannot leave it: there is no other node for shards 0 and 1: add a node",
 			stop:  "0 GB",
 		},
 		{
@@ -41,13 +41,13 @@ func TestDrainAndStop(t *testing.T) {
 		{
 			name:  "it has the only replica",
 			nodes: four[:2], shards: []string{"n1*", "n1 n2*"}, node: "n1",
-			drain: "drain n1: 2 replicas cannot leave it: node n1 is drained, but there is no other node for shards 0 and 1: add a node",
+			drain: "drain n1: 2 replicas cannot leave it: there is no other node for shards 0 and 1: add a node",
 			stop:  "without node n1 there is no majority of shards 0 and 1: first drain node n1",
 		},
 		{
 			name:  "it is the only node, with a special name",
 			nodes: []string{"n%d"}, shards: []string{"n%d*"}, node: "n%d",
-			drain: "drain n%d: 1 replica cannot leave it: node n%d is drained, but there is no other node for shard 0: add a node",
+			drain: "drain n%d: 1 replica cannot leave it: there is no other node for shard 0: add a node",
 			stop:  "without node n%d there is no majority of shard 0: first add nodes",
 		},
 		{
