@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -170,16 +171,18 @@ func numberOf(v *kong.Value, text string, bits int) (uint64, error) {
 	return uint64(size), nil
 }
 
+// errNoWholeNumber lets a flag that takes negative numbers name its own range.
+var errNoWholeNumber = errors.New("want a whole number")
+
 // wholeNumber reads decimal digits. Programs disagree about other notations (010 is 8 to some and
-// 10 to others), so they are refused, and the error says what to write instead. No flag takes a
-// negative number.
+// 10 to others), so they are refused, and the error says what to write instead.
 func wholeNumber(text string, bits int) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, bits)
 	if err == nil && (text == "0" || text[0] != '0') {
 		return n, nil
 	}
 	if strings.HasPrefix(text, "-") {
-		return 0, fmt.Errorf("%s is negative: want a whole number from 0", text)
+		return 0, fmt.Errorf("%s is negative: %w from 0", text, errNoWholeNumber)
 	}
 	if octal, err := strconv.ParseUint(text, 8, bits); err == nil && octal != n {
 		return 0, fmt.Errorf("%s means %d to some programs and %d to others: write one of these", text, octal, n)
@@ -191,7 +194,7 @@ func wholeNumber(text string, bits int) (uint64, error) {
 		// 1e3, 1000.0
 		return 0, fmt.Errorf("%s: write it as %d", text, uint64(f))
 	}
-	return 0, fmt.Errorf("%q: want a whole number from 0 to %d", text, ^uint64(0)>>(64-bits))
+	return 0, fmt.Errorf("%q: %w from 0 to %d", text, errNoWholeNumber, ^uint64(0)>>(64-bits))
 }
 
 // readDuration reads 500ms, 10s or 2m. A number without a unit is refused, because the user hardly

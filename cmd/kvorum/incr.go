@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -51,6 +52,8 @@ func (s *step) UnmarshalText(text []byte) error {
 	case err != nil && string(text) == fmt.Sprint(math.MinInt64):
 		*s = math.MinInt64
 		return nil
+	case errors.Is(err, errNoWholeNumber):
+		return fmt.Errorf("%q: %w from %d to %d", text, errNoWholeNumber, int64(math.MinInt64), int64(math.MaxInt64))
 	case err != nil:
 		return err
 	case isNegative:

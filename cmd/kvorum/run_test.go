@@ -86,6 +86,7 @@ func TestWrongUsageExitsWith2(t *testing.T) {
 		"prefix, no prefix": {"delete --prefix=", "the value is empty", exitUsage},
 		"prefix at once":    {"delete --prefix=k --if-revision=3", "it can be repeated", exitUsage},
 		"half a step":       {"incr k --by=0.5", "want a whole number", exitUsage},
+		"step with a unit":  {"incr k --by=-1k", `"-1k": want a whole number from -9223372036854775808 to`, exitUsage},
 		"two conditions":    {"put k v --if-absent --if-present", "can't be used together", exitUsage},
 		"bad endpoint":      {"get k --endpoint=ftp://x", "want http://host:port", exitUsage},
 		"serve needs data":  {"serve", "missing flags: --data", exitUsage},
@@ -121,6 +122,7 @@ func TestHelpOfEachCommand(t *testing.T) {
 		"put --version":         {"kvorum ", "go1."},
 		"--help":                {"Try it:", "kvorum dev", "Servers:", "Data:", "Exit codes", "import"},
 		"put --help":            {"--if-absent", "KVORUM_ENDPOINT", "Connection:"},
+		"watch --help":          {`--prefix=""`},
 		"serve --help":          {"--heartbeat-timeout", "Raft:", "--memory-quota", "KVORUM_SHARDS"},
 		"import --help":         {"--progress", "--[no-]idempotency-keys", "all.progress"},
 	} {

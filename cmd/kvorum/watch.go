@@ -12,7 +12,7 @@ import (
 
 type watchCmd struct {
 	Key        string  `arg:"" optional:"" help:"The key. If it begins with a dash and a letter, put -- before it."`
-	Prefix     *string `empty:"" placeholder:"KEY" help:"Watch all keys with this prefix, instead of one key; '' for all."`
+	Prefix     *string `empty:"" placeholder:"KEY" help:"Watch all keys with this prefix, instead of one key. --prefix=\"\" watches all."`
 	Quoted     bool    `help:"Read a key or prefix in double quotes as 'kvorum list' prints it: \"line\\n\", \"a\\x00b\"."`
 	FromNow    bool    `help:"Print only changes, not the keys that exist at the beginning."`
 	Previous   bool    `help:"Print the value before each change, too."`
