@@ -150,5 +150,6 @@ func (c *backupVerifyCmd) Run(p *program) error {
 	if _, err := slotRevisionFor(r); err != nil {
 		return fmt.Errorf("%s is complete, but cannot be restored: %w", c.File, err)
 	}
+	fmt.Fprint(p.stdout, "the backup is complete and undamaged: ")
 	return describeBackup(p.stdout, r)
 }

@@ -162,7 +162,7 @@ func TestBackupAndRestore(t *testing.T) {
 	do("created", exitOK, "put", "a\x00\xff", strings.Repeat("<", 100_000), "--endpoint", from.url)
 	do("created", exitOK, "put", "expires", "v", "--ttl=100h", "--endpoint", from.url)
 	do("2002 keys of cluster dev", exitOK, "backup", file, "--endpoint", from.url)
-	do("2002 keys of cluster dev", exitOK, "backup", "verify", file)
+	do("the backup is complete and undamaged: 2002 keys of cluster dev", exitOK, "backup", "verify", file)
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v: others can read the backup", info.Mode(), err)
 	}

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -46,8 +48,29 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	do(anyCode, "cluster status", "node n4 is drained") // the slot table may still list a replica there
 	do(exitFailed, "cluster drain n3", "409", "there is no other node")
 	do(exitOK, "cluster drain n4 --cancel", "gets replicas again")
-	do(exitOK, "cluster remove n4", "node n4 is removed")
+	do(exitOK, "cluster remove n4", "Done: node n4 is removed")
 	do(exitOK, "get user:a", "Ada")
+}
+
+func TestRebalanceCountsStepsAndSaysDone(t *testing.T) {
+	plans := []wire.PlacementPlan{
+		{Steps: []wire.PlacementStep{{Step: "add"}, {Step: "promote"}, {Step: "remove"}}},
+		{Steps: []wire.PlacementStep{{Step: "remove"}}},
+		{Blocked: []string{"shard 0 has no leader"}},
+	}
+	store, url := newFakeStore(t)
+	store.before = func(_ *fakeStore, w http.ResponseWriter, _ *http.Request) bool {
+		var plan wire.PlacementPlan
+		if len(plans) > 0 {
+			plan, plans = plans[0], plans[1:]
+		}
+		_ = json.NewEncoder(w).Encode(plan)
+		return true
+	}
+	const want = "3 steps left: add\n1 step left: remove\nwaiting: shard 0 has no leader\nDone: all replicas and leaders have moved.\n"
+	if stdout, stderr, code := kvorum(t, "", "cluster", "rebalance", "--endpoint", url); stdout != want || code != exitOK {
+		t.Errorf("exit code %d\n%s%swant\n%s", code, stdout, stderr, want)
+	}
 }
 
 func TestShardsToSplit(t *testing.T) {

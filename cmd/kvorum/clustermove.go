@@ -31,7 +31,9 @@ func (c *rebalanceCmd) Run(p *program) error {
 			}
 			return time.Since(moved) > settledAfter
 		})
-		if err == nil && !waited {
+		if err == nil && waited {
+			_, err = fmt.Fprintln(p.stdout, "Done: all replicas and leaders have moved.")
+		} else if err == nil {
 			_, err = fmt.Fprintln(p.stdout, "Nothing has to move.")
 		}
 		return err
@@ -81,7 +83,7 @@ func (c *drainCmd) Run(p *program) error {
 	if err := drain(p, kv, c.Node); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "node %s has no replicas any more: stop it, or remove it with '%s'\n", c.Node, commandText([]string{"cluster", "remove", c.Node}))
+	_, err = fmt.Fprintf(p.stdout, "Done: node %s has no replicas any more. Stop it, or remove it with '%s'\n", c.Node, commandText([]string{"cluster", "remove", c.Node}))
 	return err
 }
 
@@ -125,7 +127,7 @@ func (c *removeCmd) Run(p *program) error {
 	if _, err := kv.RemoveNode(p.ctx, c.Node); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "node %s is removed. Stop it if it runs; with an empty --data and --join it can join again\n", c.Node)
+	_, err = fmt.Fprintf(p.stdout, "Done: node %s is removed. Stop it if it runs. It can join again with --join and an empty --data.\n", c.Node)
 	return err
 }
 
@@ -133,7 +135,8 @@ func (c *removeCmd) Run(p *program) error {
 // one again within seconds.
 const blockedFor = 15 * time.Second
 
-// followPlan prints each step that the cluster takes, until done holds.
+// followPlan prints the next step of the cluster until done holds. It misses steps that end between
+// two looks, so it says how many are left.
 func followPlan(p *program, kv *client.Client, done func(wire.PlacementPlan) bool) error {
 	said, moved := "", time.Now()
 	say := func(text string) {
@@ -150,10 +153,10 @@ func followPlan(p *program, kv *client.Client, done func(wire.PlacementPlan) boo
 		case err == nil && done(plan):
 			return nil
 		case err == nil && len(plan.Steps) > 0:
-			say(plan.Steps[0].Step)
+			say(counted(len(plan.Steps), "step") + " left: " + plan.Steps[0].Step)
 			moved = time.Now()
 		case err == nil && len(plan.Blocked) > 0 && time.Since(moved) < blockedFor:
-			say(strings.Join(plan.Blocked, "; "))
+			say("waiting: " + strings.Join(plan.Blocked, "; "))
 		case time.Since(moved) < blockedFor:
 		case err != nil:
 			return err

@@ -60,7 +60,7 @@ func kvorumCommands(page string) (commands []string) {
 		for line := range strings.SplitSeq(block, "\n") {
 			line, _, _ = strings.Cut(strings.TrimPrefix(line, "$ "), " #")
 			line, _, _ = strings.Cut(line, " > ")
-			if args, ok := strings.CutPrefix(strings.TrimSuffix(line, " &"), "kvorum "); ok {
+			if args, ok := strings.CutPrefix(strings.TrimSuffix(strings.TrimRight(line, " "), " &"), "kvorum "); ok {
 				commands = append(commands, args)
 			}
 		}
