@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
 // visit counts one visit. Many processes may do so at the same time. With AutoIdempotency the
@@ -31,7 +32,7 @@ func visit(ctx context.Context, c *client.Client, page string, now time.Time) (t
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}, AutoIdempotency: true})
+	c, err := connect.Client()
 	if err == nil {
 		err = run(ctx, c, os.Args[1:], os.Stdout)
 	}

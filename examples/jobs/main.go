@@ -20,6 +20,7 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/queue"
+	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
 // compress writes FILE.gz. A job can be done twice, also by two workers at the same time, if one of
@@ -68,7 +69,7 @@ func work(ctx context.Context, q *queue.Queue, log io.Writer) error {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}, AutoIdempotency: true})
+	c, err := connect.Client()
 	if err == nil {
 		err = run(ctx, c, os.Args[1:], os.Stdout)
 	}

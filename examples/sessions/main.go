@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
 const lifetime = 30 * time.Minute
@@ -59,7 +60,7 @@ func (s sessions) logout(ctx context.Context, id string) error {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}, AutoIdempotency: true})
+	c, err := connect.Client()
 	if err == nil {
 		err = run(ctx, c, os.Args[1:], os.Stdout)
 	}

@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/examples/internal/connect"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -59,7 +60,7 @@ func followOnce(ctx context.Context, c *client.Client, apply func(settings map[s
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}, AutoIdempotency: true})
+	c, err := connect.Client()
 	if err == nil {
 		err = run(ctx, c, os.Args[1:], os.Stdout)
 	}

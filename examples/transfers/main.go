@@ -16,6 +16,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/examples/internal/connect"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -82,7 +83,7 @@ func move(ctx context.Context, c *client.Client, from, to string, amount int64) 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}, AutoIdempotency: true})
+	c, err := connect.Client()
 	if err == nil {
 		err = run(ctx, c, os.Args[1:], os.Stdout)
 	}

@@ -44,7 +44,7 @@ func importRules() map[string]importRule {
 		"client/lock":     {[]string{"client", "wire"}, none},
 		"client/election": {[]string{"client", "client/lock", "wire"}, none},
 		"client/queue":    {[]string{"client", "client/lock", "wire"}, none},
-		"examples":        {[]string{"client", "client/lock", "client/queue", "wire"}, none},
+		"examples":        {[]string{"client", "client/lease", "client/lock", "client/queue", "wire"}, none},
 		"cmd/kvorum":      {[]string{"access", "archive", "diagnosis", "internal/atomicfile", "internal/cli", "node", "node/nodelog", "client", "client/lock", "wire", "network"}, nil},
 		"cmd/lincheck":    {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, nil},
 		"linearizability": {none, []string{"github.com/anishathalye/porcupine"}},

@@ -1,0 +1,30 @@
+// Package connect makes the client of the examples.
+package connect
+
+import (
+	"cmp"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+)
+
+// Client returns a client of the nodes in KVORUM_ENDPOINT, or else of 'kvorum dev'.
+func Client() (*client.Client, error) {
+	endpoints := strings.Split(cmp.Or(os.Getenv("KVORUM_ENDPOINT"), "127.0.0.1:8080"), ",")
+	for i, endpoint := range endpoints {
+		if !strings.Contains(endpoint, ":") {
+			endpoint += ":8080"
+		}
+		if !strings.Contains(endpoint, "://") {
+			endpoints[i] = "http://" + endpoint
+		}
+	}
+	return client.New(client.Config{
+		Endpoints:       endpoints,
+		AutoIdempotency: true,
+		// Without this a watch tries for ever, and says nothing, while no node runs.
+		Retry: client.RetryPolicy{UnreachableTimeout: 3 * time.Second},
+	})
+}
