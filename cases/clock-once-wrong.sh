@@ -19,14 +19,18 @@ func init() {
 G
 echo "{\"Replace\":{\"$std\":\"$T/time.go\",\"$S/cmd/kvorum/ahead.go\":\"$T/ahead.go\"}}" >"$T/overlay"
 (cd "$S" && go build -overlay "$T/overlay" -o "$K" ./cmd/kvorum) || { say "not built"; exit 2; }
-export AHEAD=$T/seconds; clock() { echo "$1" >"$AHEAD"; sleep 0.3; }; clock 0
+# The pause: for a second after it found no room, a leader refuses keyed writes without a look at the time.
+export AHEAD=$T/seconds; clock() { echo "$1" >"$AHEAD"; sleep 1.5; }; clock 0
 api=$((20000 + RANDOM % 6000 * 2)); peer=$((api + 1)); url=http://127.0.0.1:$api/v1
 "$K" serve --cluster case --shards 1 --name a --idempotency-bytes 1MiB \
 	--listen 127.0.0.1:$api --peer-listen 127.0.0.1:$peer --data "$T/a" >"$T/log" & p=$!
 put() { curl -s -m 10 -o /dev/null -w '%{http_code}' -X PUT ${2:+-H "Idempotency-Key: $2"} -d "$1" "$url/kv/k"; }
 for _ in $(seq 60); do [ "$(put 0)" = 200 ] && break; sleep 0.5; done; [ "$(put 0)" = 200 ] || { say "no node"; exit 2; }
 many() { local i; for i in $(seq $2); do echo "{\"op\":\"put\",\"key\":\"x\",\"value\":\"\",\"idempotency_key\":\"$1-$i\"}"; done | curl -s -o /dev/null --data-binary @- "$url/batch"; }
-put 1 pay >/dev/null; put 2 >/dev/null; many a 6000; clock 86400; many b 100
-put 1 pay >/dev/null; k=$(curl -s "$url/kv/k"); clock 0; many c 6000; clock 1200; late=$(put 3 new)
+# In a batch, like the many: old keys are forgotten only when keys of the same kind need their room.
+pay() { printf '%s\n' '{"op":"put","key":"k","value":"1","idempotency_key":"pay"}' '{"op":"put","key":"y","value":""}' | curl -s -o /dev/null --data-binary @- "$url/batch"; }
+pay; [ "$(curl -s "$url/kv/k")" = 1 ] || { say "the batch is not taken"; exit 2; }
+put 2 >/dev/null; many a 6000; clock 86400; many b 100
+pay; k=$(curl -s "$url/kv/k"); clock 0; many c 6000; clock 1200; late=$(put 3 new)
 [ "$k" = 2 ] && [ "$late" = 200 ] && { say "repeats run once, and there is room again"; exit 0; }
 say "the repeat $([ "$k" = 2 ] && echo 'ran once' || echo 'ran again, over a newer value'); a keyed write 20 minutes later got $late"; exit 1
