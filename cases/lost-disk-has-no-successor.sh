@@ -17,4 +17,4 @@ up 2
 for _ in $(seq 40); do curl -fs -m 2 -o /dev/null http://127.0.0.1:$((b + 6))/v1/kv/k && break; sleep 0.5; done
 timeout 40 "$K" cluster remove c >/dev/null
 whole 40 && [ "$("$K" get k)" = v ] && { say "three replicas again"; exit 0; }
-say "still two replicas after 40 s: $(grep -E ' is not ready| could not be ' "$T/status" | head -n 1)"; exit 1
+say "still two replicas after 40 s: $(tail -n 3 "$T/status" | tr -s ' \n' ' ')"; exit 1
