@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -70,8 +71,28 @@ func (r *Router) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 	return state
 }
 
-// shardStatus asks all replicas of a shard at once. The leader is the one with the highest term.
+// shardStatus asks all replicas of a shard. If its leader names others than this router knew, it
+// asks those: the router may have heard of them from a replica that was out of date.
 func (r *Router) shardStatus(ctx context.Context, shard uint32) wire.ShardStatus {
+	status := r.statusOfKnownReplicas(ctx, shard)
+	for _, replica := range status.Replicas {
+		if leader := replica.Status; leader != nil && leader.Node == status.Leader && !hasMembers(status, leader.Members) {
+			r.learnMembers(*leader)
+			return r.statusOfKnownReplicas(ctx, shard)
+		}
+	}
+	return status
+}
+
+// hasMembers reports whether a status is about the nodes of these members, and no others.
+func hasMembers(status wire.ShardStatus, members []wire.Member) bool {
+	return len(status.Replicas) == len(members) && !slices.ContainsFunc(members, func(m wire.Member) bool {
+		return !slices.ContainsFunc(status.Replicas, func(r wire.ReplicaStatus) bool { return r.ID == m.ID })
+	})
+}
+
+// statusOfKnownReplicas asks them at once. The leader is the one with the highest term.
+func (r *Router) statusOfKnownReplicas(ctx context.Context, shard uint32) wire.ShardStatus {
 	routing := r.routing()
 	members := routing.members[shard]
 	status := wire.ShardStatus{Shard: shard, Replicas: make([]wire.ReplicaStatus, len(members))}

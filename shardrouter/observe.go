@@ -60,7 +60,10 @@ func (s *silentNodes) note(node string, answers bool, now time.Time) time.Durati
 func (r *Router) observe(ctx context.Context) observed {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	nodes := r.routing().table.Nodes
+	// The table must be older than the reports. Otherwise a split may have ended since a node said
+	// that it has no replica of the new shard yet, and that replica would count as lost.
+	routing := r.routing()
+	nodes := routing.table.Nodes
 	reports, errs := make([]*wire.NodeReport, len(nodes)), make([]error, len(nodes))
 	var asking sync.WaitGroup
 	for i, n := range nodes {
@@ -71,7 +74,7 @@ func (r *Router) observe(ctx context.Context) observed {
 	asking.Wait()
 	o := observed{reports: map[string]*wire.NodeReport{}, leaders: map[uint32]wire.NodeStatus{}, parents: map[uint32]uint32{}}
 	o.cluster.ReplaceAfter = r.cfg.ReplaceAfter
-	for _, split := range r.routing().table.Splits {
+	for _, split := range routing.table.Splits {
 		o.parents[split.NewShard] = split.Shard
 	}
 	for i, n := range nodes {
@@ -82,7 +85,7 @@ func (r *Router) observe(ctx context.Context) observed {
 			o.blank = append(o.blank, n)
 		}
 	}
-	for _, shard := range r.routing().shards() {
+	for _, shard := range routing.shards() {
 		if leader, known := o.leaders[shard]; known {
 			s := o.shard(leader)
 			s.Load = r.loads.note(leader, time.Now())
