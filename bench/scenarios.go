@@ -123,7 +123,7 @@ func (o *options) manyShardsScenario() scenario {
 	many.shards = 12
 	return scenario{"shards-many", inShortRounds, slices.Concat(one.on("kvorum"), many.on("kvorum"),
 		one.atAnyNode().as("forwarded").on("kvorum"), many.atAnyNode().as("12-shards-forwarded").on("kvorum"),
-		one.on("tree", "log"), many.on("tree", "log"))}
+		one.on("tree"), many.on("tree"))}
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all

@@ -27,19 +27,23 @@ const (
 // frontEnd serves clients, and passes their records on.
 type frontEnd func(clients net.Listener, waiting chan<- *record) error
 
-// serveLogs runs this node's member of each Raft group. Node n leads group n.
+const nodes = 3
+
+func leaderOf(group int) (node int) { return group % nodes }
+
+// serveLogs runs this node's member of each Raft group.
 func serveLogs(folder string, node int, groups []string, serve frontEnd) error {
 	failed := make(chan error)
 	for group, list := range groups {
 		addresses := strings.Split(list, ",")
-		config := memberConfig(addresses[1+node], group == node)
+		config := memberConfig(addresses[1+node], leaderOf(group) == node)
 		// The log is cut often, since new pages of a file are slower to write than reused ones.
 		config.SnapshotInterval, config.SnapshotThreshold = time.Second, trailingEntries
 		member, err := startMember(config, filepath.Join(folder, fmt.Sprint(group, ".db")), addresses[1:], emptyState{}, raft.NewInmemSnapshotStore())
 		if err != nil {
 			return err
 		}
-		if group == node {
+		if leaderOf(group) == node {
 			go func() { failed <- lead(member, addresses[0], serve) }()
 		}
 	}

@@ -8,8 +8,8 @@
 //	ceiling tree FOLDER NODE ADDRESSES STREAMS GROUP...
 //
 // NODE is 0, 1 or 2. A GROUP is four addresses with commas between: one for clients, then those of
-// the three nodes. For store and tree, ADDRESSES, STREAMS and each GROUP have one address for each
-// node.
+// the three nodes. For store and tree, ADDRESSES and each GROUP have one address for each node.
+// STREAMS has one for each group, and at least three.
 package main
 
 import (

@@ -43,35 +43,33 @@ type storeShard struct {
 	leader  http.Handler   // nil: this node
 }
 
-// serveStore runs one node. Node n leads group n. Each node has an address for clients, and one
-// for streams.
+// serveStore runs one node. Each node has an address for clients. Each group has one for streams,
+// at its leader, and each node has at least one of those.
 func serveStore(newTable func() table, folder string, node int, addresses, streams, groups []string) error {
-	peers, err := net.Listen("tcp", streams[node])
+	own, err := listenForStreams(node, streams)
 	if err != nil {
 		return err
 	}
-	own := make(chan *record, maxWaiting)
-	go serveStreams(peers, own)
 	s := &storeServer{reads: make(chan *record, maxWaiting)}
-	go confirmInRounds(s.reads, openStream(streams[(node+1)%len(streams)]))
-	var led *raft.Raft
+	go confirmInRounds(s.reads, openStream(streams[(node+1)%nodes]))
+	led := map[int]*raft.Raft{}
 	for group, list := range groups {
-		shard := &storeShard{state: newState(newTable()), waiting: own}
-		member, err := shard.state.startMember(filepath.Join(folder, fmt.Sprint(group)), strings.Split(list, ","), node, group == node)
+		shard := &storeShard{state: newState(newTable()), waiting: own[group]}
+		member, err := shard.state.startMember(filepath.Join(folder, fmt.Sprint(group)), strings.Split(list, ","), node, leaderOf(group) == node)
 		if err != nil {
 			return err
 		}
-		if group == node {
-			led = member
+		if leaderOf(group) == node {
+			led[group] = member
 		} else {
 			shard.waiting = openStream(streams[group])
-			shard.leader = httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addresses[group]})
+			shard.leader = httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addresses[leaderOf(group)]})
 		}
 		s.shards = append(s.shards, shard)
 	}
-	if led != nil {
-		awaitElection(led)
-		go commitInGroups(led, own)
+	for group, member := range led {
+		awaitElection(member)
+		go commitInGroups(member, own[group])
 	}
 	router := mux.NewRouter()
 	router.HandleFunc("/v1/kv/{key}", s.get).Methods(http.MethodGet)
@@ -83,6 +81,20 @@ func serveStore(newTable func() table, folder string, node int, addresses, strea
 		return err
 	}
 	return serveIgnoringResets(listener, router)
+}
+
+// listenForStreams returns, by group, where the records for the groups of this node wait.
+func listenForStreams(node int, streams []string) (map[int]chan *record, error) {
+	own := map[int]chan *record{}
+	for group := node; group < len(streams); group += nodes {
+		peers, err := net.Listen("tcp", streams[group])
+		if err != nil {
+			return nil, err
+		}
+		own[group] = make(chan *record, maxWaiting)
+		go serveStreams(peers, own[group])
+	}
+	return own, nil
 }
 
 // confirmInRounds lets all gets that wait share one message to one other replica. A linearizable

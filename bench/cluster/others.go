@@ -82,7 +82,7 @@ func BareHTTP(program string) System {
 	}
 }
 
-// BareLog is three processes of the program ceiling, with 1 to 3 Raft groups.
+// BareLog is three processes of the program ceiling, with some Raft groups.
 func BareLog(program string, groups int) System { return bareLog(program, "log", groups, driver.Log) }
 
 // BareHTTPLog is BareLog with one group, behind gorilla/mux.
@@ -90,12 +90,12 @@ func BareHTTPLog(program string) System { return bareLog(program, "http-log", 1,
 
 func bareLog(program, command string, groups int, open driver.Open) System {
 	return func(_ context.Context, c *Cluster) error {
-		addresses := freeAddresses(replicas)
+		addresses := freeAddresses(max(groups, replicas))
 		var lists []string
 		for _, leader := range addresses[:groups] {
 			lists = append(lists, leader+","+strings.Join(freeAddresses(replicas), ","))
 		}
-		for i, address := range addresses {
+		for i, address := range addresses[:replicas] {
 			folder := filepath.Join(c.folder, fmt.Sprint("n", i))
 			if err := os.Mkdir(folder, 0o700); err != nil {
 				return err
@@ -107,13 +107,15 @@ func bareLog(program, command string, groups int, open driver.Open) System {
 	}
 }
 
-// BareStore is three processes of the program ceiling that keep values, with 1 to 3 Raft groups.
+// BareStore is three processes of the program ceiling that keep values, with some Raft groups.
 // command is "store" or "tree".
 func BareStore(program, command string, groups int, library driver.Open) System {
 	return func(_ context.Context, c *Cluster) error {
 		addresses := freeAddresses(replicas)
-		var lists []string // the streams, then each group
-		for range 1 + groups {
+		lists := []string{strings.Join(freeAddresses(max(groups, replicas)), ",")} // the streams, then each group
+		var leaders []string
+		for group := range groups {
+			leaders = append(leaders, addresses[group%replicas])
 			lists = append(lists, strings.Join(freeAddresses(replicas), ","))
 		}
 		for i, address := range addresses {
@@ -123,7 +125,7 @@ func BareStore(program, command string, groups int, library driver.Open) System 
 			}
 			c.add(address, append([]string{program, command, folder, strconv.Itoa(i), strings.Join(addresses, ",")}, lists...)...)
 		}
-		c.servesAt(driver.HTTP, addresses[:groups]...)
+		c.servesAt(driver.HTTP, leaders...)
 		c.Library = library
 		return nil
 	}
