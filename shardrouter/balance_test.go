@@ -65,6 +65,8 @@ func TestPartIsKeptUntilAllHaveSnapshots(t *testing.T) {
 	committed := wire.ShardMembers{Index: 9, Voters: []string{"a", "b", "c"}}
 	leader := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3, Configuration: committed}
 	old := &wire.NodeStatus{ReplicaID: "d", Role: "leader", Term: 2, Configuration: wire.ShardMembers{Index: 8, Voters: []string{"a", "b"}}}
+	withLearner := *leader
+	withLearner.Configuration.Learners = []string{"d"}
 	new := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3}
 	b, c, needs := &wire.NodeStatus{ReplicaID: "b"}, &wire.NodeStatus{ReplicaID: "c"}, &wire.NodeStatus{ReplicaID: "c", NeedsPart: true}
 	for name, test := range map[string]struct {
@@ -74,6 +76,7 @@ func TestPartIsKeptUntilAllHaveSnapshots(t *testing.T) {
 		"all have one":                   {[]*wire.NodeStatus{leader, b, c}, true},
 		"one has none":                   {[]*wire.NodeStatus{leader, b, needs}, false},
 		"one does not answer":            {[]*wire.NodeStatus{leader, b}, false},
+		"a learner was not asked":        {[]*wire.NodeStatus{&withLearner, b, c}, true},
 		"no leader":                      {[]*wire.NodeStatus{b, c}, false},
 		"a deposed leader knows less":    {[]*wire.NodeStatus{old, leader, b}, false},
 		"the leader has applied nothing": {[]*wire.NodeStatus{new, b, c}, false},

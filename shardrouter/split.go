@@ -233,8 +233,9 @@ func (r *Router) replicasOf(ctx context.Context, table store.Table, shard store.
 }
 
 // mayReleasePart reports whether the replicas of a new shard no longer need the part that its
-// parent keeps: each member of its committed configuration has a snapshot. One that does not answer
-// may need the part.
+// parent keeps: each voter of its committed configuration has a snapshot. One that does not answer
+// may need the part. A learner gets its data from the leader, and may wait for the end of the
+// split.
 func mayReleasePart(replicas []*wire.NodeStatus) bool {
 	var leader *wire.NodeStatus
 	for _, s := range replicas {
@@ -248,7 +249,7 @@ func mayReleasePart(replicas []*wire.NodeStatus) bool {
 	needsNoPart := func(id string) bool {
 		return slices.ContainsFunc(replicas, func(s *wire.NodeStatus) bool { return s.ReplicaID == id && !s.NeedsPart })
 	}
-	for _, id := range slices.Concat(leader.Configuration.Voters, leader.Configuration.Learners) {
+	for _, id := range leader.Configuration.Voters {
 		if !needsNoPart(id) {
 			return false
 		}

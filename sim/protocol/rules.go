@@ -27,7 +27,7 @@ const (
 	manifestIsRead     rule = "a split entry that is applied again makes no replica that the manifest calls removed"
 	manifestComesFirst rule = "the manifest calls a replica removed before its folder is deleted"
 	votesStay          rule = "B's log, term and vote stay when A's replica makes the part again"
-	partWaitsForAll    rule = "A keeps the part until every member of B has a snapshot of its own"
+	partWaitsForAll    rule = "A keeps the part until every voter of B has a snapshot of its own"
 	parentsStay        rule = "until then A removes only replicas whose disks are lost"
 )
 

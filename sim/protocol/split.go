@@ -70,7 +70,7 @@ func (p *protocol) writeSnapshot(_ *state, n *node) bool {
 }
 
 // releasePart lets A forget what it handed over. B's leader has confirmed by a linearizable read
-// who B's members are, and each has reported that it has a snapshot of its own.
+// who B's voters are, and each has reported that it has a snapshot of its own.
 func (p *protocol) releasePart(s *state) bool {
 	leader := s.leader()
 	if s.released || leader == nil || s.log[leader.last] != acknowledged || !s.majorityOfA() {
@@ -79,7 +79,7 @@ func (p *protocol) releasePart(s *state) bool {
 	members, ready := 0, 0
 	for i := range s.node {
 		n := &s.node[i]
-		if r := n.roles[leader.last]; r != 0 {
+		if r := n.roles[leader.last]; r != 0 && r.votes() {
 			members++
 			if n.manifest == independent && n.number == r.number() && n.last != blank {
 				ready++
