@@ -9,7 +9,7 @@ CONCURRENT = ./client ./httpapi ./httpserver ./internal/budget ./linearizability
 # The tests behind the build tag deploy, "TestA|TestB".
 DEPLOYED = $(shell grep -l "^//go:build deploy" jepsen-lite/*_test.go | xargs sed -n "s/^func \(Test[A-Za-z0-9]*\).t .*/\1/p" | paste -sd "|")
 
-# The release before this one. There is none yet, so it is a commit from before packs and streams of forwarded writes.
+# The release before this one. There is none yet, so it is an earlier commit.
 PREVIOUS ?= 7c8dda9
 
 SEED     ?= 1

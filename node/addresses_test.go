@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -28,7 +28,8 @@ func (c *growingCluster) awaitStoredTable() {
 	})
 }
 
-// stopAndKeepPorts stops a node, and returns a function that starts it on the same ports.
+// stopAndKeepPorts stops a node, and returns a function that starts it on the same ports. It is for
+// clusters in memory, where no other test can take them.
 func (c *growingCluster) stopAndKeepPorts(name string) (start func()) {
 	api, peers := c.nodes[name].apiAddress, c.nodes[name].peerAddr
 	c.stop(name)
@@ -36,8 +37,8 @@ func (c *growingCluster) stopAndKeepPorts(name string) (start func()) {
 		c.t.Helper()
 		var l devListeners
 		var err error
-		if l.api, err = network.Listen(c.t.Context(), api); err == nil {
-			l.peers, err = network.Listen(c.t.Context(), peers)
+		if l.api, err = c.network.Listen(c.t.Context(), api); err == nil {
+			l.peers, err = c.network.Listen(c.t.Context(), peers)
 		}
 		if err != nil {
 			c.t.Fatal(err)
@@ -57,8 +58,11 @@ func (c *growingCluster) openSecond(name, folder string) *Node {
 }
 
 func TestAllNodesMoveToNewAddresses(t *testing.T) {
-	t.Parallel()
-	c := newGrowingCluster(t, 3)
+	memnet.Test(t, testAllNodesMoveToNewAddresses)
+}
+
+func testAllNodesMoveToNewAddresses(t *testing.T) {
+	c := newClusterInMemory(t, 3, 0)
 	if _, err := c.client.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +70,7 @@ func TestAllNodesMoveToNewAddresses(t *testing.T) {
 	c.join = nil
 	listeners := map[string]devListeners{}
 	for name := range c.nodes {
-		l, err := listenTwo(t.Context())
+		l, err := listenTwoOn(t.Context(), c.network)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,9 +100,12 @@ func TestAllNodesMoveToNewAddresses(t *testing.T) {
 // TestSecondNodeOfANameWaitsDuringARestart: if it took the place of the first, the shards would
 // lose the votes of that one.
 func TestSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
-	t.Parallel()
+	memnet.Test(t, testSecondNodeOfANameWaitsDuringARestart)
+}
+
+func testSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
 	refused := make(chan struct{}, 1)
-	c := newLoggedCluster(t, 3, Security{}, loggerThatSignals("another node of this name is running", refused))
+	c := (&growingCluster{t: t, network: new(memnet.Network), log: loggerThatSignals("another node of this name is running", refused)}).begin(3)
 	c.awaitStoredTable()
 	disk := c.nodes["n3"].member.Disk()
 	c.openSecond("n3", t.TempDir())
@@ -120,14 +127,17 @@ func TestSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
 
 // TestOldFolderOfMovedNodeIsRefused: its own slot table does not know of the move.
 func TestOldFolderOfMovedNodeIsRefused(t *testing.T) {
-	t.Parallel()
-	c := newGrowingCluster(t, 3)
+	memnet.Test(t, testOldFolderOfMovedNodeIsRefused)
+}
+
+func testOldFolderOfMovedNodeIsRefused(t *testing.T) {
+	c := newClusterInMemory(t, 3, 0)
 	c.awaitStoredTable()
 	start, folder := c.stopAndKeepPorts("n3"), t.TempDir()
 	if err := os.CopyFS(filepath.Join(folder, "n3"), os.DirFS(filepath.Join(c.folder, "n3"))); err != nil {
 		t.Fatal(err)
 	}
-	l, err := listenTwo(t.Context())
+	l, err := listenTwoOn(t.Context(), c.network)
 	if err != nil {
 		t.Fatal(err)
 	}

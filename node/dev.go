@@ -81,7 +81,7 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	}
 	cfg.Limits.dial = cfg.Network.Dial
 	nodes := cfg.Nodes + 1 // and the router
-	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
+	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkMaxValueBytes(cfg.Limits.MaxValueBytes), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
 		return nil, err
 	}
 	// before anything is written: most failed starts end here

@@ -126,3 +126,37 @@ func testStatusWarnsWhileMostKeysEndAlike(t *testing.T) {
 		}
 	}
 }
+
+// TestNodeReturnsAfterAllItsShardsHaveMoved: no node that it knows has a replica of shard 0, and
+// its own removed replica never gets a newer slot table.
+func TestNodeReturnsAfterAllItsShardsHaveMoved(t *testing.T) {
+	memnet.Test(t, testNodeReturnsAfterAllItsShardsHaveMoved)
+}
+
+func testNodeReturnsAfterAllItsShardsHaveMoved(t *testing.T) {
+	c := newClusterInMemory(t, 3, 10*time.Second)
+	time.Sleep(5 * time.Second)                      // all nodes store the table
+	for _, r := range c.nodes["n3"].replicas.All() { // so that it has that table after its start
+		if _, err := r.Controller().Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	start := c.stopAndKeepPorts("n3")
+	for _, name := range []string{"n4", "n5", "n6"} {
+		c.start(name)
+	}
+	c.eventually("n3 to be replaced", func(plan wire.PlacementPlan) bool { return len(plan.Nodes) == 6 && planned(plan, "n3").Replicas == 0 })
+	for _, name := range []string{"n1", "n2"} {
+		if _, err := c.client.DrainNode(t.Context(), name, false); err != nil {
+			t.Fatal(err)
+		}
+		c.eventually(name+" to be empty", func(plan wire.PlacementPlan) bool { return planned(plan, name).Replicas == 0 })
+	}
+	time.Sleep(5 * time.Second) // they delete their replicas
+	c.join = nil
+	start()
+	c.eventually("n3 to delete its old replicas", func(wire.PlacementPlan) bool {
+		has := c.nodes["n3"].has()
+		return has[0] != "n3" && has[1] != "n3"
+	})
+}

@@ -211,3 +211,18 @@ func TestPlanCountsShardsWithoutLeader(t *testing.T) {
 		return len(plan.Shards) == 2 && len(plan.Blocked) >= 2 && len(plan.Nodes) == 3 && plan.Nodes[0].Leads == 0 && plan.Nodes[0].Replicas == 2 && plan.Nodes[1].Replicas == 2
 	})
 }
+
+// TestReplicaThatAnEarlierParentPreparedIsReplaced: the node left the old shard, and came back to
+// it, between the plan of a split and the split.
+func TestReplicaThatAnEarlierParentPreparedIsReplaced(t *testing.T) {
+	n, parent := openAlone(t), uint32(0)
+	if err := n.member.SetMade(membership.Replica{Shard: 7, ID: "a~earlier", Parent: &parent}); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.makePart(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
+		t.Fatal(err)
+	}
+	if made, _ := n.member.Replica(7); made.ID != "a" {
+		t.Errorf("the node has replica %q", made.ID)
+	}
+}

@@ -67,6 +67,9 @@ func (n *Node) makePart(parent *controller.Controller, part *store.Part) error {
 	case !has && n.member.HasMade(shard, id):
 		return nil // it was removed
 	}
+	if err := n.removeOtherPrepared(shard, id); err != nil {
+		return err
+	}
 	if err := n.makeReplica(splitReplica(parent, shard, part.Members), &firstState{part, since}); err != nil {
 		return err
 	}
@@ -76,6 +79,15 @@ func (n *Node) makePart(parent *controller.Controller, part *store.Part) error {
 	}
 	if r := n.replicas.Get(shard); r != nil { // else the node is stopping
 		n.joined.Go(func() { n.takeFirstSnapshot(r.Controller()) })
+	}
+	return nil
+}
+
+// removeOtherPrepared removes a replica of a new shard that was prepared by an earlier replica of
+// its parent on this node. That one had left before the split, so it was never a member.
+func (n *Node) removeOtherPrepared(shard uint32, id string) error {
+	if other, has := n.member.Replica(shard); has && other.Parent != nil && !n.member.HasMade(shard, id) {
+		return n.member.SetRemoved(shard, other.ID)
 	}
 	return nil
 }
@@ -109,6 +121,9 @@ func (n *Node) prepareSplit(shard, parentShard uint32) (id string, err error) {
 	if n.member.HasMade(shard, made.ID) {
 		return made.ID, nil // prepared already, or removed since
 	}
+	if _, has := n.member.Replica(shard); has {
+		return made.ID, nil // the folder is in use: see removeOtherPrepared
+	}
 	cfg, err := n.joinedConfig(made)
 	if err != nil {
 		return "", err
@@ -139,17 +154,8 @@ func (n *Node) takeFirstSnapshot(c *controller.Controller) {
 	case <-c.Closed():
 		return
 	}
-	select {
-	case n.snapshotting <- struct{}{}:
-		defer func() { <-n.snapshotting }()
-	case <-c.Closed():
-		return
-	}
 	for pause := firstSnapshotPause; !c.HasSnapshot(); {
-		ctx, cancel := context.WithTimeout(context.Background(), controller.SnapshotTimeout)
-		_, err := c.Snapshot(ctx)
-		cancel()
-		if err != nil {
+		if err := n.snapshotInTurn(c); err != nil {
 			n.cfg.Logger.Debug("no snapshot of the new shard yet", "shard", c.Shard(), "error", err)
 			pause = min(2*pause, longestSnapshotPause)
 		} else {
@@ -164,4 +170,19 @@ func (n *Node) takeFirstSnapshot(c *controller.Controller) {
 	if err := n.member.SetIndependent(c.Shard(), c.ID()); err != nil { // the next start does it
 		n.cfg.Logger.Warn("the record of the node could not be written", "error", err)
 	}
+}
+
+// snapshotInTurn makes one attempt while no other replica does. Between two attempts others have
+// their turn: a replica that never hears of a leader must not keep them waiting.
+func (n *Node) snapshotInTurn(c *controller.Controller) error {
+	select {
+	case n.snapshotting <- struct{}{}:
+		defer func() { <-n.snapshotting }()
+	case <-c.Closed():
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), controller.SnapshotTimeout)
+	defer cancel()
+	_, err := c.Snapshot(ctx)
+	return err
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/kvorum/kvorum/replica/controller"
@@ -27,6 +28,9 @@ func (q *WatchQuery) matches(key []byte) bool {
 	}
 	return bytes.HasPrefix(key, q.Prefix)
 }
+
+// needsMoreThan reports whether the watch asks for a value that a change does not have any more.
+func (q *WatchQuery) needsMoreThan(c *store.Change) bool { return !q.NoPrevious && c.LacksOldValue() }
 
 // KeyChange is a change of a key that is watched. It is read only.
 type KeyChange struct {
@@ -116,7 +120,7 @@ func (w *watches) begin(query WatchQuery, push func(WatchNews)) (*Watching, erro
 	}
 	if query.After != nil {
 		changes, complete := view.ChangesSince(query.After, query.Slots)
-		if !complete {
+		if !complete || slices.ContainsFunc(changes, func(c *store.Change) bool { return query.needsMoreThan(c) && query.matches(c.Key()) }) {
 			return nil, errWatchGap()
 		}
 		for _, c := range changes {
@@ -278,6 +282,11 @@ func (w *watches) passOnChange(c *store.Change) {
 	tell := func(group map[*watch]struct{}) {
 		for o := range group {
 			if !o.query.Slots.Has(c.Slot) {
+				continue
+			}
+			if o.query.needsMoreThan(c) {
+				w.remove(o)
+				o.push(WatchNews{Err: errWatchGap()})
 				continue
 			}
 			change := &whole

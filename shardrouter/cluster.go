@@ -58,8 +58,8 @@ func (r *Router) clusterStatus(ctx context.Context) (wire.ClusterStatus, error) 
 
 func (r *Router) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 	state := wire.NodeState{Name: n.Name}
-	if r.cfg.Local != nil && n.Name == r.cfg.Self.Node {
-		state.Joined, state.LostData = r.report().Joined, n.Disk != r.cfg.Self.Disk
+	if r.cfg.Local != nil && n.Name == r.cfg.Self.Node && n.Disk == r.cfg.Self.Disk {
+		state.Joined = r.report().Joined
 		return state
 	}
 	report, err := r.reportOf(ctx, n)

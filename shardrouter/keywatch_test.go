@@ -331,3 +331,28 @@ func testSlowWatcherIsCutOff(t *testing.T) {
 		t.Errorf("it ended with %s", end[max(0, len(end)-500):])
 	}
 }
+
+// TestLargeDeletionEndsOnlyWatchesOfItsOldValues: the replica does not keep all of these.
+func TestLargeDeletionEndsOnlyWatchesOfItsOldValues(t *testing.T) {
+	tuning := patient()
+	tuning.WatchHistoryBytes = 1 << 20
+	c := ownClusterOn(t, nil, 1, 1, tuning)
+	kv := connect(t, c.front())
+	var deleted []string
+	for i := range 20 {
+		key := fmt.Sprint("large", 10+i, "a")
+		if _, err := kv.Put(t.Context(), key, make([]byte, 256<<10)); err != nil {
+			t.Fatal(err)
+		}
+		deleted = append(deleted, fmt.Sprint("deleted ", key, "@", 21+i))
+	}
+	plain := watch(t, kv, client.WatchOptions{Prefix: "large", FromNow: true})
+	last := watch(t, kv, client.WatchOptions{Key: "large29a", FromNow: true, Previous: true})
+	plain.want("ready")
+	last.want("ready")
+	c.do(t, request{method: "DELETE", base: c.front(), path: "/v1/kv?prefix=large"})
+	plain.want(deleted...)
+	if event, err, _ := last.next(); !errors.Is(err, client.ErrWatchGap) {
+		t.Errorf("a watch of an old value that is not kept got %q, %v", event.Kind, err)
+	}
+}

@@ -35,7 +35,8 @@ func (r *Router) keepFindingNewAddresses(ctx context.Context) {
 }
 
 // findNewAddresses asks the seeds who they are. It returns those, by name, that have the name and
-// disk of a node in the slot table, and another address.
+// disk of a node in the slot table, and another address. If the node answers at the address in the
+// table, too, the seed runs on an old copy of its data folder, and does not count.
 func (r *Router) findNewAddresses(ctx context.Context) map[string]newAddress {
 	var mu sync.Mutex
 	found := map[string]newAddress{}
@@ -47,6 +48,11 @@ func (r *Router) findNewAddresses(ctx context.Context) map[string]newAddress {
 			found[n.Name] = newAddress{n.PeerAddress, wire.Member{ID: n.Name, PeerAddress: report.PeerAddress, APIAddress: report.APIAddress}}
 		}
 	})
+	for _, n := range r.routing().table.Nodes {
+		if _, has := found[n.Name]; has && r.answerAtRegisteredAddress(ctx, n, 1) != nil {
+			delete(found, n.Name)
+		}
+	}
 	return found
 }
 

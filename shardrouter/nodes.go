@@ -148,7 +148,7 @@ func (r *Router) serveRemoveNode(w http.ResponseWriter, req *http.Request) error
 func (r *Router) observeAllShards(ctx context.Context, node string) (observed, error) {
 	for end := time.Now().Add(r.cfg.LeaderWait / 2); ; sleep(ctx, movingInterval) {
 		o := r.observe(ctx)
-		if len(o.leaders) >= len(r.routing().shards()) {
+		if !slices.ContainsFunc(r.routing().shards(), func(shard uint32) bool { return o.leaders[shard].Node == "" }) {
 			return o, nil
 		}
 		if ctx.Err() != nil || time.Now().After(end) {
@@ -170,6 +170,9 @@ func (r *Router) CommittedMembers(ctx context.Context, shard uint32) (members st
 		cancel()
 		if err == nil {
 			return members, nil
+		}
+		if wire.AsError(err).Code == wire.CodeMisdirected {
+			r.noteRefusal(shard, to, err) // the list of replicas may be out of date
 		}
 	}
 	return members, err

@@ -132,8 +132,8 @@ func (o *observed) replicaOn(node string, shard uint32) wire.NodeStatus {
 	return wire.NodeStatus{}
 }
 
-// errBlank says that a node has lost its data: it has another disk, and belongs to no cluster.
 var (
+	// errBlank says that a node has lost its data: it has another disk, and belongs to no cluster.
 	errBlank     = errors.New("the node has lost its data")
 	errOtherDisk = errors.New("the node has another disk than the cluster knows")
 )

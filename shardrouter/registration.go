@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/kvorum/kvorum/store"
@@ -28,7 +29,7 @@ func (r *Router) KeepNodeRegistered(ctx context.Context, self wire.Node) error {
 		if r.nodeIsRegistered(self) {
 			continue
 		}
-		if err := r.CheckCopy(ctx, self); err != nil {
+		if err := r.checkCopy(ctx, self, nameAttempts); err != nil {
 			return err
 		}
 		var err error
@@ -64,8 +65,8 @@ func (r *Router) registerNode(ctx context.Context, self wire.Node) error {
 	defer cancel()
 	isTaken := false
 	err := r.write(ctx, 0, func(ctx context.Context, to target) error {
-		if isTaken = r.nameIsTaken(ctx, self, 1); isTaken {
-			return nil
+		if isTaken = r.nameIsTaken(ctx, self, 1); isTaken || r.CheckCopy(ctx, self) != nil {
+			return nil // the caller finds a copy in its next round
 		}
 		return r.changeNodeAt(ctx, to, store.CommandRegisterNode, self)
 	})
@@ -88,17 +89,19 @@ func (r *Router) logNameTaken(self wire.Node) {
 // CheckCopy returns an error if another process runs with a copy of this node's data folder: at the
 // address where the cluster last knew the node. Both would vote with the same id.
 func (r *Router) CheckCopy(ctx context.Context, self wire.Node) error {
+	return r.checkCopy(ctx, self, 1)
+}
+
+func (r *Router) checkCopy(ctx context.Context, self wire.Node, attempts int) error {
 	n, known := r.routing().node(self.Name)
 	if !known || n.Disk != self.Disk || n.PeerAddress == self.PeerAddress {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	report, err := r.reportOf(ctx, n)
-	if err != nil || report.Started.Equal(r.started) { // it has moved, or the old address leads here, too
+	report := r.answerAtRegisteredAddress(ctx, n, attempts)
+	if report == nil || report.Started.Equal(r.started) { // it has moved, or the old address leads here, too
 		return nil
 	}
-	return fmt.Errorf("node %s runs already at %s, with the same data: this data folder is a copy; stop one of the two, and delete its folder", self.Name, n.PeerAddress)
+	return fmt.Errorf("node %s runs already at %s, with the same data: this data folder is a copy, or that one is; keep the folder that was in use last, and delete the other", self.Name, n.PeerAddress)
 }
 
 // nameIsTaken reports whether another node of the same name, one with another disk, answers in one
@@ -111,18 +114,25 @@ func (r *Router) nameIsTaken(ctx context.Context, self wire.Node, attempts int) 
 	if n.PeerAddress == self.PeerAddress { // this one is there now
 		return false
 	}
+	return r.answerAtRegisteredAddress(ctx, n, attempts) != nil
+}
+
+// answerAtRegisteredAddress is the report of a node at its address in the slot table; nil if there
+// is none with its disk in some attempts.
+func (r *Router) answerAtRegisteredAddress(ctx context.Context, n wire.Node, attempts int) *wire.NodeReport {
 	for attempt := range attempts {
 		if attempt > 0 {
 			sleep(ctx, registerInterval)
 		}
 		asking, cancel := context.WithTimeout(ctx, reportTimeout)
-		_, err := r.reportOf(asking, n)
+		var report wire.NodeReport
+		err := r.ask(asking, target{node: n.Name, address: n.PeerAddress, isNode: true}, http.MethodGet, pathReport, nil, &report)
 		cancel()
-		if err == nil {
-			return true
+		if err == nil && report.Disk == n.Disk {
+			return &report
 		}
 	}
-	return false
+	return nil
 }
 
 func (r *Router) nodeIsRegistered(self wire.Node) bool {

@@ -50,9 +50,9 @@ func (r *Router) Run(ctx context.Context) error {
 
 // followTable long-polls the table, from one source after the other.
 func (r *Router) followTable(ctx context.Context) {
-	for ctx.Err() == nil {
+	for round := 0; ctx.Err() == nil; round++ {
 		found, before := false, r.routing().table.Version
-		for _, source := range r.tableSources() {
+		for _, source := range r.tableSources(round) {
 			if r.followSource(ctx, source) {
 				found = true
 			}
@@ -70,11 +70,16 @@ func (r *Router) followTable(ctx context.Context) {
 }
 
 // tableSources are the replicas of shard 0, the local one first, and then the seeds: any node
-// passes on the table that it uses.
-func (r *Router) tableSources() []target {
+// passes on the table that it uses. Last comes one more node, another in each round: shard 0 and
+// the seeds may all have moved while this node was away.
+func (r *Router) tableSources(round int) []target {
 	sources := r.readOrder(0, true)
 	for _, address := range r.cfg.Seeds {
 		sources = append(sources, target{address: address})
+	}
+	others := slices.DeleteFunc(slices.Clone(r.routing().table.Nodes), func(n wire.Node) bool { return n.Name == r.cfg.Self.Node })
+	if len(others) > 0 {
+		sources = append(sources, target{address: r.nodeTarget(others[round%len(others)]).address})
 	}
 	return sources
 }
@@ -91,8 +96,12 @@ func (r *Router) followSource(ctx context.Context, source target) (answered bool
 			return answered
 		}
 		answered = true
-		if !r.install(table) && table.Version < r.routing().table.Version {
+		isNewer := r.install(table)
+		if !isNewer && table.Version < r.routing().table.Version {
 			return answered // it lags behind
+		}
+		if !isNewer && source.local != nil && !source.local.Controller().IsMember() {
+			return answered // it may have been removed while it was cut off
 		}
 		if source.node == "" {
 			// the table says where the replicas of shard 0 are, which are better sources than a

@@ -23,6 +23,8 @@ type Change struct {
 
 	row    row // as it is now, or as it was if it was removed
 	before row // nil: it was absent
+	// row, if it was removed, and before have no value: see changeLog.record
+	lacksOldValue bool
 }
 
 // Key returns the key. It is read only.
@@ -44,19 +46,22 @@ func (c *Change) Before() (Row, bool) {
 	return c.before.public(), true
 }
 
+// LacksOldValue reports whether the row that Before returns has lost its value, to save memory.
+func (c *Change) LacksOldValue() bool { return c.lacksOldValue }
+
+func (c *Change) dropOldValue() {
+	old := c.before
+	c.before, c.lacksOldValue = newRow(old.key(), nil, old.revision(), old.created(), old.modified(), old.expires()), true
+	if c.Kind != Stored {
+		c.row = c.before
+	}
+}
+
 func (c *Change) bytes() uint64 {
 	if c.Kind != Stored { // both are the same row
 		return changeOverhead + uint64(len(c.row))
 	}
 	return changeOverhead + uint64(len(c.row)+len(c.before))
-}
-
-// addedBytes is the memory that the change takes besides what the rows took before it.
-func (c *Change) addedBytes() uint64 {
-	if c.Kind != Stored {
-		return changeOverhead
-	}
-	return changeOverhead + uint64(len(c.row))
 }
 
 const changeOverhead = 96
@@ -70,7 +75,6 @@ type changeLog struct {
 	blocks []*changeBlock // all, the oldest first
 	limit  uint64         // bytes; the newest block stays in any case
 	kept   uint64         // bytes of all blocks
-	added  uint64         // the part of kept that is Change.addedBytes
 	views  uint64         // how many were published
 }
 
@@ -78,9 +82,8 @@ const (
 	// A block is full with so many changes or bytes. Blocks are dropped as a whole.
 	changeBlockSize  = 128
 	changeBlockBytes = 256 << 10
-	// The changes of the last two views may add so many times the limit. Otherwise one large entry
-	// would end all watches, as none could have passed on its changes yet. Rows that they removed
-	// do not count: those only stay in memory a little longer.
+	// The changes of the last two views may take so many times the limit. Otherwise one large entry
+	// would end all watches, as none could have passed on its changes yet.
 	recentChangesFactor = 4
 )
 
@@ -88,7 +91,6 @@ type changeBlock struct {
 	changes [changeBlockSize]Change
 	count   int // of changes; only the machine reads and writes it
 	bytes   uint64
-	added   uint64 // see changeLog.added
 	view    uint64 // changeLog.views at its last change
 	// The block before, of which the first olderCount changes count; nil: there was none (isFirst),
 	// or it was dropped.
@@ -101,7 +103,13 @@ type changeBlock struct {
 // it before the first entry is applied.
 func (m *Machine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
 
+// record adds a change. One entry can remove or replace a thousand large values. When half of the
+// room for recent changes is used, old values are left out: otherwise changes would be dropped, and
+// watches of other keys would end, too.
 func (l *changeLog) record(c Change) {
+	if c.before != nil && l.kept > 2*changeBlockBytes && l.kept/(recentChangesFactor/2) > l.limit && len(c.before.value()) > changeOverhead {
+		c.dropOldValue()
+	}
 	if l.newest == nil || l.newest.count == changeBlockSize || l.newest.bytes >= changeBlockBytes {
 		l.begin()
 	}
@@ -111,12 +119,9 @@ func (l *changeLog) record(c Change) {
 	b.bytes += c.bytes()
 	b.view = l.views
 	l.kept += c.bytes()
-	b.added += c.addedBytes()
-	l.added += c.addedBytes()
 	for len(l.blocks) > 1 && l.mustDrop(l.blocks[0]) {
 		l.blocks[1].older.Store(nil)
 		l.kept -= l.blocks[0].bytes
-		l.added -= l.blocks[0].added
 		l.blocks[0] = nil
 		l.blocks = l.blocks[1:]
 	}
@@ -124,7 +129,7 @@ func (l *changeLog) record(c Change) {
 
 func (l *changeLog) mustDrop(oldest *changeBlock) bool {
 	isRecent := oldest.view+2 > l.views
-	return l.kept > l.limit && (!isRecent || l.added/recentChangesFactor > l.limit)
+	return l.kept > l.limit && (!isRecent || l.kept/recentChangesFactor > l.limit)
 }
 
 // begin adds a block.

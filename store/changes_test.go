@@ -146,8 +146,8 @@ func TestLargeValuesLeaveAHistory(t *testing.T) {
 	}
 }
 
-// TestLargeDeletionEndsNoWatch: one entry may remove many times the bytes that are kept.
-func TestLargeDeletionEndsNoWatch(t *testing.T) {
+// TestLargeDeletionKeepsItsChanges: one entry may remove many times the bytes that are kept.
+func TestLargeDeletionKeepsItsChanges(t *testing.T) {
 	m := started(t, identity(LastByte))
 	m.KeepChanges(1 << 20)
 	for i := range 40 {
@@ -157,9 +157,10 @@ func TestLargeDeletionEndsNoWatch(t *testing.T) {
 	do(t, m, 1, Command{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "large", Slots: before.Slots()}})
 	if changes, ok := m.View().ChangesAfter(before); !ok || len(changes) != 40 {
 		t.Errorf("%d changes, %v", len(changes), ok)
+	} else if changes[0].LacksOldValue() || !changes[39].LacksOldValue() {
+		t.Error("the first change must have its old value, and the last one must say that it has none")
 	}
-	do(t, m, 1, put("k", "v"))
-	if do(t, m, 1, put("k", "v")); m.changes.kept > 1<<20 {
+	if m.changes.kept > recentChangesFactor<<20 {
 		t.Errorf("%d bytes are still kept", m.changes.kept)
 	}
 }

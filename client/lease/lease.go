@@ -112,7 +112,7 @@ func (l *Lease) Put(ctx context.Context, key string, value []byte) error {
 // millisecondsLeft asks the cluster how long the lease lives: its clock stands still while a shard
 // has no leader.
 func (l *Lease) millisecondsLeft(ctx context.Context) (uint64, error) {
-	item, err := l.client.Get(ctx, l.key())
+	item, err := l.client.Get(ctx, l.key(), client.Consistency(wire.Linearizable))
 	if errors.Is(err, client.ErrNotFound) {
 		return 0, ErrEnded
 	}

@@ -31,8 +31,8 @@ func (c *Controller) repair() {
 	}
 	if c.snapshotForgotten() {
 		// A snapshot from the leader was stored but could not be read at once. If the next one ends
-		// earlier, raft deletes it as the older one, and can never restore it. A new instance
-		// restores the newest.
+		// earlier, raft deletes it as the older one, and can never restore it. Or raft has
+		// restored it and then forgotten it. A new instance restores the newest.
 		c.replaceRaft("raft does not use the newest snapshot", nil)
 		c.unrestoredSince = time.Time{}
 		return
