@@ -27,6 +27,9 @@ func TestG16CandidateVotesAfterASnapshot(t *testing.T) {
 		if err != nil || !response.Success {
 			t.Fatalf("the snapshot was answered with %+v, %v", response, err)
 		}
+		if c := s.nodes[0]; c.Leader() != "" || c.IsMember() { // seed 7154: it was never deleted after its removal
+			t.Errorf("the candidate takes %q for its leader", c.Leader())
+		}
 
 		term, last := view.Term()+1, view.Index()
 		for _, guarded := range []bool{false, true} {

@@ -75,10 +75,20 @@ func (c *Controller) appendEntry(dst []byte, e store.Entry) []byte {
 // Leader returns the node that this one takes for the leader, "" if it knows none.
 func (c *Controller) Leader() string {
 	if r := c.raft(); r != nil {
-		_, id := r.LeaderWithID()
+		id := followedLeader(r)
 		return NodeOf(string(id))
 	}
 	return ""
+}
+
+// followedLeader is the leader that raft names, unless it is a candidate: that never notices when
+// the leader is gone (guard G16).
+func followedLeader(r *raft.Raft) raft.ServerID {
+	_, id := r.LeaderWithID()
+	if r.State() == raft.Candidate {
+		return ""
+	}
+	return id
 }
 
 // LeaderChanged returns a channel that is closed when this node next hears of another leader, or

@@ -148,7 +148,7 @@ func (c *Controller) followerRound(ctx context.Context) (readPoint, *Error) {
 	if r == nil {
 		return readPoint{}, newError(wire.CodeNotReady, c.notStartedDetail())
 	}
-	_, id := r.LeaderWithID()
+	id := followedLeader(r)
 	leader := string(id)
 	if leader == "" {
 		return readPoint{}, newError(wire.CodeNoLeader, "shard "+c.shardText+" has no leader at the moment: try again")

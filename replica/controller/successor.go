@@ -80,7 +80,7 @@ func (t *raftTransport) rejectTimeoutNow(rpc raft.RPC) bool {
 	if !ok || r == nil {
 		return false
 	}
-	_, leader := r.LeaderWithID()
+	leader := followedLeader(r)
 	if leader == "" || leader == raft.ServerID(request.ID) {
 		return false
 	}
