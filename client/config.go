@@ -36,6 +36,9 @@ type Config struct {
 	// should be longer than the server's own request timeout (10 s), which answers with more
 	// knowledge. Default 15 s.
 	AttemptTimeout time.Duration
+	// ConnectTimeout bounds the time to resolve a name and connect, so that a machine that is off
+	// does not cost a whole AttemptTimeout. Default 6 s: a resolver asks its next server after 5 s.
+	ConnectTimeout time.Duration
 	// Retry says how often and how fast to try again what is safe to try again.
 	Retry RetryPolicy
 	// DirectRouting fetches the slot table and sends each key's operations to its shard's members,
@@ -122,6 +125,7 @@ func (c *Client) Close() error {
 func (c *Config) fillDefaults() {
 	setDefault(&c.Timeout, 30*time.Second)
 	setDefault(&c.AttemptTimeout, 15*time.Second)
+	setDefault(&c.ConnectTimeout, 6*time.Second)
 	setDefault(&c.Retry.Base, 25*time.Millisecond)
 	setDefault(&c.Retry.Max, 2*time.Second)
 	if c.Dial == nil {
@@ -157,9 +161,14 @@ func newTransport(config Config) *http.Transport {
 	protocols := new(http.Protocols)
 	// over HTTP/2 a connection that dies may replay a write that was already executed
 	protocols.SetHTTP1(true)
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout)
+		defer cancel()
+		return config.Dial(ctx, address)
+	}
 	return &http.Transport{
 		TLSClientConfig:       config.TLS,
-		DialContext:           func(ctx context.Context, _, address string) (net.Conn, error) { return config.Dial(ctx, address) },
+		DialContext:           dial,
 		Protocols:             protocols,
 		DisableCompression:    true, // values are sent as they are; a length must stay a length
 		MaxIdleConns:          4 * config.MaxIdleConnections,

@@ -170,6 +170,13 @@ func (m *Member) SetMade(made Replica) error {
 	return err
 }
 
+// Rewrite stores the record again, durably. After a change that has failed, the disk may have the
+// changed record or the old one; afterwards it has the old one.
+func (m *Member) Rewrite() error {
+	_, err := m.change(func(*record) bool { return true })
+	return err
+}
+
 // SetRemoved records durably that a replica is removed, before its folder is deleted.
 func (m *Member) SetRemoved(shard uint32, id string) error {
 	return m.changeReplica(shard, id, func(r *Replica) { r.Removed = true })

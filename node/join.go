@@ -198,8 +198,9 @@ func (n *Node) staleJoin() (stale []string) {
 // reopenReplicas opens the replicas that the node has made before. Those of shards that were made
 // by a split, and have no snapshot yet, wait for their part: see makeParts.
 func (n *Node) reopenReplicas() error {
-	if err := n.deleteUnrecorded(); err != nil { // the next start does it
-		n.cfg.Logger.Warn("an unused folder could not be deleted", "error", err)
+	if err := n.deleteUnrecorded(); err != nil {
+		n.hasUnrecorded.Store(true)
+		n.cfg.Logger.Warn("an unused folder could not be deleted: the node tries it again", "error", err)
 	}
 	for _, made := range n.member.Replicas() {
 		folder := n.replicaFolder(made.Shard)
@@ -250,13 +251,23 @@ func (n *Node) makeReplica(made membership.Replica, first *firstState) error {
 	if err := os.RemoveAll(cfg.DataDir); err != nil {
 		return err
 	}
-	if err := controller.MakeFolder(cfg); err != nil {
-		return err
-	}
-	if err := n.member.SetMade(made); err != nil {
+	if err := n.makeFolder(cfg, made); err != nil {
 		return err
 	}
 	return n.openReplica(cfg)
+}
+
+// makeFolder makes the folder of a replica, with only its identity, and records the replica. The
+// folder gets other files only afterwards, so deleteUnrecorded can tell that it was never used.
+func (n *Node) makeFolder(cfg controller.Config, made membership.Replica) error {
+	err := controller.MakeFolder(cfg)
+	if err == nil {
+		err = n.member.SetMade(made)
+	}
+	if err != nil {
+		n.hasUnrecorded.Store(true)
+	}
+	return err
 }
 
 // joinedConfig is the configuration of a replica in the cluster that the node has joined.

@@ -48,6 +48,7 @@ type Node struct {
 	closing       bool           // no replica is made any more; guarded by making
 	snapshotting  chan struct{}  // full while the first snapshot of a new shard is taken
 	hasJoined     atomic.Bool    // join has opened all replicas
+	hasUnrecorded atomic.Bool    // a folder may be left that the record does not have
 	// one token: see wakeParts
 	partsChanged chan struct{}
 	once         sync.Once

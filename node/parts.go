@@ -118,20 +118,21 @@ func (n *Node) prepareSplit(shard, parentShard uint32) (id string, err error) {
 		return "", fmt.Errorf("the replica of shard %d on node %s has not caught up: try again", parentShard, n.cfg.Node)
 	}
 	made := splitReplica(parent, shard, members)
-	if n.member.HasMade(shard, made.ID) {
-		return made.ID, nil // prepared already, or removed since
-	}
-	if _, has := n.member.Replica(shard); has {
+	recorded, has := n.member.Replica(shard)
+	switch {
+	case n.replicas.Get(shard) != nil, !has && n.member.HasMade(shard, made.ID):
+		return made.ID, nil // it is open, or was removed
+	case has && recorded.ID != made.ID:
 		return made.ID, nil // the folder is in use: see removeOtherPrepared
 	}
 	cfg, err := n.joinedConfig(made)
+	if err == nil && !has {
+		err = n.makeFolder(cfg, made)
+	}
 	if err != nil {
 		return "", err
 	}
-	if err := controller.Prepare(cfg); err != nil {
-		return "", err
-	}
-	return made.ID, n.member.SetMade(made)
+	return made.ID, controller.Prepare(cfg) // an earlier attempt may have failed here
 }
 
 // firstSnapshotDelay is the time between the start of a new shard and its first snapshot.

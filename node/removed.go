@@ -30,6 +30,9 @@ func (n *Node) dropRemoved(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		if err := n.deleteAfterFailure(); err != nil {
+			n.cfg.Logger.Debug("an unused folder could not be deleted yet", "error", err)
+		}
 		for _, made := range n.member.Replicas() {
 			// One that is not open waits for its part, see reopenReplicas. Nobody may have it any
 			// more.
@@ -111,9 +114,25 @@ func (n *Node) deleteRemains(shard uint32) error {
 	return os.RemoveAll(n.replicaFolder(shard))
 }
 
-// deleteUnrecorded deletes folders of replicas that a crash has kept from being recorded. The node
-// may never get another replica of their shards. It runs only at the start: later, a record whose
-// write has failed may be on the disk all the same.
+// deleteAfterFailure deletes folders of replicas that an error of the disk has kept from being
+// recorded. A record whose write has failed may be on the disk all the same, so it is replaced
+// first.
+func (n *Node) deleteAfterFailure() error {
+	if !n.hasUnrecorded.Load() {
+		return nil
+	}
+	n.making.Lock()
+	defer n.making.Unlock()
+	err := n.member.Rewrite()
+	if err == nil {
+		err = n.deleteUnrecorded()
+	}
+	n.hasUnrecorded.Store(err != nil)
+	return err
+}
+
+// deleteUnrecorded deletes folders of replicas that were made and not recorded. The node may never
+// get another replica of their shards. The record on the disk must be that in memory.
 func (n *Node) deleteUnrecorded() error {
 	entries, err := os.ReadDir(n.cfg.DataDir)
 	for _, e := range entries {

@@ -115,7 +115,7 @@ func (a Applications) connect(number int, attemptTimeout time.Duration) (*client
 		turned = append(turned, a.Endpoints[(i+number)%len(a.Endpoints)])
 	}
 	cl, err := client.New(client.Config{Endpoints: turned, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: attemptTimeout, AutoIdempotency: number%2 == 0,
-		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}})
+		ConnectTimeout: 2 * time.Second, Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}})
 	if err != nil {
 		return nil, fmt.Errorf("workload: %w", err)
 	}

@@ -44,10 +44,14 @@ func MakeFolder(cfg Config) error {
 }
 
 // Prepare makes all files of a replica whose first state will be a part, and closes them. So when
-// the parent splits, the replica starts without waiting for the disk.
+// the parent splits, the replica starts without waiting for the disk. MakeFolder must have made the
+// folder. If the files are complete already, nothing is changed.
 func Prepare(cfg Config) error {
+	if !raftstore.HasIdentity(cfg.DataDir) { // a new folder would have forgotten its votes
+		return fmt.Errorf("data folder %s is gone: bring it back, or %s", cfg.DataDir, raftstore.DamageAdvice)
+	}
 	folder, err := raftstore.OpenFolder(cfg.DataDir, cfg.folderIdentity())
-	if err != nil {
+	if err != nil || folder.Identity().Formed {
 		return err
 	}
 	t := cfg.Tuning.WithMemory(1 << 30)
