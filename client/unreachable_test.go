@@ -55,6 +55,25 @@ func TestOperationEndsEarlyWithoutListener(t *testing.T) {
 	}
 }
 
+// TestMachineThatIsOffIsLeftEarly: its address neither takes nor refuses a connection. The client
+// goes on to the next endpoint long before AttemptTimeout.
+func TestMachineThatIsOffIsLeftEarly(t *testing.T) {
+	const off = "off:1"
+	c, _ := serve(t, func(config *Config) {
+		config.Endpoints = append([]string{"http://" + off}, config.Endpoints...)
+		config.AttemptTimeout, config.ConnectTimeout = time.Hour, 100*time.Millisecond
+		config.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			if address == off {
+				<-ctx.Done()
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	}, done(http.StatusOK))
+	if _, err := c.Put(t.Context(), "k", nil); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestRestartingNodeIsRetried: a node that has answered before may refuse connections while it
 // restarts.
 func TestRestartingNodeIsRetried(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -38,6 +39,16 @@ func openAlone(t *testing.T) *Node {
 		runtime.Gosched()
 	}
 	return n
+}
+
+// await returns when a condition holds, and fails the test if that takes a minute.
+func await(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain for %s", what)
+		}
+	}
 }
 
 // A request for a new replica may be repeated. But once the members have changed, the replica may
@@ -119,5 +130,50 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	defer cancel()
 	if err := n.router.KeepNodeRegistered(trying, other); err != nil || trying.Err() != nil {
 		t.Error("it goes on trying")
+	}
+}
+
+// An error of the disk can leave such a folder too, and the node need not start again.
+func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
+	parent := uint32(0)
+	for name, wanted := range map[string]wire.NewReplica{
+		"move":  {Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}},
+		"split": {Shard: 7, Parent: &parent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := openAlone(t)
+			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
+			await(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
+			await(t, "the folder", func() bool {
+				if _, err := n.addReplica(wanted); err == nil {
+					t.Fatal("the replica was made without a record")
+				}
+				return raftstore.HasIdentity(n.replicaFolder(wanted.Shard))
+			})
+			if err := os.RemoveAll(obstacle); err != nil {
+				t.Fatal(err)
+			}
+			await(t, "the deletion of the folder", func() bool {
+				_, err := os.Stat(n.replicaFolder(wanted.Shard))
+				return errors.Is(err, os.ErrNotExist)
+			})
+		})
+	}
+}
+
+// A split begins only when a majority has all its files, so a repeated request must complete them.
+func TestPreparationThatFailedIsRepeated(t *testing.T) {
+	n, parent := openAlone(t), uint32(0)
+	made := splitReplica(n.replicas.Get(parent).Controller(), 7, []string{"a"})
+	cfg, err := n.joinedConfig(made)
+	if err := errors.Join(err, n.makeFolder(cfg, made)); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the preparation", func() bool {
+		_, err := n.addReplica(wire.NewReplica{Shard: 7, Parent: &parent})
+		return err == nil
+	})
+	if raftstore.IsUnused(cfg.DataDir) {
+		t.Error("the replica is reported as prepared, and has no log")
 	}
 }
