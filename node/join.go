@@ -114,18 +114,24 @@ func (n *Node) stayMember(ctx context.Context) error {
 // tableInterval is the least time between two writes of the slot table.
 const tableInterval = time.Second
 
-// rememberTable stores the slot table whenever it has changed, until ctx ends. If that fails, the
-// node has an older one when it starts again.
+// tableRetry is the time after which a write of the slot table that has failed is repeated.
+const tableRetry = 5 * time.Second
+
+// rememberTable stores the slot table whenever it has changed, until ctx ends. If that fails, it
+// tries again.
 func (n *Node) rememberTable(ctx context.Context) {
 	for {
 		table, changed := n.router.Table()
+		var again <-chan time.Time
 		if table.Version > 0 {
 			if err := n.member.SetTable(table); err != nil {
-				n.cfg.Logger.Warn("the slot table could not be stored", "error", err)
+				n.cfg.Logger.Warn("the slot table could not be stored: the node tries it again", "error", err)
+				again = time.After(tableRetry)
 			}
 		}
 		select {
 		case <-changed:
+		case <-again:
 		case <-ctx.Done():
 			return
 		}

@@ -225,4 +225,8 @@ func TestReplicaThatAnEarlierParentPreparedIsReplaced(t *testing.T) {
 	if made, _ := n.member.Replica(7); made.ID != "a" {
 		t.Errorf("the node has replica %q", made.ID)
 	}
+	// The node may have asked about the earlier one before, and get the answer only now.
+	if err := n.drop(t.Context(), membership.Replica{Shard: 7, ID: "a~earlier"}); err != nil || n.replicas.Get(7) == nil {
+		t.Errorf("the new replica was closed in place of the earlier one: %v", err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -18,13 +19,15 @@ import (
 )
 
 // openAlone opens a node that creates a cluster of its own, and waits for it.
-func openAlone(t *testing.T) *Node {
+func openAlone(t *testing.T) *Node { return openAloneWith(t, nil) }
+
+func openAloneWith(t *testing.T, logger *slog.Logger) *Node {
 	t.Helper()
 	l, err := listenTwo(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: t.TempDir(), Tuning: devTuning(), CreateAfter: 1}, l.api, l.peers)
+	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: t.TempDir(), Tuning: devTuning(), CreateAfter: 1, Logger: logger}, l.api, l.peers)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +47,8 @@ func openAlone(t *testing.T) *Node {
 // await returns when a condition holds, and fails the test if that takes a minute.
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
+	next := time.Tick(10 * time.Millisecond)
+	for end := time.Now().Add(time.Minute); !holds(); <-next {
 		if time.Now().After(end) {
 			t.Fatalf("waited in vain for %s", what)
 		}
@@ -176,4 +180,59 @@ func TestPreparationThatFailedIsRepeated(t *testing.T) {
 	if raftstore.IsUnused(cfg.DataDir) {
 		t.Error("the replica is reported as prepared, and has no log")
 	}
+}
+
+// Each of these errors of the disk comes after the replica was recorded. None may last.
+func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
+	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
+	record := func(t *testing.T) (*Node, string) {
+		n := openAlone(t)
+		made := membership.Replica{Shard: wanted.Shard, ID: controller.NewReplicaID("a"), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
+		cfg, err := n.joinedConfig(made)
+		if err := errors.Join(err, n.makeFolder(cfg, made)); err != nil {
+			t.Fatal(err)
+		}
+		return n, cfg.DataDir
+	}
+	t.Run("log file half written", func(t *testing.T) {
+		n, folder := record(t)
+		if err := os.WriteFile(filepath.Join(folder, "raft.db"), make([]byte, 5000), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.addReplica(wanted); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Run("identity not written", func(t *testing.T) {
+		n, folder := record(t)
+		obstacle := filepath.Join(folder, raftstore.IdentityFile+".tmp")
+		if err := os.Mkdir(obstacle, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.addReplica(wanted); err == nil {
+			t.Fatal("the replica is open, and would end the node")
+		}
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.addReplica(wanted); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
+	var log syncBuffer
+	n := openAloneWith(t, slog.New(slog.NewTextHandler(&log, nil)))
+	await(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
+	obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
+	await(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
+	table, _ := n.router.Table()
+	table.Version += 100
+	n.router.SetTable(table)
+	await(t, "the failed write", func() bool { return strings.Contains(log.String(), "could not be stored") })
+	if err := os.Remove(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the newer slot table", func() bool { return n.member.Table().Version == table.Version })
 }

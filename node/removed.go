@@ -91,12 +91,14 @@ func (n *Node) drop(ctx context.Context, made membership.Replica) error {
 	if err := n.member.SetRemoved(made.Shard, made.ID); err != nil {
 		return err
 	}
-	if r := n.replicas.Get(made.Shard); r != nil {
+	// A newer replica may have taken its place meanwhile: see removeOtherPrepared.
+	if r := n.replicas.Get(made.Shard); r != nil && r.Controller().ID() == made.ID {
 		n.replicas.Remove(r)
-		if err := r.Controller().Close(ctx); err != nil {
+		err := r.Controller().Close(ctx)
+		r.Close()
+		if err != nil {
 			return fmt.Errorf("the removed replica of shard %d cannot be closed: %w", made.Shard, err)
 		}
-		r.Close()
 	}
 	if err := n.deleteRemains(made.Shard); err != nil {
 		return err

@@ -90,6 +90,11 @@ func (c *Controller) openStorage() (err error) {
 		c.unobserve()
 		return err
 	}
+	// Not when raft starts: there an error ends the node, and here the caller can try again.
+	if err := c.folder.SetFormed(); err != nil {
+		c.unobserve()
+		return errors.Join(err, c.stores.Close(c.ctx))
+	}
 	c.use.snapshot.Store(c.stores.SnapshotIndex)
 	c.use.freed.Store(true)
 	return nil

@@ -14,10 +14,6 @@ import (
 // supervise starts raft, and then runs six loops until the controller closes: leadership, leader
 // timeout, commit points, catching up, health, and expiry. Close waits for it.
 func (c *Controller) supervise() {
-	if err := c.folder.SetFormed(); err != nil {
-		c.fail(err)
-		return
-	}
 	g, err := c.startGroup(c.stores)
 	if err != nil {
 		c.fail(err)

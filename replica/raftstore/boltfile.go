@@ -20,6 +20,18 @@ import (
 // has acknowledged.
 const DamageAdvice = "keep this data folder for inspection, and start the node under the same name with an empty one: it gets its data again from the other nodes (a cluster of one node needs a backup: kvorum restore)"
 
+var errLogInUse = errors.New("is in use by another process")
+
+// removeUnfinishedLogFile removes a log file whose making was ended by a crash or an error of the
+// disk. It is only for a folder that is not formed: there no entry or vote was stored yet.
+func removeUnfinishedLogFile(path string) error {
+	err := checkLogFile(path, false)
+	if err == nil || errors.Is(err, errLogInUse) {
+		return err
+	}
+	return os.Remove(path)
+}
+
 // checkLogFile checks the bbolt file before bbolt maps it into memory: on a truncated file the
 // process would be ended by a signal. A new file is durable before the shard is formed. If it is
 // missing later, acknowledged entries and votes are lost with it, as on a wiped disk (guard G11).
@@ -142,7 +154,7 @@ func checkBoltPages(path string, f io.ReaderAt, size int64, formed bool) (err er
 	}()
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second, ReadOnly: true})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return fmt.Errorf("%s is in use by another process: stop that kvorum, or give another folder with --data", path)
+		return fmt.Errorf("%s %w: stop that kvorum, or give another folder with --data", path, errLogInUse)
 	}
 	if err != nil {
 		return fmt.Errorf("%s is corrupt (%w); %s", path, err, DamageAdvice)

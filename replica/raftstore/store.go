@@ -55,8 +55,13 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	path := filepath.Join(folder.path, logFile)
 	size := &LogSize{step: o.SizeStep}
 
-	// 1. Check all files. This only reads.
-	if err := checkLogFile(path, folder.Identity().Formed); err != nil {
+	// 1. Check all files. In a folder that is formed, this only reads.
+	if folder.Identity().Formed {
+		err = checkLogFile(path, true)
+	} else {
+		err = removeUnfinishedLogFile(path)
+	}
+	if err != nil {
 		return nil, err
 	}
 	wal, err := checkWAL(folder)
