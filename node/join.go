@@ -253,6 +253,11 @@ func (n *Node) makeReplica(made membership.Replica, first *firstState) error {
 		}
 		return n.openReplica(cfg)
 	}
+	if n.hasUnrecorded.Load() { // the disk may have a record of the folder: see deleteAfterFailure
+		if err := n.member.Rewrite(); err != nil {
+			return err
+		}
+	}
 	// A crash may have come between the two next steps, and left a folder under another id.
 	if err := os.RemoveAll(cfg.DataDir); err != nil {
 		return err

@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 	"errors"
-	"net/http"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -235,4 +235,24 @@ func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, "the newer slot table", func() bool { return n.member.Table().Version == table.Version })
+}
+
+// A record whose write has failed may be on the disk, and a node does not start without its folder.
+func TestFolderStaysWhileTheRecordCannotBeWritten(t *testing.T) {
+	n := openAlone(t)
+	await(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
+	var identities []string
+	for range 2 {
+		if _, err := n.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err == nil {
+			t.Fatal("the replica was made without a record")
+		}
+		identity, err := os.ReadFile(filepath.Join(n.replicaFolder(7), raftstore.IdentityFile))
+		if err != nil {
+			t.Fatal(err)
+		}
+		identities = append(identities, string(identity))
+	}
+	if identities[0] != identities[1] {
+		t.Errorf("the folder was replaced: %q", identities)
+	}
 }

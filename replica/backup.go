@@ -78,6 +78,10 @@ func (r *Replica) serveBackup(w http.ResponseWriter, req *http.Request) error {
 // IndexReply is the reply of PathIndex.
 type IndexReply struct {
 	Index uint64 `json:"index"`
+	// What the shard is at this index. Older nodes leave these out.
+	Slots           *store.SlotSet `json:"slots,omitempty"`
+	HighestRevision uint64         `json:"highest_revision,omitempty"`
+	HasLocks        bool           `json:"has_locks,omitempty"`
 }
 
 // Index is the index of the last log entry that this replica has applied, no earlier than any write
@@ -87,7 +91,7 @@ func (r *Replica) Index(ctx context.Context) (IndexReply, error) {
 	if err != nil {
 		return IndexReply{}, err
 	}
-	return IndexReply{Index: view.Index()}, nil
+	return IndexReply{Index: view.Index(), Slots: new(view.Slots()), HighestRevision: uint64(view.HighestRevision()), HasLocks: view.HasLocks()}, nil
 }
 
 func (r *Replica) serveIndex(w http.ResponseWriter, req *http.Request) error {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -233,5 +235,49 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 	wantStatus(t, refused, http.StatusConflict, wire.NotApplied)
 	if r := c.put(t, c.front(), "b", "in the other shard"); r.header.Get("Etag") != `"1"` {
 		t.Errorf("the first revision of an empty slot is %s", r.header.Get("Etag"))
+	}
+}
+
+// A shard without keys refuses too, if it has given out revisions as high as that of the restore.
+func TestRestoreIsRefusedByAnEmptiedShard(t *testing.T) {
+	c := ownCluster(t, 2, 1)
+	c.put(t, c.front(), "a", "was in use")
+	wantStatus(t, c.do(t, request{method: "DELETE", base: c.front(), path: "/v1/kv/a"}), http.StatusNoContent, wire.Applied)
+	refused := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":2}`)})
+	wantStatus(t, refused, http.StatusConflict, wire.NotApplied)
+}
+
+// A shard that has just split has given slots to one that the slot table does not list yet.
+func TestRestoreIsNotReadyWithoutAllSlots(t *testing.T) {
+	for name, c := range map[string]struct {
+		splitsAt int32 // the number of the first reply that shows the split; 0: none
+		want     wire.Outcome
+	}{"no split": {0, ""}, "before": {1, wire.NotApplied}, "meanwhile": {2, wire.Unknown}} {
+		memnet.Run(t, name, func(t *testing.T) {
+			zero, one, base := runFakeShards(t)
+			for i, s := range []*fakeShard{zero, one} {
+				var asked atomic.Int32
+				index := func(w http.ResponseWriter, _ *http.Request) {
+					slots := store.SlotsOf(0, 1)
+					if i == 1 {
+						slots = store.AllSlots().Without(slots)
+					} else if c.splitsAt > 0 && asked.Add(1) >= c.splitsAt {
+						slots = store.SlotsOf(0)
+					}
+					_ = json.NewEncoder(w).Encode(replica.IndexReply{Index: 10, Slots: &slots})
+				}
+				accept := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }
+				s.node.set(func() {
+					s.node.other = map[string]http.HandlerFunc{replica.PathIndex: index, replica.PathPrepareRestore: accept}
+				})
+			}
+			r, err := (&cluster{}).try(request{method: "POST", base: base, path: "/v1/restore", body: []byte(`{"slot_revision":1000}`)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if ready := r.status == http.StatusOK; ready != (c.want == "") || !ready && r.header.Get(wire.HeaderOutcome) != string(c.want) {
+				t.Errorf("%d %s", r.status, r.body)
+			}
+		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -22,23 +23,30 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 	if request.SlotRevision == 0 || request.SlotRevision > wire.MaxSlotRevision {
 		return wire.Invalid("slot_revision is missing, or above %d: give one that is far above all revisions in the backup", uint64(wire.MaxSlotRevision))
 	}
-	h := r.routing()
-	if len(h.table.Slots) == 0 {
+	if len(r.routing().table.Slots) == 0 {
 		return errNoTable
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
 	defer cancel()
-	// A shard with keys either refuses, or was prepared before. So those come first: then a cluster
-	// that is in use stays as it is.
-	withKeys, empty, err := r.shardsByEmptiness(ctx, h.shards())
-	if err != nil {
-		return err
-	}
-	if _, err := r.prepareRestore(ctx, withKeys, request); err != nil {
-		return err
-	}
-	some, err := r.prepareRestore(ctx, empty, request)
-	if err != nil && some {
+	changed := false
+	err := r.whileSplitting(ctx, func(shards []uint32) (bool, error) {
+		before, err := r.surveyShards(ctx, shards, request)
+		if err != nil || !before.hasAllSlots {
+			return false, err
+		}
+		// A shard that is used either refuses, or was prepared before. So those come first: then a
+		// cluster that is in use stays as it is.
+		if _, err := r.prepareRestore(ctx, before.used, request); err != nil {
+			return false, err
+		}
+		some, err := r.prepareRestore(ctx, before.empty, request)
+		if changed = changed || some; err != nil {
+			return false, err
+		}
+		after, err := r.surveyShards(ctx, shards, request) // a shard may have split meanwhile
+		return after.hasAllSlots, err
+	})
+	if err != nil && changed {
 		return wire.Errorf(wire.CodeUnknownOutcome, "only some shards may be prepared, which raises their revisions: %s", wire.AsError(err).Detail)
 	}
 	if err != nil {
@@ -47,14 +55,20 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 	return httpapi.WriteJSON(w, request)
 }
 
-// shardsByEmptiness asks shards whether they have keys.
-func (r *Router) shardsByEmptiness(ctx context.Context, shards []uint32) (withKeys, empty []uint32, err error) {
-	keys := make([]uint64, len(shards))
+// shardSurvey is what a restore needs to know about shards.
+type shardSurvey struct {
+	used, empty []uint32 // used: it has keys, locks, or a revision as high as that of the restore
+	hasAllSlots bool     // no other shard has slots; assumed if an older node does not tell
+}
+
+// surveyShards asks shards for their state after all acknowledged writes.
+func (r *Router) surveyShards(ctx context.Context, shards []uint32, request wire.RestoreRequest) (survey shardSurvey, err error) {
+	replies, keys := make([]replica.IndexReply, len(shards)), make([]uint64, len(shards))
 	err = forAll(shards, func(i int, shard uint32) error {
-		return r.read(ctx, shard, false, func(ctx context.Context, to target) error {
+		return r.read(ctx, shard, false, func(ctx context.Context, to target) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 			defer cancel()
-			if _, err := r.indexAt(ctx, to); err != nil { // so that the status has all acknowledged writes
+			if replies[i], err = r.indexAt(ctx, to); err != nil { // first: the status is no older then
 				return err
 			}
 			status, err := r.statusOf(ctx, to)
@@ -64,14 +78,19 @@ func (r *Router) shardsByEmptiness(ctx context.Context, shards []uint32) (withKe
 			return err
 		})
 	})
-	for i, shard := range shards {
-		if keys[i] > 0 {
-			withKeys = append(withKeys, shard)
+	var slots []store.SlotSet
+	for i, reply := range replies {
+		if keys[i] > 0 || reply.HasLocks || reply.HighestRevision >= request.SlotRevision {
+			survey.used = append(survey.used, shards[i])
 		} else {
-			empty = append(empty, shard)
+			survey.empty = append(survey.empty, shards[i])
+		}
+		if reply.Slots != nil {
+			slots = append(slots, *reply.Slots)
 		}
 	}
-	return withKeys, empty, err
+	survey.hasAllSlots = len(slots) < len(shards) || coversAllSlots(slots)
+	return survey, err
 }
 
 // prepareRestore prepares shards. some says that one of them was prepared, or may have been.

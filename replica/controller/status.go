@@ -17,7 +17,7 @@ func (c *Controller) Shard() uint32 { return c.cfg.Shard }
 
 // HasSnapshot reports whether this replica has a snapshot on its disk. Until then a shard that was
 // made by a split depends on the part that its parent keeps.
-func (c *Controller) HasSnapshot() bool { return c.stores.Snapshots.OnDisk() }
+func (c *Controller) HasSnapshot() bool { return c.stores.Snapshots.Durable() }
 
 // HasCaughtUp reports whether the replica has once applied everything since it was opened.
 func (c *Controller) HasCaughtUp() bool { return c.caughtUp.Load() }

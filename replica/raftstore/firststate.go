@@ -30,9 +30,12 @@ func (f *FirstState) meta(size int64) *raft.SnapshotMeta {
 }
 
 // HasSnapshot reports whether a replica's data folder has a finished snapshot, damaged or not. It
-// only reads.
+// makes the snapshot's name durable, and changes nothing.
 func HasSnapshot(folder string) (bool, error) {
 	list, err := listSnapshots(filepath.Join(folder, snapshotFolder))
+	if len(list) > 0 && err == nil {
+		err = syncFolder(filepath.Join(folder, snapshotFolder))
+	}
 	return len(list) > 0 || err != nil, err
 }
 

@@ -26,6 +26,8 @@ type Snapshots struct {
 	first atomic.Pointer[FirstState]
 	// the highest last index of a snapshot that was begun since the start
 	newest atomic.Uint64
+	// Durable has reported true
+	durable atomic.Bool
 }
 
 // Create implements raft.SnapshotStore. The inner Create makes both files of the snapshot, so
@@ -146,6 +148,15 @@ func (s *Snapshots) OnDisk() bool {
 	return err == nil && len(list) > 0
 }
 
+// Durable reports whether there is a snapshot that survives a power loss. OnDisk is true earlier:
+// raft renames a snapshot before it syncs the folder, and leaves it there if that fails.
+func (s *Snapshots) Durable() bool {
+	if !s.durable.Load() && s.OnDisk() && syncFolder(s.folder) == nil {
+		s.durable.Store(true)
+	}
+	return s.durable.Load()
+}
+
 // openSnapshots opens the snapshot store, and removes unfinished and half removed snapshots. It
 // writes to the folder, so all checks must be done.
 func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Logger) (*Snapshots, error) {
@@ -164,6 +175,11 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 	if err := os.Mkdir(folder, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		// otherwise raft makes one that everybody may read
 		return nil, err
+	}
+	if len(entries) > 0 { // the last process may have ended before it could sync a snapshot's name
+		if err := syncFolder(folder); err != nil {
+			return nil, err
+		}
 	}
 	inner, err := raft.NewFileSnapshotStoreWithLogger(parent, retain, logger)
 	if err != nil {
