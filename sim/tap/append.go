@@ -194,7 +194,7 @@ func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 	if told > s.node(q.from).commitIndex {
 		s.advance(t) // after the removal of a voter, a majority may have more without a new reply
 	}
-	if told <= s.node(q.from).commitIndex {
+	if told <= s.node(q.from).commitIndex || s.committedInEarlierTerm(t, told) {
 		return
 	}
 	have := s.majority(t)
@@ -222,4 +222,16 @@ func (s *shard) commitsAfterChange(t *termState, index uint64) bool {
 		}
 	}
 	return index <= s.acknowledgedBy(t, members, members.quorum()-1)
+}
+
+// committedInEarlierTerm reports whether the leader may have committed an entry when it led before,
+// by a change of the voters just before it lost its leadership. It keeps its commit index then.
+func (s *shard) committedInEarlierTerm(t *termState, index uint64) bool {
+	for _, old := range s.terms {
+		isOwnEntry := old.leader == t.leader && old.term < t.term && old.log[index] == old.term
+		if isOwnEntry && (index <= s.majority(old) || s.commitsAfterChange(old, index)) {
+			return true
+		}
+	}
+	return false
 }

@@ -134,7 +134,7 @@ func (s *shard) install(q *request) {
 	if q.LastLogIndex > s.commit {
 		s.advance(t) // see checkCommitIndex
 	}
-	if q.LastLogIndex > s.commit && q.LastLogIndex > 1 && !s.commitsAfterChange(t, q.LastLogIndex) {
+	if last := q.LastLogIndex; last > max(s.commit, 1) && !s.commitsAfterChange(t, last) && !s.committedInEarlierTerm(t, last) {
 		s.fail("raft-snapshot", "only entries up to %d are committed: %s", s.commit, q)
 	} else if d, ok := s.committed[q.LastLogIndex]; ok && d.term != q.LastLogTerm {
 		s.fail("raft-snapshot", "entry %d was committed with term %d: %s", q.LastLogIndex, d.term, q)

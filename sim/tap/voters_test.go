@@ -121,6 +121,37 @@ func TestCommitMayFollowAChangeThatWasNotSent(t *testing.T) {
 	}
 }
 
+// TestCommitIndexMayComeFromAnEarlierTerm: the leader of term 2 and b have entry 5. Then a leads in
+// term 3.
+func TestCommitIndexMayComeFromAnEarlierTerm(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters           []string
+		earlierLeader    string
+		index, entryTerm uint64
+		isAllowed        bool
+	}{
+		"it has removed one of four voters": {[]string{"a", "b", "c", "d"}, "a", 5, 2, true},
+		"only it has the entry":             {[]string{"a", "b", "c", "d"}, "a", 6, 2, false},
+		"the entry is of an older term":     {[]string{"a", "b", "c", "d"}, "a", 5, 1, false},
+		"another one has led":               {[]string{"a", "b", "c", "d"}, "c", 5, 2, false},
+		"two of five voters":                {[]string{"a", "b", "c", "d", "e"}, "a", 5, 2, false},
+	} {
+		var failed []string
+		s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shard(0)
+		s.terms[2] = &termState{term: 2, leader: c.earlierLeader, log: map[uint64]uint64{5: c.entryTerm, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+		s.terms[3] = &termState{term: 3, leader: "a", log: map[uint64]uint64{}, acknowledged: map[string]uint64{}}
+		s.checkCommitIndex(&connection{}, s.terms[3], &request{from: "a", to: "b", Term: 3, LeaderCommitIndex: c.index})
+		s.install(&request{from: "a", to: "b", Term: 3, LastLogIndex: c.index, LastLogTerm: c.entryTerm})
+		want := []string{"raft-commit", "raft-snapshot"}
+		if c.isAllowed {
+			want = nil
+		}
+		if !slices.Equal(failed, want) {
+			t.Errorf("%s: %v failed, want %v", name, failed, want)
+		}
+	}
+}
+
 // TestLostReplicaIsNotTheNewOne: after an empty disk, a node may get a new replica, but the old one
 // must not come back.
 func TestLostReplicaIsNotTheNewOne(t *testing.T) {
