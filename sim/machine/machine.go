@@ -100,7 +100,7 @@ const slice = time.Millisecond
 func Start(ctx context.Context, c Config) *Machine {
 	m := &Machine{Config: c, trace: c.Trace, functions: hostFunctions(), slowness: 1}
 	m.fds.init()
-	c.Host.Wake = m.Wake
+	c.Host.Attach(m)
 	m.resume, m.stop = iter.Pull(func(yield func(struct{}) bool) {
 		m.yield = yield
 		m.finish(c.Program.Run(ctx, m))

@@ -51,8 +51,6 @@ func New(t *timeline.Timeline, seed uint64) *Network {
 // a power loss.
 type Host struct {
 	Name string
-	// Wake is called when something has become ready that the program may be waiting for.
-	Wake func()
 	// Refuse makes the host refuse all new connections, as if the queue of the program were full.
 	Refuse bool
 	// Refused counts connections that were refused because of Refuse.
@@ -64,6 +62,7 @@ type Host struct {
 	ends      map[*End]bool
 	dialings  []*Dialing // connections that are being opened
 	nextPort  int
+	programs  []Program // in the order of their starts
 }
 
 // AddHost adds a running host.
@@ -97,9 +96,22 @@ func (n *Network) Link(a, b *Host) *Link {
 // Reset ends all connections between a and b and returns their number.
 func (n *Network) Reset(a, b *Host) (ended int) { return n.reset(a, b) + n.reset(b, a) }
 
+// Program runs on a host. A host can have several, as that of the clients does.
+type Program interface {
+	// Wake is called when something has become ready that the program may be waiting for.
+	Wake()
+	// Running reports false once the program has ended.
+	Running() bool
+}
+
+// Attach has the host wake a program, until that ends.
+func (h *Host) Attach(p Program) {
+	h.programs = append(slices.DeleteFunc(h.programs, func(p Program) bool { return !p.Running() }), p)
+}
+
 func (h *Host) wake() {
-	if h.Wake != nil {
-		h.Wake()
+	for _, p := range h.programs {
+		p.Wake()
 	}
 }
 
