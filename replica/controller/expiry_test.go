@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"math"
 	"testing"
 	"time"
@@ -157,4 +159,24 @@ func TestIdleTimeCountsAfterAChangeOfLeader(t *testing.T) {
 			t.Errorf("after 40 of its 60 seconds, the row lives for %s more", left)
 		}
 	})
+}
+
+// The time in which a follower was left behind is in the snapshot, and must not count twice.
+func TestExpiresInAfterASnapshot(t *testing.T) { memnet.Test(t, testExpiresInAfterASnapshot) }
+
+func testExpiresInAfterASnapshot(t *testing.T) {
+	s := newTestShard(t, 3, nil)
+	s.lead(0)
+	s.mustPut("k", "v")
+	s.allSee("k", "v")
+	follower := s.nodes[1]
+	s.stop(0)
+	s.stop(2)
+	<-time.After(time.Minute) // virtual time
+	var snapshot bytes.Buffer
+	must(t, follower.View().WriteSnapshot(&snapshot))
+	must(t, follower.fsm.Restore(io.NopCloser(&snapshot)))
+	if left := follower.ExpiresIn(follower.View().Elapsed() + 5000); left < 5*time.Second {
+		t.Errorf("a row that had 5 s left in the snapshot expires in %s", left)
+	}
 }

@@ -92,9 +92,13 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 	f.c.restoring.Store(true)
 	defer f.c.restoring.Store(false)
 	before, parts := f.machine.View().Index(), f.machine.View().Parts()
+	// The snapshot has a later time than the last entry that was applied. Readers see it before
+	// Restore returns, which may take long: so the count begins anew before and after.
+	f.appliedAt.Store(int64(time.Since(f.c.started)))
 	if err := f.machine.Restore(content); err != nil {
 		return err
 	}
+	f.appliedAt.Store(int64(time.Since(f.c.started)))
 	f.noteParts(parts)
 	f.c.metrics.restores.Inc()
 	f.c.restores.Add(1)
