@@ -50,7 +50,7 @@ func await(t *testing.T, what string, holds func() bool) {
 	next := time.Tick(10 * time.Millisecond)
 	for end := time.Now().Add(time.Minute); !holds(); <-next {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain for %s", what)
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
