@@ -8,12 +8,14 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
@@ -276,6 +278,37 @@ func TestRestoreIsNotReadyWithoutAllSlots(t *testing.T) {
 				t.Fatal(err)
 			}
 			if ready := r.status == http.StatusOK; ready != (c.want == "") || !ready && r.header.Get(wire.HeaderOutcome) != string(c.want) {
+				t.Errorf("%d %s", r.status, r.body)
+			}
+		})
+	}
+}
+
+// Shard 0 has a lock when it is asked, and none when it is prepared. Shard 1 refuses.
+func TestRefusedRestoreIsUnknownIfAShardWasPrepared(t *testing.T) {
+	for name, c := range map[string]struct {
+		revision uint64 // the highest of shard 0
+		want     wire.Outcome
+	}{"prepared now": {5, wire.Unknown}, "prepared before": {1000, wire.NotApplied}} {
+		memnet.Run(t, name, func(t *testing.T) {
+			zero, one, base := runFakeShards(t)
+			answer := func(s *fakeShard, revision uint64, prepare http.HandlerFunc) {
+				index := func(w http.ResponseWriter, _ *http.Request) {
+					_ = json.NewEncoder(w).Encode(replica.IndexReply{Index: 10, HasLocks: true, HighestRevision: revision})
+				}
+				s.node.set(func() {
+					s.node.other = map[string]http.HandlerFunc{replica.PathIndex: index, replica.PathPrepareRestore: prepare}
+				})
+			}
+			answer(zero, c.revision, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") })
+			answer(one, 5, func(w http.ResponseWriter, _ *http.Request) {
+				httpapi.Fail(w, wire.Errorf(wire.CodeConflict, "shard 1 is not empty"))
+			})
+			r, err := (&cluster{}).try(request{method: "POST", base: base, path: "/v1/restore", body: []byte(`{"slot_revision":1000}`)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r.header.Get(wire.HeaderOutcome) != string(c.want) || !strings.Contains(string(r.body), "shard 1 is not empty") {
 				t.Errorf("%d %s", r.status, r.body)
 			}
 		})

@@ -34,14 +34,15 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 		if err != nil || !before.hasAllSlots {
 			return false, err
 		}
-		// A shard that is used either refuses, or was prepared before. So those come first: then a
-		// cluster that is in use stays as it is.
-		if _, err := r.prepareRestore(ctx, before.used, request); err != nil {
+		// Shards that are likely to refuse come first: then a cluster that is in use stays as it is.
+		if _, err := r.prepareRestore(ctx, before.raised, request); err != nil {
 			return false, err
 		}
-		some, err := r.prepareRestore(ctx, before.empty, request)
-		if changed = changed || some; err != nil {
-			return false, err
+		for _, group := range [][]uint32{before.used, before.empty} {
+			some, err := r.prepareRestore(ctx, group, request)
+			if changed = changed || some; err != nil {
+				return false, err
+			}
 		}
 		after, err := r.surveyShards(ctx, shards, request) // a shard may have split meanwhile
 		return after.hasAllSlots, err
@@ -57,8 +58,10 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 
 // shardSurvey is what a restore needs to know about shards.
 type shardSurvey struct {
-	used, empty []uint32 // used: it has keys, locks, or a revision as high as that of the restore
-	hasAllSlots bool     // no other shard has slots; assumed if an older node does not tell
+	raised      []uint32 // with a revision as high as that of the restore: prepared before, or refuse
+	used        []uint32 // others with keys or locks: they refuse, unless those go meanwhile
+	empty       []uint32
+	hasAllSlots bool // no other shard has slots; assumed if an older node does not tell
 }
 
 // surveyShards asks shards for their state after all acknowledged writes.
@@ -80,9 +83,12 @@ func (r *Router) surveyShards(ctx context.Context, shards []uint32, request wire
 	})
 	var slots []store.SlotSet
 	for i, reply := range replies {
-		if keys[i] > 0 || reply.HasLocks || reply.HighestRevision >= request.SlotRevision {
+		switch {
+		case reply.HighestRevision >= request.SlotRevision:
+			survey.raised = append(survey.raised, shards[i])
+		case keys[i] > 0 || reply.HasLocks:
 			survey.used = append(survey.used, shards[i])
-		} else {
+		default:
 			survey.empty = append(survey.empty, shards[i])
 		}
 		if reply.Slots != nil {
