@@ -34,7 +34,7 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 		if err != nil || !before.hasAllSlots {
 			return false, err
 		}
-		// Shards that are likely to refuse come first: then a cluster that is in use stays as it is.
+		// Shards that are likely to refuse come first: then a cluster in use stays as it is.
 		if _, err := r.prepareRestore(ctx, before.raised, request); err != nil {
 			return false, err
 		}
