@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // TestReplicaIsNotDeletedWithoutMajority: a replica that has no leader can't know whether it was
@@ -81,6 +83,34 @@ func TestRemainsOfRemovedReplicaAreDeleted(t *testing.T) {
 		}
 		if _, err := os.Stat(file); (err == nil) != step.left {
 			t.Errorf("with replica %s: %v", step.made.ID, err)
+		}
+	}
+}
+
+// The next replica of the shard registers the same metrics, which fails if they are still there.
+func TestReplicaThatFailsToCloseLeavesNoMetrics(t *testing.T) {
+	n := openAlone(t)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
+	for failed := false; !failed; wanted.Configuration++ { // a close may succeed without any time
+		if _, err := n.addReplica(wanted); err != nil {
+			t.Fatal(err)
+		}
+		made, _ := n.member.Replica(wanted.Shard)
+		failed = n.drop(ended, made) != nil
+	}
+	families, err := n.registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, family := range families {
+		for _, metric := range family.GetMetric() {
+			for _, label := range metric.GetLabel() {
+				if label.GetName() == "shard" && label.GetValue() == "7" {
+					t.Fatalf("%s is still registered", family.GetName())
+				}
+			}
 		}
 	}
 }

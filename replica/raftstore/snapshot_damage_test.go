@@ -108,3 +108,26 @@ func TestRestOfARemovedSnapshotGoesAtTheStart(t *testing.T) {
 		t.Errorf("%v are left, want %v", left, folders[1:])
 	}
 }
+
+// The parent of a split keeps its part until the new shard has a durable snapshot.
+func TestSnapshotIsDurableOnlyAfterItsFolderIsSynced(t *testing.T) {
+	store, err := openSnapshots(t.TempDir(), 2, nil, hclog.NewNullLogger())
+	must(t, err)
+	if store.Durable() {
+		t.Error("durable without a snapshot")
+	}
+	_, transport := raft.NewInmemTransport("a")
+	sink, err := store.Create(1, 10, 3, raft.Configuration{}, 1, transport)
+	must(t, err)
+	must(t, sink.Close())
+
+	folder := store.folder
+	store.folder = filepath.Join(folder, "missing") // the sync fails; raft still lists the snapshot
+	if !store.OnDisk() || store.Durable() {
+		t.Errorf("after a failed sync: on disk %t, durable %t", store.OnDisk(), store.Durable())
+	}
+	store.folder = folder
+	if !store.Durable() {
+		t.Error("not durable after the sync")
+	}
+}
