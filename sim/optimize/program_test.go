@@ -17,7 +17,7 @@ import (
 func buildProgram(t testing.TB) []byte {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "program.wasm")
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", name, "./testdata/program")
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-o", name, "./testdata/program")
 	build.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)

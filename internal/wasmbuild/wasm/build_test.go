@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tetratelabs/wazero"
-
 	"github.com/kvorum/kvorum/internal/longtest"
 )
 
@@ -23,35 +21,26 @@ func root(t *testing.T) string {
 	return r
 }
 
-// TestProgramStartsInAMachine is make wasm, and a first sign of life: the real program runs and
-// says its version.
-func TestProgramStartsInAMachine(t *testing.T) {
+// The network is the only package with code for wasip1 alone. The tests of the simulator build and
+// run the whole program.
+func TestNetworkForWasip1PassesVet(t *testing.T) {
 	longtest.Skip(t)
-	c := Config{Root: root(t)}
-	if err := Vet(t.Context(), c, "./cmd/kvorum"); err != nil {
+	if err := Vet(t.Context(), Config{Root: root(t)}, "./network"); err != nil {
 		t.Error(err)
-	}
-	binary := filepath.Join(t.TempDir(), "kvorum.wasm")
-	if err := Build(t.Context(), c, "./cmd/kvorum", binary); err != nil {
-		t.Fatal(err)
-	}
-	m := newMachines(t, wazero.NewRuntimeConfigInterpreter())
-	m.noNetwork(t)
-	m.load(t, binary)
-	if got := m.inside(t, newDisk(t), "version"); !strings.Contains(got, "kvorum") {
-		t.Errorf("kvorum version said %q", got)
 	}
 }
 
-// TestUnpatchedProgramDoesNotBuildForWasip1 keeps the patches honest: when the modules compile as
-// published, the patches can go.
-func TestUnpatchedProgramDoesNotBuildForWasip1(t *testing.T) {
+// When a module compiles as published, its patch can go.
+func TestUnpatchedModulesDoNotBuildForWasip1(t *testing.T) {
 	longtest.Skip(t)
-	cmd := goCommand(t.Context(), root(t), "build", "-o", filepath.Join(t.TempDir(), "x"), "./cmd/kvorum")
-	cmd.Env = append(cmd.Env, "GOOS=wasip1", "GOARCH=wasm")
-	out, err := cmd.CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "bbolt") {
-		t.Errorf("an unpatched build gave %v\n%s", err, out)
+	for _, p := range LogPatches() {
+		// With -trimpath, as in Build, the standard library is compiled only once.
+		cmd := goCommand(t.Context(), root(t), "build", "-trimpath", p.Module)
+		cmd.Env = append(cmd.Env, "GOOS=wasip1", "GOARCH=wasm")
+		out, err := cmd.CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "# "+p.Module) {
+			t.Errorf("the build of %s without its patch gave %v\n%s", p.Module, err, out)
+		}
 	}
 }
 

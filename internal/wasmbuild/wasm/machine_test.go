@@ -40,17 +40,16 @@ func buildGuest(t *testing.T) *machines {
 	if err := Build(t.Context(), Config{Root: root}, source, binary); err != nil {
 		t.Fatal(err)
 	}
-	m := newMachines(t, wazero.NewRuntimeConfig())
+	m := newMachines(t)
 	m.native = native
 	m.load(t, binary)
 	return m
 }
 
-// newMachines: compile pays for programs that work much, interpret for those that hardly begin.
-func newMachines(t *testing.T, config wazero.RuntimeConfig) *machines {
+func newMachines(t *testing.T) *machines {
 	// the runtime is closed by Cleanup, when the test's context has ended
 	ctx := context.Background()
-	m := &machines{runtime: wazero.NewRuntimeWithConfig(ctx, config.WithCloseOnContextDone(true))}
+	m := &machines{runtime: wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfig().WithCloseOnContextDone(true))}
 	t.Cleanup(func() { m.runtime.Close(ctx) })
 	wasi_snapshot_preview1.MustInstantiate(ctx, m.runtime)
 	return m
@@ -64,19 +63,6 @@ func (m *machines) load(t *testing.T, binary string) {
 		t.Fatal(err)
 	}
 	if m.program, err = m.runtime.CompileModule(t.Context(), code); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// noNetwork gives machines a network on which nothing works: every call says ENETDOWN.
-func (m *machines) noNetwork(t *testing.T) {
-	t.Helper()
-	const netdown = -38 // WASI's errno
-	host := m.runtime.NewHostModuleBuilder("kvorum_network")
-	host.NewFunctionBuilder().WithFunc(func(_, _, _ uint32) int32 { return netdown }).Export("socket_listen")
-	host.NewFunctionBuilder().WithFunc(func(_, _ uint32) int32 { return netdown }).Export("socket_dial")
-	host.NewFunctionBuilder().WithFunc(func(uint32) int32 { return netdown }).Export("socket_connected")
-	if _, err := host.Instantiate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 }
