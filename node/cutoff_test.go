@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -81,6 +82,7 @@ type links struct {
 	mu       sync.Mutex
 	minority []string // hosts that reach only each other
 	all      []link
+	slow     atomic.Value // host that sends with a delay on the connections that it has opened
 }
 
 type link struct {
@@ -113,9 +115,25 @@ func (c *virtualCluster) dialFrom(from string) peer.DialFunc {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.EHOSTUNREACH}
 		}
 		conn, err := c.network.Dial(ctx, address)
-		if err == nil {
-			c.links.all = append(c.links.all, link{from, to, conn})
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+		c.links.all = append(c.links.all, link{from, to, conn})
+		return delayedConn{conn, from, &c.links}, nil
 	}
+}
+
+type delayedConn struct {
+	net.Conn
+	from  string
+	links *links
+}
+
+func (c delayedConn) Write(p []byte) (int, error) {
+	if c.links.slow.Load() != c.from {
+		return c.Conn.Write(p)
+	}
+	time.Sleep(40 * time.Millisecond)
+	_, _ = c.Conn.Write(p) // the bytes have left: the sender cannot know that nobody reads them
+	return len(p), nil
 }

@@ -213,16 +213,20 @@ func (n *Node) close(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	n.handOver(ctx)
-	return n.teardown(ctx)
+	return n.teardown(ctx, min(time.Duration(n.drainTime.Load()), refusingTime))
 }
 
 // closeNow is Close without draining and without handing over.
 func (n *Node) closeNow(ctx context.Context) error {
-	n.once.Do(func() { n.closeErr = n.teardown(ctx) })
+	n.once.Do(func() { n.closeErr = n.teardown(ctx, 0) })
 	return n.closeErr
 }
 
-func (n *Node) teardown(ctx context.Context) error {
+// refusingTime is how long a node that stops still refuses the writes that other nodes forward to
+// it. They send a refused write to the new leader. One that meets a closed connection is unknown.
+const refusingTime = 250 * time.Millisecond
+
+func (n *Node) teardown(ctx context.Context, refuseFor time.Duration) error {
 	var errs []error
 	serving, cancel := context.WithTimeout(ctx, 4*time.Second)
 	defer cancel()
@@ -231,6 +235,10 @@ func (n *Node) teardown(ctx context.Context) error {
 	}
 	for _, r := range n.replicas.All() {
 		r.Controller().StopWrites()
+	}
+	select {
+	case <-time.After(refuseFor):
+	case <-serving.Done():
 	}
 	n.stop()
 	n.joining.Wait() // it may be opening a replica
