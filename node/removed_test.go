@@ -97,6 +97,7 @@ func TestReplicaThatFailsToCloseLeavesNoMetrics(t *testing.T) {
 		if _, err := n.addReplica(wanted); err != nil {
 			t.Fatal(err)
 		}
+		await(t, "the start of Raft", func() bool { return n.replicas.Get(wanted.Shard).Controller().Status().Role != "stopped" })
 		made, _ := n.member.Replica(wanted.Shard)
 		failed = n.drop(ended, made) != nil
 	}
