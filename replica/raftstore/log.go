@@ -122,12 +122,31 @@ func (s *Log) write(sealed []*raft.Log) error {
 			return err
 		}
 	}
+	if err := s.dropBeforeGap(sealed[0].Index); err != nil {
+		return err
+	}
 	err := s.LogStore.StoreLogs(sealed)
 	s.mustCheckEnd = err != nil
 	if err == nil {
 		s.end.Store(sealed[len(sealed)-1].Index)
 	}
 	return err
+}
+
+// dropBeforeGap deletes all entries if the next one follows a snapshot that the log does not reach.
+// Raft keeps them when it installs the snapshot, although the last ones may never have been
+// committed. As a leader it would send them to others as committed. The caller holds writing.
+func (s *Log) dropBeforeGap(next uint64) error {
+	end := s.end.Load()
+	if end == 0 || next <= end+1 || !s.snapshotted(next-1) {
+		return nil
+	}
+	first, err := s.LogStore.FirstIndex()
+	if err != nil {
+		return err
+	}
+	s.cache.clear()
+	return s.remove(first, end)
 }
 
 // prepareEnd prepares the file for an entry that is to be stored at index next. It returns errGap

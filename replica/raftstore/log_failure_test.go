@@ -151,8 +151,8 @@ func checkBelief(t *rapid.T, s *Log, believed uint64, terms map[uint64]uint64) {
 	}
 }
 
-// TestLogEndsAtAnEntryDespiteGap: after an installed snapshot entries may be missing in the log. It
-// must still end at an entry.
+// TestLogEndsAtAnEntryDespiteGap: after an installed snapshot the log begins anew. It must end at
+// an entry that it has, or be empty.
 func TestLogEndsAtAnEntryDespiteGap(t *testing.T) {
 	inner := &unreliableLog{entries: map[uint64]*raft.Log{}}
 	s := newTestLog(t, inner, 1<<20)
@@ -164,7 +164,7 @@ func TestLogEndsAtAnEntryDespiteGap(t *testing.T) {
 	if err := s.StoreLogs(entriesOf(3, 101, 2)); err != errUnreliable {
 		t.Fatal(err)
 	}
-	if last, err := s.LastIndex(); last != 40 || err != nil {
+	if last, err := s.LastIndex(); last != 0 || err != nil {
 		t.Errorf("ends at %d, %v", last, err)
 	}
 	s.disk.recovers()

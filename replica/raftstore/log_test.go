@@ -230,3 +230,21 @@ func TestEntryWithAnotherIndexIsRefused(t *testing.T) {
 		t.Errorf("entry %d was returned for entry 1", entry.Index)
 	}
 }
+
+// Found by the simulator, seed 9214: a leader sent an entry from before a gap, which was never
+// committed, to a new replica.
+func TestEntriesBeforeAGapAreDeleted(t *testing.T) {
+	withEachLogStore(t, func(t *testing.T, logStore string) {
+		s := newUsedFolderWith(t, logStore).mustOpen()
+		defer func() { must(t, s.Close(t.Context())) }()
+		log, old := s.Log, s.Log.Stored()
+		log.snapshotted = func(index uint64) bool { return index <= old+10 }
+		must(t, log.StoreLog(&raft.Log{Index: old + 11, Term: 99}))
+		if err := log.GetLog(old, new(raft.Log)); old == 0 || err != raft.ErrLogNotFound {
+			t.Errorf("entry %d, before the gap: %v", old, err)
+		}
+		if first, err := log.FirstIndex(); err != nil || first != old+11 {
+			t.Errorf("the log begins at %d (%v), want %d", first, err, old+11)
+		}
+	})
+}
