@@ -198,7 +198,8 @@ func (n *Node) Wait(ctx context.Context) error {
 
 // Close stops the node gracefully, at the latest when ctx ends. For DrainTime it still serves
 // requests but is not ready, so that load balancers stop using it. Then it transfers leadership,
-// finishes requests under way, and closes the log. Acknowledged writes are safe without it.
+// refuses forwarded writes for a moment, finishes requests under way, and closes the log.
+// Acknowledged writes are safe without it.
 func (n *Node) Close(ctx context.Context) error {
 	n.once.Do(func() { n.closeErr = n.close(ctx) })
 	return n.closeErr

@@ -41,7 +41,7 @@ func testSnapshotRestartAndCatchUp(t *testing.T) {
 	if s.nodes[2].restores.Load() == 0 {
 		t.Fatal("n2 caught up without a snapshot: nothing to see")
 	}
-	// now n2's log has entries before the snapshot, a gap, and one behind it: no damage
+	// now n2's log begins anew behind the snapshot: no damage
 	s.mustPut("behind", "v")
 	s.allSee("behind", "v")
 	for i := range s.nodes {

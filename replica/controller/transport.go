@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"time"
@@ -17,7 +18,7 @@ var errLaterTerm = errors.New("the message brings entries of a later term: its s
 
 var errNotLeader = errors.New("only the leader may tell a follower to start an election")
 
-// raftTransport is raft's NetworkTransport with six guards:
+// raftTransport is raft's NetworkTransport with these guards:
 //
 //   - G1: it ignores raft's heartbeat handler, so heartbeats go through raft's main loop like all
 //     messages. The handler changes the term beside the main loop, and replicas can diverge
@@ -30,6 +31,7 @@ var errNotLeader = errors.New("only the leader may tell a follower to start an e
 //   - G9: a vote does not depend on which members this replica knows.
 //   - G15: entries and snapshots of a later term than their message are refused.
 //   - G17: entries may follow one that a snapshot has replaced (logstart.go).
+//   - G18: a new leader sends no entries from before a snapshot that it installed (logstart.go).
 //
 // It also repeats failed replication messages as long as this node leads. Raft itself would wait up
 // to 10 s after repeated failures, also when the follower is well again.
@@ -151,7 +153,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		return nil
 	}
 	for {
-		err := t.checkDisk()
+		err := cmp.Or(t.checkDisk(), t.checkLogReaches(args))
 		if err == nil {
 			*resp = raft.AppendEntriesResponse{}
 			sent := time.Now()

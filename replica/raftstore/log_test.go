@@ -248,3 +248,35 @@ func TestEntriesBeforeAGapAreDeleted(t *testing.T) {
 		}
 	})
 }
+
+// If the snapshot cannot be read for a moment, the old entries must not stay before the new ones.
+func TestNoGapWithoutAReadableSnapshot(t *testing.T) {
+	withEachLogStore(t, func(t *testing.T, logStore string) {
+		log := newUsedFolderWith(t, logStore).mustOpen().Log
+		old := log.Stored()
+		if err := log.StoreLog(&raft.Log{Index: old + 11, Term: 2}); err != errGap || log.Stored() != old {
+			t.Errorf("%v; the log ends at %d, want %d", err, log.Stored(), old)
+		}
+	})
+}
+
+func TestGapOfAnOlderProgramIsDeleted(t *testing.T) {
+	withEachLogStore(t, func(t *testing.T, logStore string) {
+		f := newUsedFolderWith(t, logStore)
+		s := f.mustOpen()
+		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 50, 2, raft.Configuration{}, 1, &raft.InmemTransport{})
+		must(t, err)
+		must(t, sink.Close())
+		for _, index := range []uint64{41, 42, 51, 52} { // two gaps
+			must(t, s.Log.LogStore.StoreLog(seal(&raft.Log{Index: index, Term: 2})))
+		}
+		must(t, s.Close(t.Context()))
+
+		log := f.mustOpen().Log
+		for index := uint64(1); index <= 52; index++ {
+			if err := log.GetLog(index, new(raft.Log)); (err == nil) != (index > 50) {
+				t.Errorf("entry %d: %v", index, err)
+			}
+		}
+	})
+}

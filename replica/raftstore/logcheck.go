@@ -11,25 +11,32 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
+// checkedLog is what checkLog has learned.
+type checkedLog struct {
+	snapshot uint64 // the last index of the newest snapshot; 0: there is none
+	gapEnd   uint64 // the highest index that is missing between two entries; 0: there is no gap
+}
+
 // checkLog looks for damage that raft would only find while it serves: an entry with a wrong
 // checksum or missing, entries missing between the newest snapshot and the log, a wrong or lost
-// term or vote. It only reads. It returns the last index of the newest snapshot, and counts the
-// entries in size. The entries are those of wal, unless that is nil.
-func checkLog(folder *Folder, wal *walLog, first *FirstState, size *LogSize) (snapshot uint64, err error) {
+// term or vote. It only reads. It counts the entries in size. The entries are those of wal, unless
+// that is nil.
+func checkLog(folder *Folder, wal *walLog, first *FirstState, size *LogSize) (checked checkedLog, err error) {
 	snapshot, term, err := newestSnapshot(filepath.Join(folder.path, snapshotFolder))
 	if err != nil {
-		return 0, fmt.Errorf("data folder %s: the newest snapshot is corrupt (%w); %s", folder.path, err, DamageAdvice)
+		return checked, fmt.Errorf("data folder %s: the newest snapshot is corrupt (%w); %s", folder.path, err, DamageAdvice)
 	}
 	if snapshot == 0 && first != nil {
 		snapshot = first.Index
 	}
+	checked.snapshot = snapshot
 	if !folder.Identity().Formed {
-		return snapshot, nil // raft never ran; the log file may be missing or unfinished
+		return checked, nil // raft never ran; the log file may be missing or unfinished
 	}
 	path := filepath.Join(folder.path, logFile)
 	b, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bolt.Options{Timeout: time.Second, ReadOnly: true}})
 	if err != nil {
-		return 0, fmt.Errorf("%s: %w", path, err)
+		return checked, fmt.Errorf("%s: %w", path, err)
 	}
 	var entries raft.LogStore = b
 	if wal != nil {
@@ -38,12 +45,12 @@ func checkLog(folder *Folder, wal *walLog, first *FirstState, size *LogSize) (sn
 	}
 	log, err := newLog(entries, nil, 0)
 	if err == nil {
-		err = folder.checkEntries(log, snapshot, size)
+		checked.gapEnd, err = folder.checkEntries(log, snapshot, size)
 	}
 	if err == nil {
 		err = folder.checkHardState(b, log, term)
 	}
-	return snapshot, errors.Join(err, b.Close())
+	return checked, errors.Join(err, b.Close())
 }
 
 // checkWAL returns the segments of the folder, or nil if its log is in raft.db. It only reads.
@@ -81,35 +88,35 @@ func (d *Folder) checkHardState(store raft.StableStore, log *Log, snapshot uint6
 	return nil
 }
 
-func (d *Folder) checkEntries(log *Log, snapshot uint64, size *LogSize) error {
+func (d *Folder) checkEntries(log *Log, snapshot uint64, size *LogSize) (gapEnd uint64, err error) {
 	first, err := log.FirstIndex()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	last, err := log.LastIndex()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if first > snapshot+1 {
-		return fmt.Errorf("data folder %s: the log begins at entry %d, but the newest snapshot ends at %d; %s", d.path, first, snapshot, DamageAdvice)
+		return 0, fmt.Errorf("data folder %s: the log begins at entry %d, but the newest snapshot ends at %d; %s", d.path, first, snapshot, DamageAdvice)
 	}
 	var entry raft.Log
 	for i, missing := first, 0; i <= last && i > 0; i++ {
 		err := log.GetLog(i, &entry)
 		if err == raft.ErrLogNotFound && i <= snapshot {
-			// a snapshot from the leader can leave older entries in the log, with a gap behind
-			// them; nobody needs these entries
+			// a program without guard G18 has kept old entries when it installed a snapshot
 			if missing++; missing > longGap {
 				i = lastMissing(log, i, min(snapshot, last))
 			}
+			gapEnd = i
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("data folder %s: log entry %d is damaged (%w); %s", d.path, i, err, DamageAdvice)
+			return 0, fmt.Errorf("data folder %s: log entry %d is damaged (%w); %s", d.path, i, err, DamageAdvice)
 		}
 		size.add(i, 1, entryBytes([]*raft.Log{&entry}))
 	}
-	return nil
+	return gapEnd, nil
 }
 
 // longGap is how many missing entries are looked up one by one. A faulty member can cause a gap

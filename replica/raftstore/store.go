@@ -68,7 +68,7 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	if err != nil {
 		return nil, err
 	}
-	snapshotIndex, err := checkLog(folder, wal, o.First, size)
+	checked, err := checkLog(folder, wal, o.First, size)
 	if err != nil {
 		return nil, err
 	}
@@ -103,12 +103,15 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := log.dropOldGap(checked.gapEnd); err != nil {
+		return nil, fmt.Errorf("data folder %s: old log entries cannot be deleted: %w", folder.path, err)
+	}
 	if err := syncFolder(folder.path); err != nil { // bbolt does not sync the folder of a new file
 		return nil, err
 	}
 
 	log.Size, log.snapshotted, log.onWrite, log.onDelete = size, snapshots.Covers, o.OnWrite, o.OnDelete
-	return &Store{Log: log, Votes: votes, Snapshots: snapshots, SnapshotIndex: snapshotIndex, file: file, wal: wal, retry: retry}, nil
+	return &Store{Log: log, Votes: votes, Snapshots: snapshots, SnapshotIndex: checked.snapshot, file: file, wal: wal, retry: retry}, nil
 }
 
 // startLog returns the log in wal, or if that is nil, the one in file.
