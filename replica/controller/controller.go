@@ -154,8 +154,8 @@ type Controller struct {
 	changing         sync.Mutex    // held while a member or a split is proposed
 	restores         atomic.Uint64 // calls of fsm.Restore
 	restoring        atomic.Bool   // fsm.Restore is under way
-	// those that repair has looked at; superviseHealth's own, like missingEntriesSince
-	restoresChecked uint64
+	// those that repair has looked at, and warned of; superviseHealth's own, like the next fields
+	restoresChecked, restoresWarned uint64
 	// since when raft believes in entries that the log lacks; zero = it does not
 	missingEntriesSince time.Time
 	// since when a snapshot lies in the store that is ahead of the machine; zero = none does

@@ -34,8 +34,8 @@ func TestG12RefusedAppendEndsThePipeline(t *testing.T) {
 	}()
 	inner, err := leader.AppendEntriesPipeline("n1", follower.LocalAddr())
 	must(t, err)
-	disk := raftstore.NewDisk(t.TempDir(), 0, time.Hour)
-	p := newRaftPipeline(&raftTransport{g: &group{c: &Controller{disk: disk}}, contacts: newContacts(time.Second)}, "n1", inner)
+	c := &Controller{disk: raftstore.NewDisk(t.TempDir(), 0, time.Hour), stores: &raftstore.Store{Log: &raftstore.Log{}}}
+	p := newRaftPipeline(&raftTransport{g: &group{c: c}, contacts: newContacts(time.Second)}, "n1", inner)
 	defer p.Close()
 
 	stopped := make(chan error, 1)

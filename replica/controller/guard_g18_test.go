@@ -55,6 +55,51 @@ func testOldEntriesAreNotSent(t *testing.T, firstWriteHangs bool) {
 	}
 }
 
+// TestG18DeposedLeaderSendsNothing: raft's goroutines of an old term can make a message with
+// uncommitted entries of that term and the commit index of the next one. A replica that knows only
+// the old term would apply them.
+func TestG18DeposedLeaderSendsNothing(t *testing.T) {
+	memnet.Test(t, testG18DeposedLeaderSendsNothing)
+}
+
+func testG18DeposedLeaderSendsNothing(t *testing.T) {
+	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
+	s.electFirst(0)
+	s.mustPut("k", "first")
+	s.allSee("k", "first")
+	term, last := s.nodes[0].raft().CurrentTerm(), s.nodes[0].raft().LastIndex()
+	s.cutBoth(2, 1)
+	must(t, s.fakePeer(0).TimeoutNow("n1", "n1", &raft.TimeoutNowRequest{RPCHeader: s.header(0)}, &raft.TimeoutNowResponse{}))
+	s.mustPutAt(1, "k", "committed")
+
+	request := s.heartbeat(0, term)
+	request.PrevLogEntry, request.PrevLogTerm, request.LeaderCommitIndex = last, term, last+1
+	request.Entries = []*raft.Log{{Index: last + 1, Term: term, Type: raft.LogNoop}}
+	transport := s.nodes[0].group.Load().transport
+	if err := transport.AppendEntries("n2", "n2", request, new(raft.AppendEntriesResponse)); err != errTermOver {
+		t.Errorf("a single message: %v", err)
+	}
+	pipeline, err := transport.AppendEntriesPipeline("n2", "n2")
+	must(t, err)
+	defer pipeline.Close()
+	if _, err := pipeline.AppendEntries(request, new(raft.AppendEntriesResponse)); err != errTermOver {
+		t.Errorf("in the pipeline: %v", err)
+	}
+}
+
+// TestG18DamagedOldSnapshotStopsNoFollower: the log goes on after the new snapshot, although the
+// snapshots cannot be listed.
+func TestG18DamagedOldSnapshotStopsNoFollower(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, _ := installBesideDamagedSnapshot(t, 5)
+		s.mustPut("k", "last")
+		s.allSee("k", "last")
+		if err := s.nodes[2].stores.Log.GetLog(1, new(raft.Log)); err != raft.ErrLogNotFound {
+			t.Errorf("an entry before the gap: %v", err)
+		}
+	})
+}
+
 // installSnapshotOverUncommitted leaves node i with a log that ends with uncommitted entries, and
 // with a later snapshot of all that is committed. Nodes 0 to 2 must be a majority.
 func (s *linkedShard) installSnapshotOverUncommitted(i int) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -157,6 +159,52 @@ func testSnapshotLivelock(t *testing.T, trailing uint64) {
 		t.Fatalf("the late node caught up without the snapshot at %d: nothing to see", at)
 	}
 	s.sameLogs(s.leader(), late, at)
+}
+
+// TestG8ConflictIsFoundAfterAReadError: the first comparison of log and snapshot fails.
+func TestG8ConflictIsFoundAfterAReadError(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, damaged := installBesideDamagedSnapshot(t, 60)
+		time.Sleep(5 * time.Second) // virtual time, in which the comparison fails
+		must(t, os.RemoveAll(damaged))
+		s.mustPut("k", "last")
+		s.allSee("k", "last")
+	})
+}
+
+// installBesideDamagedSnapshot makes n2 install a snapshot while the folder of an older one is
+// damaged. It returns that folder. The log of n2 ends with a number of uncommitted entries.
+func installBesideDamagedSnapshot(t *testing.T, uncommitted int) (s *linkedShard, damaged string) {
+	s = newLinkedShard(t, 3, func(i int, cfg *Config) {
+		neverElects(cfg)
+		if i != 2 {
+			cfg.Tuning.TrailingLogs = 1
+		}
+	})
+	s.electFirst(0)
+	s.mustPut("k", "first")
+	s.allSee("k", "first")
+	s.stop(2)
+	s.contradict(2, uncommitted)
+	s.lead(1)
+	for n := range 30 {
+		s.mustPutAt(1, fmt.Sprint("k", n), "acknowledged")
+	}
+	_, err := s.nodes[1].Snapshot(t.Context())
+	must(t, err)
+	s.cutBoth(2, 1)
+	s.start(2)
+	eventually(t, "raft to run", func() bool { return s.nodes[2].raft() != nil })
+	damaged = filepath.Join(s.folders[2], "snapshots", "1-1-1")
+	must(t, os.Mkdir(damaged, 0o700))
+	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version":1,"ID":"1-1-1","Index":1,"Term":1}`), 0o600))
+	must(t, os.WriteFile(filepath.Join(damaged, "meta.sum"), []byte("wrong"), 0o600))
+	if _, err := s.nodes[2].stores.Snapshots.List(); err == nil {
+		t.Fatal("the damage is not noticed")
+	}
+	s.heal()
+	s.allSee("k29", "acknowledged")
+	return s, damaged
 }
 
 // sameLogs compares the terms of the entries in two logs, from index on.

@@ -1,12 +1,6 @@
 package controller
 
-import (
-	"errors"
-
-	"github.com/hashicorp/raft"
-)
-
-var errLogBeforeSnapshot = errors.New("this node's log still ends before its snapshot: its entries are held back")
+import "github.com/hashicorp/raft"
 
 // matchBeforeLog lets raft take entries that begin where this log begins (guard G17). Raft looks
 // for the entry before them in the log only. If a snapshot has replaced that entry, it refuses,
@@ -27,15 +21,4 @@ func (t *raftTransport) matchBeforeLog(rpc raft.RPC) {
 	if log := t.g.c.stores.Log; log.GetLog(before, &entry) == raft.ErrLogNotFound && log.GetLog(before+1, &entry) == nil {
 		request.PrevLogEntry, request.PrevLogTerm = 0, 0
 	}
-}
-
-// checkLogReaches holds a new leader's first message back while its log ends before the snapshot
-// that it installed (guard G18). The last entries of such a log may never have been committed. The
-// leader's first write deletes them, but raft begins to replicate before that write. It reads older
-// entries only after a follower has refused this message.
-func (t *raftTransport) checkLogReaches(request *raft.AppendEntriesRequest) error {
-	if end := t.g.c.stores.Log.Stored(); end != 0 && end < request.PrevLogEntry {
-		return errLogBeforeSnapshot
-	}
-	return nil
 }

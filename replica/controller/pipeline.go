@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 
@@ -37,7 +38,7 @@ func newRaftPipeline(t *raftTransport, to raft.ServerID, inner raft.AppendPipeli
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *raftPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if err := p.t.checkDisk(); err != nil {
+	if err := cmp.Or(p.t.checkDisk(), p.t.checkOldEntries(args)); err != nil {
 		return nil, err
 	}
 	shorten(args)

@@ -37,17 +37,12 @@ func (c *Controller) repair() {
 		c.unrestoredSince = time.Time{}
 		return
 	}
-	if restores := c.restores.Load(); restores != c.restoresChecked {
-		c.restoresChecked = restores
-		if conflict, err := c.snapshotConflict(); err != nil {
-			c.log.Warn("log could not be compared with the newest snapshot", "error", err)
-		} else if conflict {
-			// hashicorp/raft#697: the log has the snapshot's last entry with another term. So the
-			// follower refuses the next entries, gets the same snapshot, and so on. That log entry
-			// contradicts a committed one, so neither it nor any entry after it was committed. All
-			// entries before it are in the snapshot.
-			c.replaceRaft("the log contradicts the snapshot that was installed", c.deleteLog)
-		}
+	if c.restoredOverConflict() {
+		// hashicorp/raft#697: the log has the snapshot's last entry with another term. So the
+		// follower refuses the next entries, gets the same snapshot, and so on. That log entry
+		// contradicts a committed one, so neither it nor any entry after it was committed. All
+		// entries before it are in the snapshot.
+		c.replaceRaft("the log contradicts the snapshot that was installed", c.deleteLog)
 	}
 }
 
@@ -125,6 +120,23 @@ func (c *Controller) snapshotForgotten() bool {
 func (c *Controller) snapshotReaches(index uint64) bool {
 	newest, _, err := c.stores.Snapshots.Newest()
 	return err != nil || newest >= index
+}
+
+// restoredOverConflict is snapshotConflict, once after each restore. After an error the next call
+// tries again: a snapshot that comes a second time is not restored.
+func (c *Controller) restoredOverConflict() bool {
+	restores := c.restores.Load()
+	if restores == c.restoresChecked {
+		return false
+	}
+	conflict, err := c.snapshotConflict()
+	if err == nil {
+		c.restoresChecked = restores
+	} else if restores != c.restoresWarned {
+		c.restoresWarned = restores
+		c.log.Warn("log could not be compared with the newest snapshot", "error", err)
+	}
+	return conflict
 }
 
 // snapshotConflict reports whether the log has the newest snapshot's last entry with another term.

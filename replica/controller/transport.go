@@ -31,7 +31,7 @@ var errNotLeader = errors.New("only the leader may tell a follower to start an e
 //   - G9: a vote does not depend on which members this replica knows.
 //   - G15: entries and snapshots of a later term than their message are refused.
 //   - G17: entries may follow one that a snapshot has replaced (logstart.go).
-//   - G18: a new leader sends no entries from before a snapshot that it installed (logstart.go).
+//   - G18: no uncommitted entries from before an installed snapshot go out (oldentries.go).
 //
 // It also repeats failed replication messages as long as this node leads. Raft itself would wait up
 // to 10 s after repeated failures, also when the follower is well again.
@@ -153,7 +153,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		return nil
 	}
 	for {
-		err := cmp.Or(t.checkDisk(), t.checkLogReaches(args))
+		err := cmp.Or(t.checkDisk(), t.checkOldEntries(args))
 		if err == nil {
 			*resp = raft.AppendEntriesResponse{}
 			sent := time.Now()

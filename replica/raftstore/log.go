@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// errGap refuses entries that follow neither the end of the log nor a readable snapshot. Raft tries
-// to store such entries if it deleted entries that contradict the leader's, and then could not
-// store the leader's. It does not know that the deleted ones are gone (see Controller.halfTruncated
-// in replica/controller/repair.go).
+// errGap refuses entries that follow neither the end of the log nor a snapshot. Raft tries to store
+// such entries if it deleted entries that contradict the leader's, and then could not store the
+// leader's. It does not know that the deleted ones are gone (see Controller.halfTruncated in
+// replica/controller/repair.go).
 var errGap = errors.New("the entries before these are not in the log")
 
 // Log is raft's log on disk. It adds to the file a checksum for each entry, a cache of the newest

@@ -249,8 +249,7 @@ func TestEntriesBeforeAGapAreDeleted(t *testing.T) {
 	})
 }
 
-// If the snapshot cannot be read for a moment, the old entries must not stay before the new ones.
-func TestNoGapWithoutAReadableSnapshot(t *testing.T) {
+func TestGapWithoutASnapshotIsRefused(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
 		log := newUsedFolderWith(t, logStore).mustOpen().Log
 		old := log.Stored()

@@ -26,6 +26,8 @@ type Snapshots struct {
 	first atomic.Pointer[FirstState]
 	// the highest last index of a snapshot that was begun since the start
 	newest atomic.Uint64
+	// the highest last index of a snapshot that was found at the start or finished since
+	finished atomic.Uint64
 	// Durable has reported true
 	durable atomic.Bool
 }
@@ -44,7 +46,9 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	}
 	s.newest.Store(max(s.newest.Load(), index)) // raft makes one at a time
 	folder := filepath.Join(s.folder, sink.ID()+".tmp")
-	sink = &syncingSink{SnapshotSink: sink, path: filepath.Join(folder, "state.bin")}
+	sink = &syncingSink{SnapshotSink: sink, path: filepath.Join(folder, "state.bin"), onFinish: func() {
+		s.finished.Store(max(s.finished.Load(), index))
+	}}
 	described := raft.SnapshotMeta{
 		Version: version, ID: sink.ID(), Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}
@@ -247,6 +251,12 @@ func (s *Snapshots) Newest() (index, term uint64, err error) {
 func (s *Snapshots) Covers(index uint64) bool {
 	newest, _, err := s.Newest()
 	return err == nil && newest >= index
+}
+
+// hasReplaced reports whether a snapshot of all entries up to the index was stored. Unlike Covers
+// it does not depend on older snapshots, which may have been damaged since the start.
+func (s *Snapshots) hasReplaced(index uint64) bool {
+	return index <= s.finished.Load() || s.Covers(index)
 }
 
 // Begun is the highest last index of a snapshot that was begun since the start, finished or not.

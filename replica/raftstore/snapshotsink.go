@@ -18,6 +18,7 @@ type syncingSink struct {
 	raft.SnapshotSink
 	path     string // of the file that the inner sink writes
 	unsynced int    // bytes
+	onFinish func() // is called when the snapshot is stored
 }
 
 // Write implements raft.SnapshotSink.
@@ -35,7 +36,13 @@ func (s *syncingSink) Write(p []byte) (int, error) {
 }
 
 // Close implements raft.SnapshotSink.
-func (s *syncingSink) Close() error { return s.removeAfter(s.SnapshotSink.Close()) }
+func (s *syncingSink) Close() error {
+	err := s.SnapshotSink.Close()
+	if err == nil {
+		s.onFinish()
+	}
+	return s.removeAfter(err)
+}
 
 // Cancel implements raft.SnapshotSink.
 func (s *syncingSink) Cancel() error { return s.removeAfter(s.SnapshotSink.Cancel()) }

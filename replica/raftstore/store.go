@@ -78,6 +78,7 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 	if err != nil {
 		return nil, err
 	}
+	snapshots.finished.Store(checked.snapshot)
 	o.First = nil   // the functions below would keep its rows in memory
 	o.Disk.Probe(0) // makes the reserve, if there is none
 	file, err := openRaftFile(path)
@@ -110,7 +111,7 @@ func Open(folder *Folder, o Options) (s *Store, err error) {
 		return nil, err
 	}
 
-	log.Size, log.snapshotted, log.onWrite, log.onDelete = size, snapshots.Covers, o.OnWrite, o.OnDelete
+	log.Size, log.snapshotted, log.onWrite, log.onDelete = size, snapshots.hasReplaced, o.OnWrite, o.OnDelete
 	return &Store{Log: log, Votes: votes, Snapshots: snapshots, SnapshotIndex: checked.snapshot, file: file, wal: wal, retry: retry}, nil
 }
 

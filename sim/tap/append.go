@@ -70,7 +70,7 @@ func (s *shard) append(c *connection, q *request) {
 			s.fail("raft-log-matching", "entry %d (term %d) follows entry %d (term %d) in %s", e.Index, e.Term, index, term, q)
 			return
 		}
-		if !s.isNewerThanMessage(q, e) {
+		if !isNewerThanMessage(q, e) {
 			s.recordEntry(e, term, q)
 		}
 		s.recordLeaderLog(t, q, e.Index, e.Term)
@@ -83,12 +83,8 @@ func (s *shard) append(c *connection, q *request) {
 // isNewerThanMessage: hashicorp/raft reads the log for a message in a separate goroutine. If the
 // leader is replaced at this time, the message can contain an old previous entry and new entries
 // after it. This is an error only if a follower accepts them (G15), see appended.
-func (s *shard) isNewerThanMessage(q *request, e *logEntry) bool {
-	if e.Term <= q.Term {
-		return false
-	}
-	s.tap.reach("message older than its entries")
-	return true
+func isNewerThanMessage(q *request, e *logEntry) bool {
+	return e.Term > q.Term
 }
 
 // recordEntry reports two different entries with the same index and term, or the same entry after
