@@ -32,3 +32,12 @@ func (t *raftTransport) checkOldEntries(request *raft.AppendEntriesRequest) erro
 	}
 	return nil
 }
+
+// limitCommitIndex lets a message commit only the entries that it shows to be the leader's (guard
+// G19; rule 5 of AppendEntries in figure 2 of the Raft paper). Raft commits up to the end of the
+// follower's log, where entries of a deposed leader may still be.
+func limitCommitIndex(rpc raft.RPC) {
+	if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+		request.LeaderCommitIndex = min(request.LeaderCommitIndex, request.PrevLogEntry+uint64(len(request.Entries)))
+	}
+}
