@@ -30,6 +30,8 @@ type group struct {
 	closing   sync.Once
 	ended     chan struct{} // closed when all goroutines have ended and closeErr is set
 	closeErr  error
+	// raft uses members that are not in its log: see memberCheckedLog
+	hasUnstoredMembers atomic.Bool
 }
 
 func (g *group) raft() *raft.Raft { return g.instance.Load() }

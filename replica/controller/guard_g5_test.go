@@ -83,6 +83,29 @@ func testG5LateSnapshotChangesNothing(t *testing.T) {
 	s.allSee("x", "after")
 }
 
+// TestG5SnapshotKeepsLaterMembers: a snapshot arrives while a follower stores its last entry, and a
+// change of members after it. It does not know yet that they are committed.
+func TestG5SnapshotKeepsLaterMembers(t *testing.T) { memnet.Test(t, testG5SnapshotKeepsLaterMembers) }
+
+func testG5SnapshotKeepsLaterMembers(t *testing.T) {
+	s, term, last := newShardWithLoneFollower(t)
+	entry := command(last+1, put("k", "later"))
+	entry.Term = term
+	leader := newTestFSM(t)
+	must(t, leader.Restore(io.NopCloser(bytes.NewReader(snapshotBytes(t, s.nodes[2].View())))))
+	leader.Apply(entry)
+	view := leader.machine.View()
+	content := snapshotBytes(t, view)
+	s.whileStoring(term, last, []*raft.Log{entry, s.membersEntry(term, last+2, raft.Nonvoter)}, func() {
+		if response, err := s.installSnapshot(0, 2, term, view, content); err != nil || !response.Success {
+			t.Errorf("the snapshot: %+v, %v", response, err)
+		}
+	})
+	if known := s.knownMembers(2); known[2].Suffrage != raft.Nonvoter {
+		t.Errorf("the last change of members is forgotten: %v", known)
+	}
+}
+
 // TestG5MachineIgnoresAnOlderSnapshot: should one reach the state machine. This also makes it safe
 // to replace the raft instance (guard G8).
 func TestG5MachineIgnoresAnOlderSnapshot(t *testing.T) {

@@ -221,3 +221,14 @@ func (s *testShard) sameLogs(a, b int, index uint64) {
 		}
 	}
 }
+
+// TestG8LogWithoutConflictStays: a leader has replaced the entries before raft was stopped.
+func TestG8LogWithoutConflictStays(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, _, last := newShardWithLoneFollower(t)
+		must(t, s.nodes[2].deleteConflictingLog())
+		if end := s.nodes[2].stores.Log.Stored(); end != last {
+			t.Errorf("the log ends at %d, want %d", end, last)
+		}
+	})
+}

@@ -10,10 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// repair ends four states that raft does not leave by itself, by replacing the raft instance on the
-// same stores (guard G8). The state machine stays as it is: raft restores a snapshot that the
-// machine already contains, which changes nothing.
+// repair ends states that raft does not leave by itself, by replacing the raft instance on the same
+// stores (guard G8). The state machine stays as it is: raft restores a snapshot that the machine
+// already contains, which changes nothing.
 func (c *Controller) repair() {
+	if g := c.group.Load(); g != nil && g.hasUnstoredMembers.Load() {
+		c.replaceRaft("raft uses a change of members that it could not store", nil)
+		return
+	}
 	if c.transferStuck() {
 		// hashicorp/raft#696: if leadership is lost during a transfer, a flag stays set. When the
 		// node is elected again it refuses all writes.
@@ -42,7 +46,7 @@ func (c *Controller) repair() {
 		// follower refuses the next entries, gets the same snapshot, and so on. That log entry
 		// contradicts a committed one, so neither it nor any entry after it was committed. All
 		// entries before it are in the snapshot.
-		c.replaceRaft("the log contradicts the snapshot that was installed", c.deleteLog)
+		c.replaceRaft("the log contradicts the snapshot that was installed", c.deleteConflictingLog)
 	}
 }
 
@@ -155,7 +159,11 @@ func (c *Controller) snapshotConflict() (bool, error) {
 	return entry.Term != term, nil
 }
 
-func (c *Controller) deleteLog() error {
+// deleteConflictingLog compares again: until raft stopped, a leader may have replaced the entries.
+func (c *Controller) deleteConflictingLog() error {
+	if conflict, err := c.snapshotConflict(); !conflict {
+		return err
+	}
 	first, err := c.stores.Log.FirstIndex()
 	if err != nil {
 		return err

@@ -23,8 +23,8 @@ var errNotLeader = errors.New("only the leader may tell a follower to start an e
 //   - G1: it ignores raft's heartbeat handler, so heartbeats go through raft's main loop like all
 //     messages. The handler changes the term beside the main loop, and replicas can diverge
 //     (hashicorp/raft#695).
-//   - G5: a late snapshot, which ends at or before the commit index, is answered but not installed:
-//     it would roll the state machine back.
+//   - G5: a late snapshot, all of whose entries are here, is answered but not installed
+//     (latesnapshot.go).
 //   - G7: while the disk is full or stalled no message goes out, so that the others elect a new
 //     leader. The one exception tells them to do so at once (successor.go). A pre-vote is refused
 //     if the vote could not be stored.
@@ -83,28 +83,13 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 	}
 }
 
-// answerLateSnapshot answers a snapshot that ends at or before the commit index, or before what is
-// applied here, as installed (guard G5). This is true: log and state machine have all of it. After
-// a restart raft's commit index is 0 for a while, so both are compared. A leader of an earlier term
-// is told the newer one.
-func (t *raftTransport) answerLateSnapshot(rpc raft.RPC) bool {
-	request, ok := rpc.Command.(*raft.InstallSnapshotRequest)
-	if !ok {
-		return false
+// awaitMainLoop waits until raft has finished the message before this one, or has stopped. Raft
+// takes one message at a time, and refuses one without a header silently. Only relay may call it.
+func (t *raftTransport) awaitMainLoop() {
+	select {
+	case t.inbound <- raft.RPC{RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-t.g.stop:
 	}
-	r := t.g.raft()
-	if r == nil {
-		return false
-	}
-	have := max(r.CommitIndex(), t.g.c.View().Index())
-	if have == 0 || request.LastLogIndex > have {
-		return false
-	}
-	term := r.CurrentTerm()
-	answerUnread(rpc, &raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term, Success: request.Term >= term}, nil)
-	t.g.c.metrics.lateSnapshots.Inc()
-	t.g.c.log.Info("refused a late snapshot", "snapshot_index", request.LastLogIndex, "commit_index", r.CommitIndex())
-	return true
 }
 
 // refuseLaterTerm refuses entries, or a snapshot, of a later term than the message that brings them

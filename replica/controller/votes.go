@@ -40,8 +40,11 @@ func (t *raftTransport) openVote(rpc raft.RPC) {
 		return
 	}
 	ignoreLostLeader(r, rpc.Command)
-	servers := r.GetConfiguration().Configuration().Servers
-	learns := slices.Contains(withSuffrage(servers, raft.Nonvoter), t.g.c.cfg.ID)
+	learns := t.learns(r)
+	if learns {
+		t.awaitMainLoop() // it may be storing this replica's promotion, and entries that count
+		learns = t.learns(r)
+	}
 	switch request := rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
 		request.ID = nil // without one raft does not compare
@@ -49,13 +52,18 @@ func (t *raftTransport) openVote(rpc raft.RPC) {
 			request.LastLogTerm, request.LastLogIndex = max(request.LastLogTerm, request.Term), math.MaxUint64
 		}
 	case *raft.RequestPreVoteRequest:
-		if known := voters(servers); len(known) > 0 {
+		if known := voters(r.GetConfiguration().Configuration().Servers); len(known) > 0 {
 			request.ID = []byte(known[0]) // raft compares always, and looks at nothing else of it
 		}
 		if learns {
 			request.LastLogTerm, request.LastLogIndex = max(request.LastLogTerm, request.Term), math.MaxUint64
 		}
 	}
+}
+
+// learns reports whether this replica is a learner in its own log.
+func (t *raftTransport) learns(r *raft.Raft) bool {
+	return slices.Contains(withSuffrage(r.GetConfiguration().Configuration().Servers, raft.Nonvoter), t.g.c.cfg.ID)
 }
 
 // ignoreLostLeader changes a request for a vote so that a candidate does not refuse it because it
