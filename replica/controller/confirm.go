@@ -23,6 +23,9 @@ const promptReply = 5 * time.Millisecond
 // over, it asks all.
 func (c *Controller) confirmTerm(ctx context.Context, r *raft.Raft, term uint64) *Error {
 	voters, missing := c.otherVoters(r)
+	if r.CurrentTerm() != term { // these may be the voters of a later leader
+		return c.misdirected()
+	}
 	if missing <= 0 {
 		return nil
 	}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -73,4 +75,22 @@ func TestPromptVotersAreAskedFirst(t *testing.T) {
 			t.Errorf("%v: a voter was lost", c.slow)
 		}
 	}
+}
+
+// TestDeposedLeaderConfirmsNothing: a round goes on after its leader has got a later term. The
+// leader must not count itself, or use the members of that term.
+func TestDeposedLeaderConfirmsNothing(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
+		s.electFirst(0)
+		s.mustPut("x", "1")
+		s.allSee("x", "1")
+		c := s.nodes[0]
+		term := c.raft().CurrentTerm()
+		s.stop(1)
+		must(t, s.fakePeer(1).AppendEntries("n0", "n0", s.heartbeat(1, term+1), new(raft.AppendEntriesResponse)))
+		if err := c.confirmTerm(t.Context(), c.raft(), term); err == nil {
+			t.Error("the old term was confirmed")
+		}
+	})
 }

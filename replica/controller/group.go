@@ -65,19 +65,14 @@ func (c *Controller) startGroup(s *raftstore.Store) (*group, error) {
 	if err := c.bootstrap(config, s, g.transport); err != nil {
 		return nil, errors.Join(err, inner.Close())
 	}
-	g.relay.Add(1)
-	go func() {
-		defer g.relay.Done()
-		g.transport.relay(g.stop)
-	}()
 	r, err := newRaft(config, c.fsm, g.guardedLog(), s.Votes, groupSnapshots{s.Snapshots, g}, g.transport)
 	if err != nil {
 		close(g.stop)
-		g.relay.Wait()
 		return nil, errors.Join(fmt.Errorf("raft cannot start on %s: %w", c.cfg.DataDir, err), inner.Close())
 	}
 	c.observeLeader(r)
 	g.instance.Store(r)
+	g.relay.Go(func() { g.transport.relay(g.stop) }) // last: its guards ask the instance
 	return g, nil
 }
 

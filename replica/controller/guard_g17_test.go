@@ -34,9 +34,9 @@ func testG17EntriesAfterASnapshotAreTakenAgain(t *testing.T) {
 		term, index uint64
 		taken       bool
 	}{
-		"first entry of the log":   {term, first, true},
-		"leader of an older term":  {term - 1, first, false},
-		"entry that was not found": {term, first - 1, false},
+		"first entry of the log":  {term, first, true},
+		"leader of an older term": {term - 1, first, false},
+		"entry before the log":    {term, first - 1, true}, // guard G21
 	} {
 		var before, entry raft.Log
 		must(t, s.nodes[0].stores.Log.GetLog(c.index-1, &before))
@@ -51,4 +51,16 @@ func testG17EntriesAfterASnapshotAreTakenAgain(t *testing.T) {
 	}
 	s.mustPut("k", "after")
 	s.allSee("k", "after")
+}
+
+// TestG17EntryThatIsNotAppliedIsTakenAgain: the same when the entry after the snapshot is stored,
+// but not yet known to be committed.
+func TestG17EntryThatIsNotAppliedIsTakenAgain(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, term, last := newShardWithLoneFollower(t)
+		s.mustInstall(t, term, last+5)
+		for range 2 {
+			s.mustAppend(term, last+5, &raft.Log{Index: last + 6, Term: term, Type: raft.LogNoop})
+		}
+	})
 }

@@ -30,6 +30,22 @@ func (s *testShard) installSnapshotFrom(from, to int, term uint64, view *store.V
 	return response, err
 }
 
+// mustInstall sends a snapshot to n2, in the name of n0. It has the data of n2, and puts of the
+// given term up to index.
+func (s *testShard) mustInstall(t *testing.T, term, index uint64) {
+	leader := newTestFSM(t)
+	must(t, leader.Restore(io.NopCloser(bytes.NewReader(snapshotBytes(t, s.nodes[2].View())))))
+	for next := leader.machine.View().Index() + 1; next <= index; next++ {
+		entry := command(next, put("k", "later"))
+		entry.Term = term
+		leader.Apply(entry)
+	}
+	view := leader.machine.View()
+	if response, err := s.installSnapshot(0, 2, term, view, snapshotBytes(t, view)); err != nil || !response.Success {
+		t.Errorf("the snapshot: %+v, %v", response, err)
+	}
+}
+
 func snapshotBytes(t *testing.T, v *store.View) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -89,18 +105,8 @@ func TestG5SnapshotKeepsLaterMembers(t *testing.T) { memnet.Test(t, testG5Snapsh
 
 func testG5SnapshotKeepsLaterMembers(t *testing.T) {
 	s, term, last := newShardWithLoneFollower(t)
-	entry := command(last+1, put("k", "later"))
-	entry.Term = term
-	leader := newTestFSM(t)
-	must(t, leader.Restore(io.NopCloser(bytes.NewReader(snapshotBytes(t, s.nodes[2].View())))))
-	leader.Apply(entry)
-	view := leader.machine.View()
-	content := snapshotBytes(t, view)
-	s.whileStoring(term, last, []*raft.Log{entry, s.membersEntry(term, last+2, raft.Nonvoter)}, func() {
-		if response, err := s.installSnapshot(0, 2, term, view, content); err != nil || !response.Success {
-			t.Errorf("the snapshot: %+v, %v", response, err)
-		}
-	})
+	entries := []*raft.Log{{Index: last + 1, Term: term, Type: raft.LogNoop}, s.membersEntry(term, last+2, raft.Nonvoter)}
+	s.whileStoring(term, last, entries, func() { s.mustInstall(t, term, last+1) })
 	if known := s.knownMembers(2); known[2].Suffrage != raft.Nonvoter {
 		t.Errorf("the last change of members is forgotten: %v", known)
 	}

@@ -131,3 +131,16 @@ func testG8OverwrittenSnapshotIsRestored(t *testing.T) {
 	s.mustPut("k", "after")
 	s.allSee("k", "after")
 }
+
+// TestG8SnapshotAfterHalfDoneTruncation: the snapshot ends at the entry that raft has deleted and
+// still counts on. Raft then compares the next message with the term of the deleted entry.
+func TestG8SnapshotAfterHalfDoneTruncation(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, term, last := newShardWithLoneFollower(t)
+		s.mustAppend(term, last, &raft.Log{Index: last + 1, Term: term, Type: raft.LogNoop})
+		must(t, s.nodes[2].stores.Log.DeleteRange(last+1, last+1))
+		s.mustInstall(t, term+1, last+1)
+		time.Sleep(3 * s.nodes[2].cfg.Tuning.DiskStallTimeout) // virtual time, until the repair
+		s.mustAppend(term+1, last+1, &raft.Log{Index: last + 2, Term: term + 1, Type: raft.LogNoop})
+	})
+}

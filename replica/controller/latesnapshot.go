@@ -1,12 +1,6 @@
 package controller
 
-import (
-	"errors"
-
-	"github.com/hashicorp/raft"
-)
-
-var errRaftStarting = errors.New("raft is still starting on this node")
+import "github.com/hashicorp/raft"
 
 // answerLateSnapshot answers a snapshot as installed if this replica has all of its entries (guard
 // G5; rule 6 in figure 13 of the Raft paper). Raft would install it. That rolls the state machine
@@ -19,10 +13,6 @@ func (t *raftTransport) answerLateSnapshot(rpc raft.RPC) bool {
 	}
 	t.awaitMainLoop() // it may be storing these entries
 	r := t.g.raft()
-	if r == nil {
-		answerUnread(rpc, nil, errRaftStarting)
-		return true
-	}
 	late, err := t.hasEntriesOf(r, request)
 	if err != nil {
 		answerUnread(rpc, nil, err)

@@ -1,6 +1,37 @@
 package controller
 
-import "github.com/hashicorp/raft"
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// skipApplied removes from a message the entries that are applied here (guard G21). If they came in
+// a snapshot, raft would store them now, and take an old change of members for the newest one.
+//
+// The entries are committed, so each leader whose term raft accepts has the same ones. Raft still
+// compares the last of them with its log, if the message has it.
+func (t *raftTransport) skipApplied(rpc raft.RPC) {
+	request, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	if !ok || len(request.Entries) == 0 {
+		return
+	}
+	if slices.ContainsFunc(request.Entries, changesMembers) {
+		t.awaitMainLoop() // it may be installing that snapshot
+	}
+	// Not the index of the state machine: a snapshot's data may be ahead of its last entry.
+	applied := t.g.raft().AppliedIndex()
+	if applied <= request.PrevLogEntry {
+		return
+	}
+	skipped := applied - request.PrevLogEntry
+	if skipped > uint64(len(request.Entries)) {
+		request.PrevLogEntry, request.PrevLogTerm, request.Entries = 0, 0, nil
+		return
+	}
+	request.PrevLogEntry, request.PrevLogTerm = applied, request.Entries[skipped-1].Term
+	request.Entries = request.Entries[skipped:]
+}
 
 // matchBeforeLog lets raft take entries that begin where this log begins (guard G17). Raft looks
 // for the entry before them in the log only. If a snapshot has replaced that entry, it refuses,
@@ -14,7 +45,7 @@ func (t *raftTransport) matchBeforeLog(rpc raft.RPC) {
 		return
 	}
 	r, before := t.g.raft(), request.PrevLogEntry
-	if r == nil || before >= r.LastIndex() || before > t.g.c.View().Index() {
+	if before >= r.LastIndex() || before > t.g.c.View().Index() {
 		return
 	}
 	var entry raft.Log

@@ -131,9 +131,6 @@ func checkConfiguration(encoded []byte) (err error) {
 // refuseNonsense refuses messages that no correct member sends.
 func (t *raftTransport) refuseNonsense(rpc raft.RPC) bool {
 	r := t.g.raft()
-	if r == nil {
-		return false
-	}
 	err := t.check.check(rpc.Command, r.CurrentTerm())
 	if err == nil {
 		return false

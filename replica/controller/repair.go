@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -89,7 +90,7 @@ func (c *Controller) halfTruncated() bool {
 	}
 	believed := r.LastIndex() // read first: an append is stored before raft believes in it
 	stored, err := c.stores.Log.LastIndex()
-	if err != nil || stored >= believed || c.snapshotReaches(believed) {
+	if err != nil || stored >= believed || c.endsWithSnapshot(r, believed) {
 		c.missingEntriesSince = time.Time{}
 		return false
 	}
@@ -119,11 +120,15 @@ func (c *Controller) snapshotForgotten() bool {
 	return time.Since(c.unrestoredSince) > 2*c.cfg.Tuning.DiskStallTimeout
 }
 
-// snapshotReaches reports whether the newest snapshot covers the index. If it can not be read, the
-// answer is yes.
-func (c *Controller) snapshotReaches(index uint64) bool {
+// endsWithSnapshot reports whether raft has its last index from the newest snapshot, and not from
+// the log. If the snapshot can not be read, the answer is yes.
+func (c *Controller) endsWithSnapshot(r *raft.Raft, last uint64) bool {
 	newest, _, err := c.stores.Snapshots.Newest()
-	return err != nil || newest >= index
+	if err == nil && newest == last {
+		// If both end at the same index, raft takes the term of the log's entry.
+		return r.Stats()["last_log_index"] != strconv.FormatUint(last, 10)
+	}
+	return err != nil || newest > last
 }
 
 // restoredOverConflict is snapshotConflict, once after each restore. After an error the next call

@@ -76,11 +76,10 @@ func (c *Controller) tellBestSuccessor(g *group, r *raft.Raft, term uint64) {
 // new leader.
 func (t *raftTransport) rejectTimeoutNow(rpc raft.RPC) bool {
 	request, ok := rpc.Command.(*raft.TimeoutNowRequest)
-	r := t.g.raft()
-	if !ok || r == nil {
+	if !ok {
 		return false
 	}
-	leader := followedLeader(r)
+	leader := followedLeader(t.g.raft())
 	if leader == "" || leader == raft.ServerID(request.ID) {
 		return false
 	}

@@ -33,6 +33,7 @@ var errNotLeader = errors.New("only the leader may tell a follower to start an e
 //   - G17: entries may follow one that a snapshot has replaced (logstart.go).
 //   - G18: no uncommitted entries from before an installed snapshot go out (oldentries.go).
 //   - G19: a message commits no entries after its own (oldentries.go).
+//   - G21: entries that are applied here are not stored again (logstart.go).
 //
 // It also repeats failed replication messages as long as this node leads. Raft itself would wait up
 // to 10 s after repeated failures, also when the follower is well again.
@@ -72,7 +73,8 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 				rpc.Reader = snapshotReader{rpc.Reader, t.g.stream, t.g.c.cfg.Tuning.RPCTimeout}
 			}
 			t.openVote(rpc)
-			limitCommitIndex(rpc) // first: the next call may remove the previous index
+			limitCommitIndex(rpc) // first: the next calls may remove the previous index
+			t.skipApplied(rpc)
 			t.matchBeforeLog(rpc)
 			select {
 			case t.inbound <- t.g.c.withSnapshotCheck(rpc):

@@ -36,9 +36,6 @@ func (t *raftTransport) openVote(rpc raft.RPC) {
 		return
 	}
 	r := t.g.raft()
-	if r == nil {
-		return
-	}
 	ignoreLostLeader(r, rpc.Command)
 	learns := t.learns(r)
 	if learns {
