@@ -9,8 +9,8 @@ import (
 // skipApplied removes from a message the entries that are applied here (guard G21). If they came in
 // a snapshot, raft would store them now, and take an old change of members for the newest one.
 //
-// The entries are committed, so each leader whose term raft accepts has the same ones. Raft still
-// compares the last of them with its log, if the message has it.
+// The entries are committed, so each leader whose term raft accepts has the same ones. If the
+// message contains the last applied entry, raft still compares its term with the log.
 func (t *raftTransport) skipApplied(rpc raft.RPC) {
 	request, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok || len(request.Entries) == 0 {

@@ -125,7 +125,7 @@ func (c *Controller) snapshotForgotten() bool {
 func (c *Controller) endsWithSnapshot(r *raft.Raft, last uint64) bool {
 	newest, _, err := c.stores.Snapshots.Newest()
 	if err == nil && newest == last {
-		// If both end at the same index, raft takes the term of the log's entry.
+		// If log and snapshot end at the same index, raft takes the term of the log's entry.
 		return r.Stats()["last_log_index"] != strconv.FormatUint(last, 10)
 	}
 	return err != nil || newest > last

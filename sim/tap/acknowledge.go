@@ -62,6 +62,9 @@ func (s *shard) auditSuffix(q *request, t *termState, image *nodedisk.Image) {
 	if image.Term != q.Term || q.kind != appendEntries {
 		return
 	}
+	if q.end().index < image.SnapshotIndex() {
+		return // the follower has skipped them (guard G21), and deletes its log later (guard G8)
+	}
 	for i := q.end().index + 1; i <= image.Last; i++ {
 		if have, there := image.EntryTerm(i); there && have != t.log[i] {
 			// the leader may have sent more entries in the meantime
