@@ -75,13 +75,33 @@ func findChromium(t testing.TB) string {
 func (b *Browser) Open(url string) {
 	b.t.Helper()
 	b.problems.allow(url)
-	run(b, "open "+url, chromedp.Navigate(url))
+	load(b, "open "+url, chromedp.Navigate(url))
 }
 
 // Reload loads the page again.
 func (b *Browser) Reload() {
 	b.t.Helper()
-	run(b, "reload", chromedp.Reload())
+	load(b, "reload", chromedp.Reload())
+}
+
+// load repeats an action that loads a page if the machine's network changed meanwhile. Chromium
+// then cancels requests, and other tests add and remove network interfaces.
+func load[T any](b *Browser, what string, action chromedp.Action[T]) {
+	b.t.Helper()
+	const attempts = 5
+	for range attempts {
+		before := b.problems.cancelledByNetwork.Load()
+		_, err := try(b, action)
+		_, _ = try(b, chromedp.Evaluate[bool]("true")) // earlier events arrive before this reply
+		if b.problems.cancelledByNetwork.Load() != before {
+			continue
+		}
+		if err != nil {
+			b.t.Fatalf("%s: %v", what, err)
+		}
+		return
+	}
+	b.t.Fatalf("%s: the network changed during each of %d attempts", what, attempts)
 }
 
 func try[T any](b *Browser, action chromedp.Action[T]) (T, error) {

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
@@ -16,6 +17,8 @@ type problems struct {
 	mu    sync.Mutex
 	hosts map[string]bool // those that the test opened
 	found []string
+	// counts the requests that failed because the network of the machine changed
+	cancelledByNetwork atomic.Int64
 }
 
 func hostOf(address string) string {
@@ -45,6 +48,10 @@ func (p *problems) observe(event any) {
 	case *log.EventEntryAdded:
 		if strings.Contains(e.Entry.Text, "Content Security Policy") {
 			p.found = append(p.found, "policy violation: "+e.Entry.Text)
+		}
+	case *network.EventLoadingFailed:
+		if e.ErrorText == "net::ERR_NETWORK_CHANGED" {
+			p.cancelledByNetwork.Add(1)
 		}
 	case *network.EventRequestWillBeSent:
 		if strings.HasPrefix(e.Request.URL, "http") && !p.hosts[hostOf(e.Request.URL)] {
