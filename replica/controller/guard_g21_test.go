@@ -29,3 +29,17 @@ func TestG21LateEntriesKeepTheMembers(t *testing.T) {
 		})
 	}
 }
+
+// TestRepeatedEntryDeletesNothing: a late message repeats an entry that is stored and not applied,
+// so guard G21 lets it pass. The acknowledged entry after it must stay.
+func TestRepeatedEntryDeletesNothing(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s, term, last := newShardWithLoneFollower(t)
+		repeated := &raft.Log{Index: last + 1, Term: term, Type: raft.LogNoop}
+		s.mustAppend(term, last, repeated, &raft.Log{Index: last + 2, Term: term, Type: raft.LogNoop})
+		s.mustAppend(term, last, repeated)
+		if end := s.nodes[2].stores.Log.Stored(); end != last+2 {
+			t.Errorf("the log ends at %d, want %d", end, last+2)
+		}
+	})
+}
