@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/wire"
 )
@@ -44,11 +45,9 @@ func (r *Router) readUntil(ctx context.Context, shard uint32, spread, localFaile
 // reached, if any was.
 func (r *Router) askInOrder(ctx context.Context, shard uint32, order []target, try attempt) (reached bool, last error) {
 	for _, to := range order {
+		began := time.Now()
 		err := try(ctx, to)
-		r.unresponsive.note(to.node, err)
-		if to.local != nil && err != nil && wire.AsError(err).Code == wire.CodeReadTimeout {
-			r.unresponsive.add(to.node) // its disk may be full: the next shard would wait, too
-		}
+		r.unresponsive.noteRead(to.node, err, began)
 		if err == nil || !canRetryRead(err) {
 			return true, err
 		}

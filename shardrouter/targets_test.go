@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
@@ -28,6 +30,34 @@ func TestLocalReplicaThatLagsIsAskedLast(t *testing.T) {
 	}
 	if want := []string{"self", "other", "other"}; !slices.Equal(asked, want) {
 		t.Errorf("asked %v, want %v", asked, want)
+	}
+}
+
+// Found by the simulator, seed 9520: each read went to a replica with a full disk, and its client
+// gave up before another replica was asked.
+func TestReplicaThatKeptAReadWaitingIsAskedLast(t *testing.T) {
+	for name, c := range map[string]struct {
+		took time.Duration
+		err  error
+		next string
+	}{
+		"it lags":                    {time.Second, wire.Errorf(wire.CodeReadTimeout, "it lags"), "second"},
+		"the client gave up":         {time.Second, &transportError{sent: true, err: context.Canceled}, "second"},
+		"the client gave up at once": {time.Millisecond, &transportError{sent: true, err: context.Canceled}, "first"},
+		"it answered slowly":         {time.Second, nil, "first"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var r Router
+			r.unresponsive.init()
+			replicas := []target{{node: "first"}, {node: "second"}}
+			_, _ = r.askInOrder(t.Context(), 0, replicas[:1], func(context.Context, target) error {
+				time.Sleep(c.took)
+				return c.err
+			})
+			if next := r.ordered(replicas, "", false)[0].node; next != c.next {
+				t.Errorf("%s: the next read goes to %s, want %s", name, next, c.next)
+			}
+		})
 	}
 }
 

@@ -5,11 +5,17 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // unresponsiveFor is how long a node that did not answer is asked after all others. One that is
 // paused, or cut off with open connections, would delay every read by ReadAttempt.
 const unresponsiveFor = 5 * time.Second
+
+// slowRead is how long a node must have been silent when a client gives up, to count as
+// unresponsive. A healthy replica answers much sooner.
+const slowRead = 100 * time.Millisecond
 
 // unresponsiveNodes are those that could not be reached or did not answer lately. They are still
 // asked, but last.
@@ -37,6 +43,17 @@ func (u *unresponsiveNodes) note(node string, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.mu.until, node)
+}
+
+// noteRead is note for a read. A node also counts as unresponsive if the read waited there in vain:
+// its disk may be full, so the next read would wait, too. A client whose time limit is below
+// ReadAttempt would then never get to another replica.
+func (u *unresponsiveNodes) noteRead(node string, err error, began time.Time) {
+	if err != nil && (wire.AsError(err).Code == wire.CodeReadTimeout || errors.Is(err, context.Canceled) && time.Since(began) >= slowRead) {
+		u.add(node)
+		return
+	}
+	u.note(node, err)
 }
 
 func (u *unresponsiveNodes) add(node string) {
