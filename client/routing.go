@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -152,5 +153,21 @@ func (c *Client) failed(e *Error) {
 func (c *Client) avoid(endpoint *url.URL) {
 	if i := c.preferred.Load(); c.endpoints[i] == endpoint {
 		c.preferred.CompareAndSwap(i, (i+1)%uint32(len(c.endpoints)))
+	}
+	if table := c.routes.table.Load(); table != nil && c.config.DirectRouting {
+		for shard, members := range table.Shards {
+			c.avoidMember(shard, members, endpoint.Host)
+		}
+	}
+}
+
+// avoidMember takes the next member for the leader of a shard, if calls would begin at address. The
+// next write learns who really leads.
+func (c *Client) avoidMember(shard uint32, members []wire.Member, address string) {
+	leader, _ := c.routes.leaders.Load(shard)
+	members = slices.DeleteFunc(slices.Clone(members), func(m wire.Member) bool { return c.at(m.APIAddress) == nil })
+	first := max(0, slices.IndexFunc(members, func(m wire.Member) bool { return m.ID == leader }))
+	if len(members) > 0 && members[first].APIAddress == address {
+		c.routes.leaders.Store(shard, members[(first+1)%len(members)].ID)
 	}
 }

@@ -51,6 +51,29 @@ func TestDirectRoutingAsksTheShard(t *testing.T) {
 	}
 }
 
+// TestDirectRoutingLeavesASilentMember: the first member never answers, and the deadline of each
+// call ends before another attempt.
+func TestDirectRoutingLeavesASilentMember(t *testing.T) {
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	healthy := httptest.NewServer(done(200))
+	defer silent.Close()
+	defer healthy.Close()
+	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256), Shards: map[uint32][]wire.Member{
+		0: {{ID: "n0", APIAddress: silent.Listener.Addr().String()}, {ID: "n1", APIAddress: healthy.Listener.Addr().String()}},
+	}}
+	c, _ := serve(t, func(c *Config) { c.DirectRouting = true })
+	c.routes.table.Store(&table)
+	var err error
+	for range 20 { // on a slow machine, calls at the healthy member can fail too
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		_, err = c.Put(ctx, "a", nil)
+		if cancel(); err == nil {
+			return
+		}
+	}
+	t.Error("no call got to the other member:", err)
+}
+
 // retryAfterClose writes under a key: a kept connection to the closed server may take the first
 // attempt with it.
 func retryAfterClose(t *testing.T, c *Client) error {

@@ -103,6 +103,9 @@ func (r *Router) followSource(ctx context.Context, source target) (answered bool
 		if !isNewer && source.local != nil && !source.local.Controller().IsMember() {
 			return answered // it may have been removed while it was cut off
 		}
+		if !isNewer && source.local != nil && len(source.local.Controller().NotReady()) > 0 {
+			return answered // with a full disk it applies no entries
+		}
 		if source.node == "" {
 			// the table says where the replicas of shard 0 are, which are better sources than a
 			// seed

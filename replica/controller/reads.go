@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -160,6 +161,10 @@ func (c *Controller) waitSession(ctx context.Context, end time.Time, mark uint64
 func (c *Controller) waitIndex(ctx context.Context, end time.Time, index uint64) (*store.View, *Error) {
 	if v := c.View(); v.Index() >= index {
 		return v, nil
+	}
+	if state := c.disk.State(); state != raftstore.DiskOK && c.stores.Log.Stored() < index {
+		// The client could give up before the router asks another replica.
+		return nil, newError(wire.CodeReadTimeout, "node "+c.cfg.Node+" lacks entries, and its disk is "+state.String()+": try again")
 	}
 	ctx, cancel := until(ctx, end)
 	defer cancel()
