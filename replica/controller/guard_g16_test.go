@@ -24,7 +24,7 @@ func TestG16CandidateVotesAfterASnapshot(t *testing.T) {
 		s.start(0)
 		eventually(t, "a candidate", func() bool { r := s.nodes[0].raft(); return r != nil && r.State() == raft.Candidate })
 		response, err := s.installSnapshot(1, 0, view.Term(), view, snapshotBytes(t, view))
-		if err != nil || !response.Success {
+		if err == nil || err.Error() != errCandidate.Error() {
 			t.Fatalf("the snapshot was answered with %+v, %v", response, err)
 		}
 		if c := s.nodes[0]; c.Leader() != "" || c.IsMember() { // seed 7154: it was never deleted after its removal

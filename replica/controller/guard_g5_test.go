@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -18,10 +19,12 @@ func (s *testShard) installSnapshot(from, to int, term uint64, view *store.View,
 	return s.installSnapshotFrom(from, to, term, view, bytes.NewReader(content), len(content))
 }
 
-// installSnapshotFrom is installSnapshot for content of size bytes that may arrive slowly.
-func (s *testShard) installSnapshotFrom(from, to int, term uint64, view *store.View, content io.Reader, size int) (raft.InstallSnapshotResponse, error) {
+// installSnapshotFrom is installSnapshot for content of size bytes that may arrive slowly. The
+// snapshot has the members that the receiver knows, and the added ones.
+func (s *testShard) installSnapshotFrom(from, to int, term uint64, view *store.View, content io.Reader, size int, added ...raft.Server) (raft.InstallSnapshotResponse, error) {
 	s.t.Helper()
 	configuration := s.nodes[to].raft().GetConfiguration().Configuration()
+	configuration.Servers = slices.Concat(configuration.Servers, added)
 	var response raft.InstallSnapshotResponse
 	err := s.fakePeer(from).InstallSnapshot(raft.ServerID(s.members[to].ID), raft.ServerAddress(s.members[to].ID), &raft.InstallSnapshotRequest{
 		RPCHeader: s.header(from), SnapshotVersion: raft.SnapshotVersionMax, Term: term, LastLogIndex: view.Index(), LastLogTerm: view.Term(),
@@ -30,9 +33,8 @@ func (s *testShard) installSnapshotFrom(from, to int, term uint64, view *store.V
 	return response, err
 }
 
-// mustInstall sends a snapshot to n2, in the name of n0. It has the data of n2, and puts of the
-// given term up to index.
-func (s *testShard) mustInstall(t *testing.T, term, index uint64) {
+// laterView has the data of n2, and puts of the given term up to index.
+func (s *testShard) laterView(t *testing.T, term, index uint64) *store.View {
 	leader := newTestFSM(t)
 	must(t, leader.Restore(io.NopCloser(bytes.NewReader(snapshotBytes(t, s.nodes[2].View())))))
 	for next := leader.machine.View().Index() + 1; next <= index; next++ {
@@ -40,7 +42,12 @@ func (s *testShard) mustInstall(t *testing.T, term, index uint64) {
 		entry.Term = term
 		leader.Apply(entry)
 	}
-	view := leader.machine.View()
+	return leader.machine.View()
+}
+
+// mustInstall sends a snapshot of laterView to n2, in the name of n0.
+func (s *testShard) mustInstall(t *testing.T, term, index uint64) {
+	view := s.laterView(t, term, index)
 	if response, err := s.installSnapshot(0, 2, term, view, snapshotBytes(t, view)); err != nil || !response.Success {
 		t.Errorf("the snapshot: %+v, %v", response, err)
 	}

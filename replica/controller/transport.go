@@ -34,6 +34,7 @@ var errNotLeader = errors.New("only the leader may tell a follower to start an e
 //   - G18: no uncommitted entries from before an installed snapshot go out (oldentries.go).
 //   - G19: a message commits no entries after its own (oldentries.go).
 //   - G21: entries that are applied here are not stored again (logstart.go).
+//   - G22: a candidate installs no snapshot (snapshotcheck.go).
 //
 // It also repeats failed replication messages as long as this node leads. Raft itself would wait up
 // to 10 s after repeated failures, also when the follower is well again.
@@ -77,7 +78,7 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 			t.skipApplied(rpc)
 			t.matchBeforeLog(rpc)
 			select {
-			case t.inbound <- t.g.c.withSnapshotCheck(rpc):
+			case t.inbound <- t.g.withSnapshotCheck(rpc):
 			case <-stop:
 				return
 			}
