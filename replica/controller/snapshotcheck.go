@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"errors"
 	"fmt"
 	"io"
 
@@ -10,14 +9,11 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-var errCandidate = errors.New("a candidate takes no snapshot: send it again after a heartbeat")
-
 // withSnapshotCheck makes reading the snapshot of a message fail if it could not be restored. Raft
 // stores a snapshot before it restores it, and the replica would never start again with it.
 //
-// Reading also fails at a candidate (guard G22), which would count the votes of the snapshot's
-// members against the majority of its old ones. Raft's main loop is the reader, so the role cannot
-// change between this check and the end of the installation.
+// Reading also fails at a candidate (guard G22). Raft's main loop is the reader, so the role
+// cannot change between this check and the end of the installation.
 func (g *group) withSnapshotCheck(rpc raft.RPC) raft.RPC {
 	if request, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
 		rpc.Reader = &checkedReader{from: rpc.Reader, check: func(r io.Reader) error {

@@ -34,7 +34,7 @@ var errNotLeader = errors.New("only the leader may tell a follower to start an e
 //   - G18: no uncommitted entries from before an installed snapshot go out (oldentries.go).
 //   - G19: a message commits no entries after its own (oldentries.go).
 //   - G21: entries that are applied here are not stored again (logstart.go).
-//   - G22: a candidate installs no snapshot (snapshotcheck.go).
+//   - G22: a candidate takes no entries and no snapshot (candidate.go).
 //
 // It also repeats failed replication messages as long as this node leads. Raft itself would wait up
 // to 10 s after repeated failures, also when the follower is well again.
@@ -67,7 +67,7 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 		case <-stop:
 			return
 		case rpc := <-inner:
-			if t.refuseNonsense(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) {
+			if t.refuseNonsense(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
@@ -88,9 +88,12 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 
 // awaitMainLoop waits until raft has finished the message before this one, or has stopped. Raft
 // takes one message at a time, and refuses one without a header silently. Only relay may call it.
-func (t *raftTransport) awaitMainLoop() {
+func (t *raftTransport) awaitMainLoop() { t.giveToMainLoop(nil) }
+
+// giveToMainLoop gives raft a message whose answer nobody reads, unless raft has stopped.
+func (t *raftTransport) giveToMainLoop(command any) {
 	select {
-	case t.inbound <- raft.RPC{RespChan: make(chan raft.RPCResponse, 1)}:
+	case t.inbound <- raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-t.g.stop:
 	}
 }
