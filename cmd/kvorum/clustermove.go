@@ -106,6 +106,9 @@ func drain(p *program, kv *client.Client, node string) error {
 	if err == nil && cancelled {
 		return fmt.Errorf("node %s keeps its replicas: somebody has cancelled the drain, or the node has lost its data", node)
 	}
+	if err != nil && draining {
+		return fmt.Errorf("%w. To keep the node, run: kvorum cluster drain --cancel %s", err, node)
+	}
 	return err
 }
 

@@ -71,6 +71,7 @@ func TestLockRunsCommand(t *testing.T) {
 
 // TestLockPassesSignals: the command decides how it ends, and the lock is free only then.
 func TestLockPassesSignals(t *testing.T) {
+	withoutNohup(t)
 	url := testcluster.Start(t)
 	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}})
 	for _, passed := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGUSR1} {
@@ -258,4 +259,12 @@ func TestLockIsNotHeldForZombies(t *testing.T) {
 	defer func() { _ = zombie.Wait() }()
 	s.in.Close()
 	s.wantEnd(t, nil)
+}
+
+func TestLockUnderNohupIgnoresHangups(t *testing.T) {
+	cmd := exec.Command("nohup", ownProgram(t), "lock", "a", "--endpoint="+testcluster.Start(t), "--", "sh", "-c", "kill -HUP $PPID $$; echo alive")
+	cmd.Env = append(os.Environ(), actAsProgram+"=1")
+	if out, err := cmd.Output(); err != nil || string(out) != "alive\n" {
+		t.Errorf("%q, %v", out, err)
+	}
 }

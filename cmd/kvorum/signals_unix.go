@@ -17,7 +17,10 @@ func hangupIgnored() bool { return signal.Ignored(syscall.SIGHUP) }
 // passedSignals returns the signals that 'kvorum lock' passes on to its command. A terminal sends
 // some to both.
 func passedSignals(terminal bool) []os.Signal {
-	signals := []os.Signal{syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
+	signals := []os.Signal{syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2}
+	if !hangupIgnored() { // the command ignores it only if this program still does
+		signals = append(signals, syscall.SIGHUP)
+	}
 	if !terminal {
 		signals = append(signals, syscall.SIGINT, syscall.SIGQUIT)
 	}
