@@ -87,6 +87,16 @@ func (v *View) Remembers(c *Command) bool {
 	return v.slot(v.Slot(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey)) != nil
 }
 
+// IsRepetition reports whether a write would not be executed, because its idempotency key and its
+// number were used before.
+func (v *View) IsRepetition(c *Command) bool {
+	if c.IdempotencyKey == "" {
+		return false
+	}
+	first := v.slot(v.Slot(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
+	return first != nil && (c.Number == 0 || c.Number <= first.number())
+}
+
 func (v *View) registrationWithoutEffect(c *Command) (Result, bool) {
 	r := Result{Code: OK, Epoch: v.epoch}
 	switch {

@@ -50,6 +50,17 @@ func addsRow(command *store.Command) bool {
 	return false
 }
 
+// keepsSize reports whether a write only renews an expiry, or gets the result of an earlier one. A
+// full quota must not end locks, nor report an applied write as not applied.
+func keepsSize(view *store.View, command *store.Command) bool {
+	if command.Kind == store.CommandSetExpiry {
+		if row, present := view.Get(command.Key); !present || row.Expires > 0 {
+			return true
+		}
+	}
+	return view.IsRepetition(command)
+}
+
 // reserve reserves memory for a write; release must follow. It refuses a put that does not fit.
 // It adds before it compares, so concurrent writes can not take the same space. Deletes
 // always pass, since they make room.
@@ -57,7 +68,7 @@ func (c *Controller) reserve(p *Proposal) *Error {
 	n := footprint(&p.command, p.size)
 	reserved := c.writes.reserved.Add(n)
 	if addsRow(&p.command) {
-		if held := c.memoryHeld() + c.cfg.MemoryElsewhere(); held+reserved > c.cfg.MemoryQuota {
+		if held := c.memoryHeld() + c.cfg.MemoryElsewhere(); held+reserved > c.cfg.MemoryQuota && !keepsSize(c.View(), &p.command) {
 			c.writes.reserved.Add(-n)
 			if held+n <= c.cfg.MemoryQuota {
 				c.metrics.refused.Inc()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -169,4 +170,36 @@ func testReservationsAreReleased(t *testing.T) {
 	}
 	s.logs[0].release()
 	eventually(t, "the write in flight to give its room back", func() bool { return c.writes.reserved.Load() == 0 })
+}
+
+// TestFullQuotaAllowsRenewalsAndRepetitions: otherwise all locks would be lost, and a write that
+// was applied would be reported as not applied.
+func TestFullQuotaAllowsRenewalsAndRepetitions(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var elsewhere atomic.Uint64
+		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.MemoryElsewhere = elsewhere.Load })
+		s.mustPut("plain", "v")
+		c := s.nodes[0]
+		lock, numbered := put("lock", "v"), put("numbered", "v")
+		lock.TTL, lock.IdempotencyKey = 60_000, "lock"
+		numbered.IdempotencyKey, numbered.Number = "numbered", 1
+		transaction := store.Command{Kind: store.CommandTransact, Key: []byte("t"), IdempotencyKey: "t", Transaction: &store.Transaction{Then: []store.Command{put("t", "v")}}}
+		for _, isFull := range []bool{false, true} {
+			for _, command := range []store.Command{lock, numbered, transaction} {
+				if applied, err := c.Propose(t.Context(), command); err != nil || applied.Result.Replayed != isFull {
+					t.Errorf("%s, with a full quota %t: %+v, %v", command.Key, isFull, applied.Result, err)
+				}
+			}
+			elsewhere.Store(c.cfg.MemoryQuota)
+		}
+		if _, err := c.Propose(t.Context(), store.Command{Kind: store.CommandSetExpiry, Key: lock.Key, TTL: 60_000}); err != nil {
+			t.Errorf("the renewal: %v", err)
+		}
+		numbered.Number++
+		for _, command := range []store.Command{numbered, {Kind: store.CommandSetExpiry, Key: []byte("plain"), TTL: 60_000}} {
+			if _, err := c.Propose(t.Context(), command); !errors.Is(err, newError(wire.CodeMemoryQuota, "")) {
+				t.Errorf("%s needs more memory, and got %v", command.Key, err)
+			}
+		}
+	})
 }
