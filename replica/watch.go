@@ -42,6 +42,7 @@ type KeyChange struct {
 	TTL              uint64     `json:"ttl_ms,omitempty"`            // of a put: how long the key lives
 	PreviousRevision uint64     `json:"previous_revision,omitempty"` // 0: the key was absent
 	PreviousValue    []byte     `json:"previous_value,omitempty"`
+	RestoredRows     *uint64    `json:"restored_rows,omitempty"` // see store.Change.RestoredRows
 }
 
 // WatchNews is what a watcher gets: a change, or one of the others.
@@ -69,6 +70,8 @@ type watches struct {
 		count   int
 		running bool
 		closed  bool
+		// bytes of the changes since all watches were told the position
+		sincePosition uint64
 	}
 	joined sync.WaitGroup
 }
@@ -241,18 +244,25 @@ func (w *watches) endAll(reason *wire.Error) {
 	w.mu.running, w.mu.closed = false, true
 }
 
-// endIf ends the watches for which f returns a reason.
-func (w *watches) endIf(f func(*watch) *wire.Error) {
+// each calls f for all watches. f may remove them.
+func (w *watches) each(f func(*watch)) {
 	for _, groups := range []map[string]map[*watch]struct{}{w.mu.byKey, w.mu.byStart} {
 		for _, group := range groups {
 			for o := range group {
-				if reason := f(o); reason != nil {
-					w.remove(o)
-					o.push(WatchNews{Err: reason})
-				}
+				f(o)
 			}
 		}
 	}
+}
+
+// endIf ends the watches for which f returns a reason.
+func (w *watches) endIf(f func(*watch) *wire.Error) {
+	w.each(func(o *watch) {
+		if reason := f(o); reason != nil {
+			w.remove(o)
+			o.push(WatchNews{Err: reason})
+		}
+	})
 }
 
 // passOn tells the watchers of all changes up to the present view.
@@ -270,10 +280,34 @@ func (w *watches) passOn() {
 	}
 	for _, c := range changes {
 		w.passOnChange(c)
+		w.mu.sincePosition += c.Bytes()
 	}
 	if now.Epoch() != before.Epoch() {
 		w.endIf(func(o *watch) *wire.Error { return w.ownsAll(now, o.query.Slots) })
 	}
+	w.refreshPositions()
+}
+
+// All watches get the position after a quarter of the changes that a replica keeps.
+const (
+	positionsPerHistory = 4
+	minBytesPerPosition = 64 << 10
+)
+
+// refreshPositions lets a quiet watch go on after a split or at another replica, however much was
+// written to other keys.
+func (w *watches) refreshPositions() {
+	if w.mu.sincePosition < max(w.controller.WatchHistoryBytes()/positionsPerHistory, minBytesPerPosition) {
+		return
+	}
+	w.mu.sincePosition = 0
+	shared := map[store.SlotSet]*store.Position{}
+	w.each(func(o *watch) {
+		if shared[o.query.Slots] == nil {
+			shared[o.query.Slots] = w.mu.seen.Position(o.query.Slots)
+		}
+		o.push(WatchNews{Position: shared[o.query.Slots]})
+	})
 }
 
 func (w *watches) passOnChange(c *store.Change) {
@@ -325,6 +359,9 @@ func (w *watches) change(c *store.Change, noPrevious bool) *KeyChange {
 	}
 	if before, present := c.Before(); present && !noPrevious {
 		change.PreviousValue, change.PreviousRevision = before.Value, uint64(before.Revision)
+	}
+	if rows, restoring := c.RestoredRows(); restoring {
+		change.RestoredRows = new(rows)
 	}
 	return change
 }

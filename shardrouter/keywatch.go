@@ -78,6 +78,9 @@ func (r *Router) serveWatch(w http.ResponseWriter, req *http.Request) {
 		k.failed = k.run(ctx)
 	}
 	if k.failed != nil {
+		if k.ready { // the id of the last heartbeat may be too old to go on after it
+			_ = k.out.ID(k.ids.format(&k.seen))
+		}
 		_ = k.out.Event(wire.EventEnd, "", k.failed.Problem())
 		_ = k.out.Flush() // an error: the client has disconnected
 	}
@@ -258,7 +261,7 @@ func (k *keyWatch) tell(news *replica.WatchNews) error {
 	}
 	c := news.Change
 	k.wrote = time.Now()
-	k.seen.Note(c.Slot, store.Revision(c.Revision))
+	k.note(c)
 	event := wire.KeyEvent{Entry: wire.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, TTL: c.TTL}, HasValue: c.Kind == wire.EventPut}
 	if k.previous && c.PreviousRevision > 0 {
 		event.Previous = &wire.Entry{Value: c.PreviousValue, Revision: c.PreviousRevision}
@@ -268,4 +271,12 @@ func (k *keyWatch) tell(news *replica.WatchNews) error {
 		id = k.ids.format(&k.seen)
 	}
 	return k.out.Event(c.Kind, id, event)
+}
+
+// note moves the client's position behind a change.
+func (k *keyWatch) note(c *replica.KeyChange) {
+	k.seen.Note(c.Slot, store.Revision(c.Revision))
+	if c.RestoredRows != nil {
+		k.seen.SetRestored(c.Slot, *c.RestoredRows)
+	}
 }

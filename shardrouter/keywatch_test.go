@@ -260,9 +260,7 @@ func TestWatchDuringRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	second.want("put 4a=x@102")
-	if _, err, _ := all(seen.ID).next(); !errors.Is(err, client.ErrWatchGap) {
-		t.Errorf("got %v", err)
-	}
+	all(seen.ID).want("put 3a=x@7", "put 4a=x@102", "ready")
 	all("").want("put 1a=x@7", "put 2a=x@7", "put 3a=x@7", "put 4a=x@102", "ready")
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica"
-	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -94,15 +93,9 @@ func TestGapIsReportedAlthoughReplicasHang(t *testing.T) {
 func TestBusyWatchGoesOnAfterManyOtherChanges(t *testing.T) {
 	for _, at := range []string{"a node", "a router"} {
 		memnet.Run(t, at, func(t *testing.T) {
-			tuning := controller.DefaultTuning()
-			tuning.WatchHistoryBytes = 1 << 20
-			c := ownClusterOn(t, atFakeHost{&fakeNetwork}, 1, 1, tuning)
+			c := clusterWithShortHistory(t, 1)
 			base := map[string]string{"a node": c.base(c.leader(t, 0)), "a router": c.front()}[at]
-			kv, err := client.New(client.Config{Endpoints: []string{base}, Dial: fakeNetwork.Dial})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer kv.Close()
+			kv := connectInMemory(t, base)
 			w := watch(t, kv, client.WatchOptions{Prefix: "watched"})
 			last := w.want("ready")
 			for range 20 {

@@ -160,7 +160,7 @@ func (m *Machine) put(slot Slot, key, value []byte, expires uint64) Code {
 		m.state.subtract(s, old)
 	}
 	m.state.add(s, now)
-	m.changes.record(Change{Kind: Stored, Slot: slot, Revision: s.revision, row: now, before: old})
+	m.recordChange(Change{Kind: Stored, Slot: slot, Revision: s.revision, row: now, before: old})
 	return code
 }
 
@@ -174,7 +174,7 @@ func (m *Machine) remove(slot Slot, key []byte, why ChangeKind) {
 	}
 	old := s.rows.delete(key)
 	m.state.subtract(s, old)
-	m.changes.record(Change{Kind: why, Slot: slot, Revision: s.revision, row: old, before: old})
+	m.recordChange(Change{Kind: why, Slot: slot, Revision: s.revision, row: old, before: old})
 }
 
 // holds reports whether the condition holds for the current row, nil for an absent key.

@@ -25,7 +25,17 @@ type Change struct {
 	before row // nil: it was absent
 	// row, if it was removed, and before have no value: see changeLog.record
 	lacksOldValue bool
+	// see RestoredRows
+	restoring bool
+	slotRows  uint32
 }
+
+// RestoredRows returns Position.Restored of the slot after this change. It reports false if no
+// restore may store rows in the slot then.
+func (c *Change) RestoredRows() (uint64, bool) { return uint64(c.slotRows), c.restoring }
+
+// isRestoredRow relies on countWrite: any other write of a row ends the restore.
+func (c *Change) isRestoredRow() bool { return c.restoring && c.Kind == Stored }
 
 // Key returns the key. It is read only.
 func (c *Change) Key() []byte { return c.row.key() }
@@ -57,7 +67,8 @@ func (c *Change) dropOldValue() {
 	}
 }
 
-func (c *Change) bytes() uint64 {
+// Bytes is what the change counts against the limit of Machine.KeepChanges.
+func (c *Change) Bytes() uint64 {
 	if c.Kind != Stored { // both are the same row
 		return changeOverhead + uint64(len(c.row))
 	}
@@ -103,6 +114,14 @@ type changeBlock struct {
 // it before the first entry is applied.
 func (m *Machine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
 
+// recordChange keeps a change that was just made.
+func (m *Machine) recordChange(c Change) {
+	if s := &m.state.slots[c.Slot]; s.restoring > 0 {
+		c.restoring, c.slotRows = true, uint32(s.rows.Len())
+	}
+	m.changes.record(c)
+}
+
 // record adds a change. One entry can remove or replace a thousand large values. When half of the
 // room for recent changes is used, old values are left out: otherwise changes would be dropped, and
 // watches of other keys would end, too.
@@ -116,9 +135,9 @@ func (l *changeLog) record(c Change) {
 	b := l.newest
 	b.changes[b.count] = c
 	b.count++
-	b.bytes += c.bytes()
+	b.bytes += c.Bytes()
 	b.view = l.views
-	l.kept += c.bytes()
+	l.kept += c.Bytes()
 	for len(l.blocks) > 1 && l.mustDrop(l.blocks[0]) {
 		l.blocks[1].older.Store(nil)
 		l.kept -= l.blocks[0].bytes
@@ -179,7 +198,8 @@ type Position struct {
 	Restored map[Slot]uint64 `json:"restored,omitempty"`
 }
 
-// Note takes a change into account that was seen after this position.
+// Note takes a change into account that was seen after this position. It counts only the
+// restored rows that were seen: call SetRestored afterwards, if Change.RestoredRows is known.
 func (p *Position) Note(slot Slot, revision Revision) {
 	if revision > p.Revisions[slot] {
 		p.Revisions[slot] = revision
@@ -189,7 +209,8 @@ func (p *Position) Note(slot Slot, revision Revision) {
 	}
 }
 
-func (p *Position) setRestored(slot Slot, rows uint64) {
+// SetRestored sets Restored of a slot.
+func (p *Position) SetRestored(slot Slot, rows uint64) {
 	if p.Restored == nil {
 		p.Restored = map[Slot]uint64{}
 	}
@@ -204,7 +225,7 @@ func (p *Position) Learn(from *Position, slots SlotSet) {
 			p.Revisions[s] = from.Revisions[s]
 			delete(p.Restored, s)
 			if rows, restoring := from.Restored[s]; restoring {
-				p.setRestored(s, rows)
+				p.SetRestored(s, rows)
 			}
 		}
 	}
@@ -218,7 +239,7 @@ func (v *View) Position(slots SlotSet) *Position {
 			p.Slots.Add(s)
 			p.Revisions[s] = slot.revision
 			if slot.restoring > 0 {
-				p.setRestored(s, uint64(slot.rows.Len()))
+				p.SetRestored(s, uint64(slot.rows.Len()))
 			}
 		}
 	}
@@ -229,44 +250,79 @@ func (v *View) Position(slots SlotSet) *Position {
 // if the machine does not keep all of them, does not own one of the slots, or has not seen the
 // position.
 func (v *View) ChangesSince(p *Position, slots SlotSet) ([]*Change, bool) {
-	var bySlot [SlotCount]uint64
-	missing := uint64(0)
+	bySlot := map[Slot]*distance{}
 	for s := range slots.All() {
-		n, known := v.slot(s).changesSince(p, s)
+		d, known := v.slot(s).distanceFrom(p, s)
 		if !known {
 			return nil, false
 		}
-		bySlot[s] = n
-		missing += n
-	}
-	if missing == 0 {
-		return nil, true
+		if !d.isZero() {
+			bySlot[s] = new(d)
+		}
 	}
 	var found []*Change
 	for _, c := range v.changes.backwards {
-		if bySlot[c.Slot] > 0 {
-			bySlot[c.Slot]--
-			if found = append(found, c); uint64(len(found)) == missing {
-				slices.Reverse(found)
-				return found, true
-			}
+		if len(bySlot) == 0 {
+			break
+		}
+		d := bySlot[c.Slot]
+		if d == nil {
+			continue
+		}
+		if !d.undo(c, p.Revisions[c.Slot]) {
+			return nil, false
+		}
+		if found = append(found, c); d.isZero() {
+			delete(bySlot, c.Slot)
 		}
 	}
-	return nil, false
+	if len(bySlot) > 0 {
+		return nil, false
+	}
+	slices.Reverse(found)
+	return found, true
 }
 
-// changesSince returns how many changes there were in a slot after a position. It reports false if
-// they can't be counted: restored rows do not raise the revision, so the rows are counted instead,
-// and the first ordinary write after a restore skips a revision.
-func (s *slotContent) changesSince(p *Position, slot Slot) (n uint64, known bool) {
+// distance is how far a slot is ahead of a position. Restored rows do not raise the revision, so
+// during a restore only revision and number of rows together identify a position.
+type distance struct {
+	writes       uint64 // changes that have raised the revision
+	rows         int64  // more than at the position; counts only if wasRestoring
+	wasRestoring bool
+}
+
+func (d *distance) isZero() bool { return d.writes == 0 && (!d.wasRestoring || d.rows == 0) }
+
+// distanceFrom reports false if the slot cannot have been at the position.
+func (s *slotContent) distanceFrom(p *Position, slot Slot) (d distance, known bool) {
 	rows, wasRestoring := p.Restored[slot]
-	switch {
-	case !s.ownership.Owned || s.revision < p.Revisions[slot] || wasRestoring != (s.restoring > 0):
-		return 0, false
-	case !wasRestoring:
-		return uint64(s.revision - p.Revisions[slot]), true
+	revision := p.Revisions[slot]
+	if !s.ownership.Owned || s.revision < revision || s.restoring > 0 && !wasRestoring {
+		return d, false
 	}
-	return uint64(s.rows.Len()) - rows, s.revision == p.Revisions[slot] && uint64(s.rows.Len()) >= rows
+	d = distance{uint64(s.revision - revision), int64(s.rows.Len()) - int64(rows), wasRestoring}
+	if wasRestoring && s.restoring == 0 {
+		if d.writes < 2 {
+			return d, false
+		}
+		d.writes-- // countWrite has left out a revision
+	}
+	return d, true
+}
+
+// undo goes back by one change. It reports false if the change cannot have come after the position,
+// which has this revision.
+func (d *distance) undo(c *Change, revision Revision) bool {
+	if c.Kind != Stored {
+		d.rows++
+	} else if c.before == nil {
+		d.rows--
+	}
+	if c.isRestoredRow() {
+		return d.wasRestoring
+	}
+	d.writes--
+	return c.Revision > revision
 }
 
 // ChangesAfter returns all changes between an older view of the same machine and this one. It

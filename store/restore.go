@@ -68,7 +68,7 @@ func (m *Machine) restore(c *Command, r *Result) {
 		place := s.rows.locate(c.Key)
 		*place = newRow(c.Key, c.Value, c.Revision, c.Revision, m.clock, m.state.expiryOf(c.TTL))
 		m.state.add(s, *place)
-		m.changes.record(Change{Kind: Stored, Slot: r.Slot, Revision: c.Revision, row: *place})
+		m.recordChange(Change{Kind: Stored, Slot: r.Slot, Revision: c.Revision, row: *place})
 	}
 }
 

@@ -277,6 +277,9 @@ func (c *Controller) Fatal() <-chan error { return c.fatal }
 // Closed is closed when Close begins.
 func (c *Controller) Closed() <-chan struct{} { return c.closed }
 
+// WatchHistoryBytes is how many bytes of changes the views keep.
+func (c *Controller) WatchHistoryBytes() uint64 { return c.cfg.Tuning.WatchHistoryBytes }
+
 // fail stores the first fatal error. The node answers no more requests from then on, and its owner
 // ends it.
 func (c *Controller) fail(err error) {
