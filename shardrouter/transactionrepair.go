@@ -11,8 +11,11 @@ import (
 
 const (
 	// transactionAge is the age at which a shard's leader takes over a lock or decision.
-	transactionAge      = time.Second
-	transactionInterval = 500 * time.Millisecond
+	transactionAge = time.Second
+	// inheritedLockAge is that age for a lock from before the leader's term. The time of the
+	// election is missing in it, and the failed node may be that of the transaction.
+	inheritedLockAge    = 100 * time.Millisecond
+	transactionInterval = 250 * time.Millisecond
 	// repairTimeout bounds one attempt to end a transaction. The next one may find another leader.
 	repairTimeout = 2 * time.Second
 	// maxRepairs is how many transactions of a repairGroup are ended at once.
@@ -99,7 +102,11 @@ func oldLocks(c *controller.Controller) map[store.TransactionID]*lockedTransacti
 		return found
 	}
 	for _, l := range view.Locks() {
-		if c.Age(l.Since) < transactionAge {
+		limit := transactionAge
+		if l.Since <= view.ElapsedBeforeTerm() {
+			limit = inheritedLockAge
+		}
+		if c.Age(l.Since) < limit {
 			continue
 		}
 		if found[l.ID] == nil {

@@ -22,5 +22,8 @@ func (p *position) advance(term uint64, now Reading) {
 	}
 }
 
+// ElapsedBeforeTerm is the part of Elapsed that earlier leaders have counted, in ms.
+func (v *View) ElapsedBeforeTerm() uint64 { return v.time - min(v.time, v.stopwatch.Elapsed) }
+
 // maxTime limits times, so that sums never overflow, whatever an entry contains.
 const maxTime = 1 << 60
