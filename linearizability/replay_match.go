@@ -101,7 +101,12 @@ func (x *matcher) onlyCommit(g *writeGroup, write int, identifies func(*Operatio
 		}
 		commit, ok = c, true
 	}
-	shared := ok && slices.ContainsFunc(g.writes, func(other int) bool { return other != write && matches(other, commit) })
+	// A refusal may have been answered by a read, at the entry of an equal write without a receipt.
+	mayBeRead := x.history[write].Outcome == NotApplied
+	shared := ok && slices.ContainsFunc(g.writes, func(other int) bool {
+		o := &x.history[other]
+		return other != write && (matches(other, commit) || mayBeRead && !x.committed(other) && !o.hasReceipt() && x.fits(o, commit))
+	})
 	return commit, ok && !shared
 }
 

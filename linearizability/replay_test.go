@@ -162,3 +162,29 @@ func TestReceiptOfAWriteBeforeASplit(t *testing.T) {
 		}
 	}
 }
+
+// A write that is refused without a log entry gets the index of its read. That entry may hold an
+// equal write of a batch, which has no receipt. Found by seed 10800.
+func TestReceiptOfARefusalDoesNotIdentifyItsCommit(t *testing.T) {
+	refused := Output{Result: PreconditionFailed, Revision: 1}
+	commits := []Commit{
+		{Index: 1, Kind: Put, Key: "k", Input: Input{Value: "a"}, Output: Output{Result: OK, Revision: 1}},
+		{Index: 2, Kind: Delete, Key: "k", Input: Input{Revision: 7}, Output: refused},
+		{Index: 2, Position: 1, Kind: Delete, Key: "k", Input: Input{Revision: 8}, Output: refused},
+	}
+	write := func(c Commit, outcome Outcome, call int64, receipt *Receipt) Operation {
+		return Operation{Kind: c.Kind, Key: c.Key, Input: c.Input, Output: c.Output, Outcome: outcome, Call: call, Return: call + 1, Receipt: receipt}
+	}
+	history := []Operation{
+		write(commits[0], Applied, 1, nil),
+		write(commits[2], NotApplied, 3, nil),
+		write(commits[1], NotApplied, 5, &Receipt{Index: 2}),
+	}
+	if got := Check(t.Context(), history, Options{Commits: commits}).Verdict; got != Violation {
+		t.Errorf("no write was early enough for the commit: %s", got)
+	}
+	history = append(history, write(commits[1], NotApplied, 3, nil))
+	if got := Check(t.Context(), history, Options{Commits: commits}).Verdict; got != Linearizable {
+		t.Errorf("with the write of the batch: %s", got)
+	}
+}
