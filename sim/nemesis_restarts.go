@@ -115,12 +115,18 @@ func (x *nemesis) isDisturbed(n *Node) bool {
 	return now < n.disturbedUntil || n.pauseCount > 0 || now < n.diskHangsUntil
 }
 
+// refusesDisk reports whether a node with a damaged or foreign disk has ended as it should. It may
+// find the damage just when it is asked to stop.
+func (n *Node) refusesDisk(code int) bool {
+	return code == 1 && n.lastOutput != "" && (n.swapped || n.damage != "" && n.damage != damageWiped)
+}
+
 // stopped is called when a process that got SIGTERM has ended.
 func (x *nemesis) stopped(n *Node, code int) {
 	if n.broken {
 		return
 	}
-	if code != 0 && !n.excused && !x.isDisturbed(n) {
+	if code != 0 && !n.excused && !x.isDisturbed(n) && !n.refusesDisk(code) {
 		x.simulation.fail("graceful stop", fmt.Sprintf("%s was asked to stop and exited with code %d: %s", n.Name, code, n.lastOutput))
 	}
 	if code == 0 {
@@ -142,7 +148,7 @@ func (x *nemesis) exitedUnexpectedly(n *Node, code int, err error) {
 		n.broken = true
 	case refuses && n.swapped:
 		x.simulation.reach("foreign disk refused")
-	case refuses && n.damage != "" && n.damage != damageWiped:
+	case n.refusesDisk(code):
 		n.broken = true
 		x.simulation.reach("damage refused")
 		x.simulation.logEvent("%s refuses its damaged disk: %s", n.Name, n.lastOutput)
