@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -25,6 +26,7 @@ type growingCluster struct {
 	// see Config; default: at once
 	createAfter  time.Duration
 	replaceAfter time.Duration
+	tune         func(*controller.Tuning) // may be nil
 	network      Network
 	security     Security
 	log          *slog.Logger
@@ -95,7 +97,11 @@ func (c *growingCluster) token() string {
 
 func (c *growingCluster) startOn(name string, l devListeners) {
 	c.t.Helper()
-	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(), CreateAfter: c.createAfter, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
+	tuning := devTuning()
+	if c.tune != nil {
+		c.tune(&tuning)
+	}
+	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: tuning, CreateAfter: c.createAfter, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -54,9 +54,8 @@ func Prepare(cfg Config) error {
 	if err != nil || folder.Identity().Formed {
 		return err
 	}
-	t := cfg.Tuning.WithMemory(1 << 30)
 	stores, err := raftstore.Open(folder, raftstore.Options{
-		Disk: cfg.Disk, CacheBytes: t.LogCacheBytes, SizeStep: 1, SnapshotRetain: t.SnapshotRetain, Logger: hclog.NewNullLogger(),
+		Disk: cfg.Disk, SizeStep: 1, SnapshotRetain: cfg.Tuning.SnapshotRetain, Logger: hclog.NewNullLogger(),
 	})
 	if err != nil {
 		return err
@@ -77,7 +76,7 @@ func (c *Controller) openStorage() (err error) {
 	}
 	c.unobserve = c.disk.Observe(c.diskFailed)
 	c.stores, err = raftstore.Open(c.folder, raftstore.Options{
-		Disk: c.disk, Closed: c.closed, CacheBytes: t.LogCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
+		Disk: c.disk, Closed: c.closed, CacheBytes: c.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
 		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.Part), Logger: newRaftLogger(c.log).Named("snapshot"),
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())

@@ -25,7 +25,7 @@ type Tuning struct {
 	SnapshotRetain    int           `name:"snapshot-retain" default:"2" group:"raft" help:"Snapshots to keep."`
 	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" group:"raft" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`
 	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" group:"raft" help:"Limit of trailing-logs in bytes. Half the size of the data is a limit, too."`
-	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" group:"raft" help:"Memory for the newest log entries on their way to followers. 0: up to 32 MiB, depending on the available memory."`
+	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" group:"raft" help:"Memory for the newest log entries on their way to followers. The replicas of a node share it. 0: up to 32 MiB, depending on the available memory."`
 
 	BatchOperations int           `name:"batch-operations" default:"512" group:"batch" help:"Operations in one log entry."`
 	BatchBytes      int           `name:"batch-bytes" default:"262144" group:"batch" help:"Bytes of operations in one log entry (a larger single operation goes alone)."`
@@ -37,7 +37,7 @@ type Tuning struct {
 	ReadRoundsInFlight int           `name:"read-rounds-in-flight" default:"1" group:"reads" help:"ReadIndex rounds under way at once; later readers share the next. More shorten the wait where the network is slow, and cost messages."`
 	ConfirmTimeout     time.Duration `name:"confirm-timeout" default:"1s" group:"reads" help:"How long a ReadIndex round waits for a majority of voters."`
 
-	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" group:"reads" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection."`
+	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" group:"reads" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection. More than three replicas on a node share three times this."`
 
 	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" group:"disk" help:"Time limit for a log write. After half of it a leader hands over; after all of it the node sends nothing until the write ends."`
 	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" group:"disk" help:"How often a full disk is tried again."`

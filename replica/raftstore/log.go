@@ -51,7 +51,11 @@ type Log struct {
 	end atomic.Uint64
 }
 
-func newLog(b raft.LogStore, disk *Disk, cacheBytes uint64) (*Log, error) {
+// newLog returns the log in b. If cacheBytes is nil, it caches no entries.
+func newLog(b raft.LogStore, disk *Disk, cacheBytes func() uint64) (*Log, error) {
+	if cacheBytes == nil {
+		cacheBytes = func() uint64 { return 0 }
+	}
 	last, err := b.LastIndex()
 	if err != nil {
 		return nil, err

@@ -13,9 +13,11 @@ import (
 	"pgregory.net/rapid"
 )
 
+func fixedBytes(n uint64) func() uint64 { return func() uint64 { return n } }
+
 func newTestLog(t *testing.T, inner raft.LogStore, cacheBytes uint64) *Log {
 	t.Helper()
-	s, err := newLog(inner, newTestDisk(t.TempDir()), cacheBytes)
+	s, err := newLog(inner, newTestDisk(t.TempDir()), fixedBytes(cacheBytes))
 	must(t, err)
 	return s
 }
@@ -25,7 +27,7 @@ func newTestLog(t *testing.T, inner raft.LogStore, cacheBytes uint64) *Log {
 func TestLogCacheHoldsNewestEntries(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := uint64(rapid.IntRange(0, 2000).Draw(t, "limit"))
-		c := newLogCache(limit)
+		c := newLogCache(fixedBytes(limit))
 		model := map[uint64]*raft.Log{}
 		last := uint64(0)
 		for range rapid.IntRange(1, 30).Draw(t, "steps") {
@@ -205,7 +207,7 @@ func TestLogCacheKeepsNoMoreThanItCounts(t *testing.T) {
 		entry   raft.Log
 		results [1 << 10]byte
 	}
-	c, f := newLogCache(1<<20), &future{entry: raft.Log{Index: 1, Data: make([]byte, 10, 1000)}}
+	c, f := newLogCache(fixedBytes(1<<20)), &future{entry: raft.Log{Index: 1, Data: make([]byte, 10, 1000)}}
 	c.add([]*raft.Log{&f.entry})
 	results := weak.Make(&f.results)
 	runtime.GC()

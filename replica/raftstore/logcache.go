@@ -13,7 +13,7 @@ const EntryOverhead = 128
 // logCache keeps the newest stored entries, without gaps, within a limit in bytes. raft.LogCache
 // has a limit in entries, which may have a hundred bytes or a megabyte.
 type logCache struct {
-	limit uint64
+	limit func() uint64 // is asked at each write
 
 	mu struct {
 		sync.RWMutex
@@ -23,7 +23,7 @@ type logCache struct {
 	bytes atomic.Uint64 // of the entries; changed under mu
 }
 
-func newLogCache(limit uint64) *logCache { return &logCache{limit: limit} }
+func newLogCache(limit func() uint64) *logCache { return &logCache{limit: limit} }
 
 // add adds entries that are durable. Entries that do not follow the cached ones replace them.
 func (c *logCache) add(logs []*raft.Log) {
@@ -38,7 +38,7 @@ func (c *logCache) add(logs []*raft.Log) {
 		c.mu.entries = append(c.mu.entries, &own)
 		c.bytes.Add(cost(l))
 	}
-	for c.bytes.Load() > c.limit && c.mu.head < len(c.mu.entries) {
+	for limit := c.limit(); c.bytes.Load() > limit && c.mu.head < len(c.mu.entries); {
 		c.bytes.Add(-cost(c.mu.entries[c.mu.head]))
 		c.mu.entries[c.mu.head] = nil
 		c.mu.head++

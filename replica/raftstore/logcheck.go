@@ -43,7 +43,7 @@ func checkLog(folder *Folder, wal *walLog, first *FirstState, size *LogSize) (ch
 		entries = wal
 		defer wal.closeIdle()
 	}
-	log, err := newLog(entries, nil, 0)
+	log, err := newLog(entries, nil, nil)
 	if err == nil {
 		checked.gapEnd, err = folder.checkEntries(log, snapshot, size)
 	}

@@ -36,8 +36,9 @@ type Store struct {
 type Options struct {
 	Disk *Disk // sees every write
 	// Closed is closed when the replica closes: writes that failed are not tried again.
-	Closed         <-chan struct{}
-	CacheBytes     uint64 // memory for the newest log entries
+	Closed <-chan struct{}
+	// CacheBytes returns the memory for the newest log entries, which may change; nil: none.
+	CacheBytes     func() uint64
 	SizeStep       uint64 // bytes: how exact Log.Size is
 	SnapshotRetain int    // how many snapshots are kept, at least 1
 	// First, unless nil, is what the log continues while there is no snapshot.

@@ -74,7 +74,7 @@ func (f *testFolder) open() (*Store, error) {
 }
 
 func (f *testFolder) openStore(folder *Folder) (*Store, error) {
-	return Open(folder, Options{Disk: newTestDisk(f.path), CacheBytes: 1 << 20, SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
+	return Open(folder, Options{Disk: newTestDisk(f.path), CacheBytes: fixedBytes(1 << 20), SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
 }
 
 // mustOpen opens the folder, and closes it when the test ends, if the test has not.
