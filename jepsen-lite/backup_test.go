@@ -81,18 +81,24 @@ func runKvorum(ctx context.Context, args ...string) error {
 }
 
 // restoredItems restores a backup into a new cluster and returns all items.
-func restoredItems(ctx context.Context, t *testing.T, file string, shards int) (items []lin.Item) {
+func restoredItems(ctx context.Context, t *testing.T, file string, shards int) []lin.Item {
 	t.Helper()
 	c := startCluster(t, shards, 1)
 	check(t, runKvorum(ctx, "restore", file, "--endpoint="+c.Endpoints()[0]))
-	kv, err := client.New(client.Config{Endpoints: c.Endpoints()})
+	items := listItems(ctx, t, c.Endpoints(), "")
+	check(t, c.Close())
+	check(t, os.Remove(file))
+	return items
+}
+
+func listItems(ctx context.Context, t *testing.T, endpoints []string, prefix string) (items []lin.Item) {
+	t.Helper()
+	kv, err := client.New(client.Config{Endpoints: endpoints})
 	check(t, err)
 	defer kv.Close()
-	for item, err := range kv.List(ctx, client.ListOptions{}) {
+	for item, err := range kv.List(ctx, client.ListOptions{Prefix: prefix}) {
 		check(t, err)
 		items = append(items, lin.Item{Key: item.Key, Value: string(item.Value), Revision: item.Revision})
 	}
-	check(t, c.Close())
-	check(t, os.Remove(file))
 	return items
 }

@@ -19,8 +19,8 @@ import (
 )
 
 // growsWithoutReload adds three nodes with the profile grow. Replicas must move to each of them,
-// and HAProxy must send reads of keys there, without a new worker. Meanwhile a shard splits, and
-// the history of other clients must be linearizable.
+// and HAProxy must send reads of keys there, without a new worker. Meanwhile a shard splits and
+// a backup is taken. The history of other clients and of the backup must be linearizable.
 func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
@@ -30,12 +30,14 @@ func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 		_, err := d.kv.Put(ctx, keyOf(shard, "grow"), []byte("there"))
 		check(t, err)
 	}
-	checkHistory := d.startHistory(ctx, t)
+	recorder := trial.NewRecorder()
+	checkHistory := d.startHistory(ctx, t, recorder)
 	start := time.Now()
 	_, err = d.Grow(ctx, "up", "-d")
 	check(t, err)
 	_, err = d.kv.SplitShard(ctx, 1)
 	check(t, err)
+	backup := d.takeBackup(ctx, t, recorder)
 	check(t, cluster.WaitFor(ctx, "HAProxy to read from all nodes", func(ctx context.Context) error {
 		for i := range uint32(60) {
 			if read, err := d.kv.Get(ctx, keyOf(i%3, "grow")); err != nil || string(read.Value) != "there" {
@@ -59,19 +61,19 @@ func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 		}
 		return cluster.Whole(status, 4, 3)
 	}))
-	checkHistory()
+	checkHistory(d.restored(ctx, t, backup, historyPrefix))
 	d.waitHAProxyInStep(ctx, t, 0)
 }
 
+const historyPrefix = "#" // no word and no key of another step has it
+
 // startHistory starts clients that go through HAProxy. The function that it returns stops them,
-// reads all their keys, and checks the history.
-func (d *deployment) startHistory(ctx context.Context, t *testing.T) (checkHistory func()) {
-	// Listings ask for the first two bytes, which no word and no key of another step has.
+// reads all their keys, and checks the history together with one more operation.
+func (d *deployment) startHistory(ctx context.Context, t *testing.T, recorder *trial.Recorder) (checkHistory func(lin.Operation)) {
 	config := workload.Config{Clients: 6, Endpoints: []string{d.URL()}, EndpointsOnly: true, PrefixBytes: 2, Unexpected: func(err error) { t.Error(err) }}
 	for last := 'a'; last <= 'x'; last++ {
-		config.Keys = append(config.Keys, fmt.Sprintf("#%d:%c", last%4, last))
+		config.Keys = append(config.Keys, fmt.Sprintf("%s%d:%c", historyPrefix, last%4, last))
 	}
-	recorder := trial.NewRecorder()
 	working, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- workload.Run(working, config, recorder) }()
@@ -80,7 +82,8 @@ func (d *deployment) startHistory(ctx context.Context, t *testing.T) (checkHisto
 		return <-ended
 	})
 	t.Cleanup(func() { _ = stop() }) // the test may have failed before the check
-	return func() {
+	return func(more lin.Operation) {
+		more.Client = 100 // the numbers of the others are lower
 		check(t, stop())
 		check(t, workload.ReadAll(ctx, workload.Config{First: config.Clients, Endpoints: config.Endpoints, Keys: config.Keys}, recorder))
 		operations := recorder.History().Operations
@@ -88,10 +91,9 @@ func (d *deployment) startHistory(ctx context.Context, t *testing.T) (checkHisto
 		if !slices.ContainsFunc(operations, inNewShard) {
 			t.Error("no operation was answered by the new shard")
 		}
-		for _, key := range lin.Check(ctx, operations, lin.Options{Timeout: time.Minute}).Keys {
-			if key.Verdict != lin.Linearizable {
-				t.Errorf("the history of %q: %s", key.Key, key.Verdict)
-			}
+		if report := lin.Check(ctx, append(operations, more), lin.Options{Timeout: time.Minute}); report.Verdict != lin.Linearizable {
+			check(t, report.WriteSummary(t.Output()))
+			t.Errorf("verdict %s", report.Verdict)
 		}
 		t.Logf("%d operations checked", len(operations))
 	}

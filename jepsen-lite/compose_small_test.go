@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,24 +29,8 @@ const (
 // smallContainerIsNotKilled checks that a node with default settings in a container of 256 MiB
 // refuses writes for which it has no memory. Otherwise the kernel would kill it.
 func smallContainerIsNotKilled(ctx context.Context, t *testing.T, d *deployment) {
-	name := d.Project + "-small"
-	_, err := d.Docker(ctx, "run", "-d", "--name", name, "--memory", smallMemory, "--memory-swap", smallMemory, "-p", "127.0.0.1::8080", kvorumImage,
-		"serve", "--insecure", "--listen=0.0.0.0:8080", "--data=/data")
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if t.Failed() {
-			logs, _ := d.Docker(ctx, "logs", "--tail=40", name)
-			t.Log(logs)
-		}
-		if _, err := d.Docker(ctx, "rm", "-f", "-v", name); err != nil {
-			t.Error(err)
-		}
-	})
-	check(t, err)
-	address, err := d.Docker(ctx, "port", name, "8080/tcp")
-	check(t, err)
-	url := "http://" + strings.TrimSpace(address) + "/v1/kv/"
+	name, endpoint := d.startSingleNode(ctx, t, "small", "--memory", smallMemory, "--memory-swap", smallMemory)
+	url := endpoint + "/v1/kv/"
 	serves := func(ctx context.Context) error {
 		status, err := putOnce(ctx, url+"small", []byte("v"))
 		if err == nil && status != http.StatusOK && status != http.StatusCreated {
@@ -88,6 +73,29 @@ func smallContainerIsNotKilled(ctx context.Context, t *testing.T, d *deployment)
 	if err != nil || string(read) != "v" {
 		t.Errorf("afterwards a read gives %q, %v", read, err)
 	}
+}
+
+// startSingleNode starts a container with a cluster of one node, until the test ends. flags are
+// those of docker run. It does not wait for the node.
+func (d *deployment) startSingleNode(ctx context.Context, t *testing.T, suffix string, flags ...string) (name, endpoint string) {
+	name = d.Project + "-" + suffix
+	_, err := d.Docker(ctx, slices.Concat([]string{"run", "-d", "--name", name, "-p", "127.0.0.1::8080"}, flags,
+		[]string{kvorumImage, "serve", "--insecure", "--listen=0.0.0.0:8080", "--data=/data"})...)
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		if t.Failed() {
+			logs, _ := d.Docker(ctx, "logs", "--tail=40", name)
+			t.Log(logs)
+		}
+		if _, err := d.Docker(ctx, "rm", "-f", "-v", name); err != nil {
+			t.Error(err)
+		}
+	})
+	check(t, err)
+	address, err := d.Docker(ctx, "port", name, "8080/tcp")
+	check(t, err)
+	return name, "http://" + strings.TrimSpace(address)
 }
 
 // putOnce stores a value without retries, and accepts any reply.
