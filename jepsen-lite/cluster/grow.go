@@ -104,3 +104,14 @@ func wholeShard(s wire.ShardStatus, replicas int) error {
 	}
 	return nil
 }
+
+// SnapshotsRestored returns how many snapshots the node's replica of a shard has loaded since it
+// was opened.
+func (n *Node) SnapshotsRestored(ctx context.Context, shard uint32) (int, error) {
+	reply, err := n.Do(ctx, http.MethodGet, "/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	count, err := metricIn(string(reply.Body), fmt.Sprintf(`kvorum_snapshot_restores_total{node=%q,shard="%d"}`, n.Name, shard))
+	return int(count), err
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/wire"
@@ -11,24 +12,35 @@ import (
 
 // copies watches which replicas are made while replicas move between nodes.
 type copies struct {
-	asked    *cluster.Node
-	known    map[string]bool // by Raft id and shard
-	bytes    int64           // of all replicas that were made, when they were first seen
-	replicas int             // that were made
+	cluster *cluster.Cluster
+	// counted is how many copies each replica has received, by shard and Raft id. One that was made
+	// has at least one: a small shard is copied by its log, without a snapshot.
+	counted  map[string]int
+	bytes    int64 // of all copies, when they were counted
+	replicas int   // that were made
+	repeated int   // further snapshots that replicas have loaded
 	now      wire.ClusterStatus
 }
 
 // newCopies returns copies that know the replicas that exist.
-func newCopies(ctx context.Context, asked *cluster.Node) (*copies, error) {
-	s := &copies{asked: asked, known: map[string]bool{}}
+func newCopies(ctx context.Context, c *cluster.Cluster) (*copies, error) {
+	s := &copies{cluster: c, counted: map[string]int{}}
 	err := s.look(ctx)
-	s.bytes, s.replicas = 0, 0
+	for id := range s.counted {
+		s.counted[id] = 0 // it was no copy
+	}
+	if err == nil {
+		err = s.countSnapshots(ctx)
+	}
+	s.bytes, s.replicas, s.repeated = 0, 0, 0
 	return s, err
 }
 
+func replicaKey(r *wire.NodeStatus) string { return fmt.Sprintf("%d %s", r.Shard, r.ReplicaID) }
+
 // look asks for the replicas that exist now.
 func (s *copies) look(ctx context.Context) (err error) {
-	if s.now, err = s.asked.ClusterStatus(ctx); err != nil {
+	if s.now, err = s.cluster.Nodes[0].ClusterStatus(ctx); err != nil {
 		return err
 	}
 	for _, shard := range s.now.Shards {
@@ -36,9 +48,31 @@ func (s *copies) look(ctx context.Context) (err error) {
 			if r.Status == nil {
 				continue
 			}
-			id := fmt.Sprintf("%d %s", shard.Shard, r.Status.ReplicaID)
-			if !s.known[id] {
-				s.known[id], s.replicas, s.bytes = true, s.replicas+1, s.bytes+sizeOf(shard)
+			id := replicaKey(r.Status)
+			if _, known := s.counted[id]; !known {
+				s.counted[id], s.replicas, s.bytes = 1, s.replicas+1, s.bytes+sizeOf(shard)
+			}
+		}
+	}
+	return nil
+}
+
+// countSnapshots counts the snapshots that the replicas of the last look have loaded, beyond the
+// copies that are counted already.
+func (s *copies) countSnapshots(ctx context.Context) error {
+	for _, shard := range s.now.Shards {
+		for _, r := range shard.Replicas {
+			at := slices.IndexFunc(s.cluster.Nodes, func(n *cluster.Node) bool { return n.Name == r.ID })
+			if r.Status == nil || at < 0 {
+				return fmt.Errorf("the replica of shard %d on %s does not answer", shard.Shard, r.ID)
+			}
+			loaded, err := s.cluster.Nodes[at].SnapshotsRestored(ctx, shard.Shard)
+			if err != nil {
+				return err
+			}
+			if id := replicaKey(r.Status); loaded > s.counted[id] {
+				more := loaded - s.counted[id]
+				s.counted[id], s.repeated, s.bytes = loaded, s.repeated+more, s.bytes+int64(more)*sizeOf(shard)
 			}
 		}
 	}
@@ -63,7 +97,7 @@ func (s *copies) untilSettled(ctx context.Context, nodes int) error {
 		if err := s.look(ctx); err != nil {
 			return err
 		}
-		plan, err := s.asked.Plan(ctx)
+		plan, err := s.cluster.Nodes[0].Plan(ctx)
 		if err != nil {
 			return err
 		}
@@ -75,7 +109,10 @@ func (s *copies) untilSettled(ctx context.Context, nodes int) error {
 		if used := s.nodesInUse(); used != nodes {
 			err = errors.Join(err, fmt.Errorf("%d nodes have replicas", used))
 		}
-		return errors.Join(err, cluster.Whole(s.now, len(s.now.Shards), 3))
+		if err := errors.Join(err, cluster.Whole(s.now, len(s.now.Shards), 3)); err != nil {
+			return err
+		}
+		return s.countSnapshots(ctx)
 	})
 }
 

@@ -32,7 +32,7 @@ func addAndDrainNodes(ctx context.Context, r *run) error {
 // changeNodes adds three nodes, then drains and removes them. copied is how much was copied to
 // nodes, in percent of the least that leads to an even placement.
 func (r *run) changeNodes(ctx context.Context, c *cluster.Cluster) (copied Figure, err error) {
-	seen, err := newCopies(ctx, c.Nodes[0])
+	seen, err := newCopies(ctx, c)
 	if err != nil {
 		return copied, err
 	}
@@ -67,7 +67,7 @@ func (r *run) changeNodes(ctx context.Context, c *cluster.Cluster) (copied Figur
 	}
 	r.Say("3 nodes again after %.1f s", time.Since(start).Seconds())
 	return Figure{Name: "bytes copied, of the least possible", Value: 100 * float64(seen.bytes) / float64(least), Unit: "%", Bar: 110,
-		Note: fmt.Sprintf("%d replicas, %.3g MiB", seen.replicas, float64(seen.bytes)/(1<<20))}, nil
+		Note: fmt.Sprintf("%d replicas, %d further snapshots, %.0f MiB", seen.replicas, seen.repeated, float64(seen.bytes)/(1<<20))}, nil
 }
 
 // replaceDisk kills a node, deletes its data, and starts it again.
