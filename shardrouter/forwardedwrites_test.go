@@ -95,6 +95,7 @@ func testWriteIsSentAloneOnlyIfItsStreamDidNotApplyIt(t *testing.T) {
 		return answerStream(func(*http.Request, replica.ForwardedWrite) []byte { return frame })
 	}
 	alone := (&replica.ForwardedResult{SendAlone: true}).AppendFrame(nil)
+	closed := (&replica.ForwardedResult{Err: wire.Errorf(wire.CodeDraining, "")}).AppendFrame(nil)
 	cut := answerStream(func(*http.Request, replica.ForwardedWrite) []byte { panic(http.ErrAbortHandler) })
 	for name, c := range map[string]struct {
 		stream    http.HandlerFunc
@@ -103,6 +104,7 @@ func testWriteIsSentAloneOnlyIfItsStreamDidNotApplyIt(t *testing.T) {
 		outcome   wire.Outcome
 	}{
 		"older release":       {refuse(wire.CodeNoSuchPath, ""), false, 1, wire.Applied},
+		"closed replica":      {answer(closed), false, 1, wire.Applied},
 		"asked for":           {answer(alone), false, 1, wire.Applied},
 		"asked for, and lost": {answer(alone), true, 1, wire.Unknown},
 		"malformed result":    {answer([]byte{0, 1, 9}), false, 0, wire.Unknown},

@@ -122,7 +122,9 @@ func (k *keyRequest) answer(reply *httpapi.Reply) {
 func (k *keyRequest) forwardInStream(ctx context.Context, to target, write replica.ForwardedWrite) error {
 	result, err := k.router.streams.forward(ctx, to, write)
 	isOlderRelease := errors.Is(err, &wire.Error{Code: wire.CodeNoSuchPath})
-	if isOlderRelease || err == nil && result.SendAlone {
+	// The stream may be to a replica that was removed, and its node may lead with a new one.
+	isClosed := errors.Is(err, &wire.Error{Code: wire.CodeDraining})
+	if isOlderRelease || isClosed || err == nil && result.SendAlone {
 		return k.forward(ctx, to)
 	}
 	k.router.metrics.countForward(err)

@@ -142,8 +142,12 @@ func (r *run) underLoad(ctx context.Context, shards int, probes bool, change fun
 // addWaits adds how long the slowest operation took during a change, and how many got no answer.
 func (r *run) addWaits(u changeUnderLoad) {
 	before, _ := slowest(u.operations, u.before)
-	during, _ := slowest(u.operations, u.during)
-	r.add(Figure{Name: "slowest operation", Value: seconds(during), Unit: "s", Bar: 1, Note: fmt.Sprintf("before the change %.3g s", seconds(before))})
+	during, which := slowest(u.operations, u.during)
+	wait := Figure{Name: "slowest operation", Value: seconds(during), Unit: "s", Bar: 1, Note: fmt.Sprintf("before the change %.3g s", seconds(before))}
+	if !wait.Reached() {
+		wait.Note = fmt.Sprintf("%s of %q at %.1f s; %s", which.Kind, which.Key, time.Duration(which.Call).Seconds(), wait.Note)
+	}
+	r.add(wait)
 	unanswered := Figure{Name: "operations that failed", Correctness: r.restarts}
 	for _, o := range failed(u.operations) {
 		unanswered.Value++

@@ -3,7 +3,6 @@ package controller
 import (
 	"bufio"
 	"context"
-	"net"
 	"sync"
 	"time"
 
@@ -31,12 +30,12 @@ func (c *Controller) serveControl() {
 		sessions.Add(1)
 		go func() {
 			defer sessions.Done()
-			c.serveControlConn(conn)
+			c.serveControlConn(conn.(*peer.Conn))
 		}()
 	}
 }
 
-func (c *Controller) serveControlConn(conn net.Conn) {
+func (c *Controller) serveControlConn(conn *peer.Conn) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
@@ -74,7 +73,7 @@ func (c *Controller) serveControlConn(conn net.Conn) {
 			waiting.Add(1)
 			go func() {
 				defer waiting.Done()
-				reply(c.answerReadIndex(ctx, f))
+				reply(c.answerReadIndex(ctx, f, raft.ServerID(conn.Peer.Node)))
 				<-tokens
 			}()
 		default:
@@ -110,13 +109,13 @@ func (c *Controller) answerStatus(f controlFrame) controlFrame {
 
 // answerReadIndex returns the index that the reads of a follower must wait for. It takes at most
 // ConfirmTimeout: the follower waits no longer, and closes a connection without any reply for twice
-// that time.
-func (c *Controller) answerReadIndex(ctx context.Context, f controlFrame) controlFrame {
+// that time. A replica that was removed is refused: it would wait for entries that it never gets.
+func (c *Controller) answerReadIndex(ctx context.Context, f controlFrame, follower raft.ServerID) controlFrame {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
 	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
 	point, err := c.leaderReads.wait(ctx)
-	if err == nil {
+	if g := c.group.Load(); err == nil && g != nil && g.stillReplicates(point.term, follower) {
 		out.answer, out.term, out.index = controlYes, point.term, point.index
 	}
 	return out

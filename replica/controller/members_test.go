@@ -119,3 +119,26 @@ func testReadsGoOnAfterARefusedRemoval(t *testing.T) {
 		t.Errorf("committed %d, applied %d: %v", leader.raft().CommitIndex(), leader.View().Index(), err)
 	}
 }
+
+// TestRemovedReplicaRefusesReadsAtOnce: it gets no more entries, so a read that waited for them
+// would not go to another replica until its time is up.
+func TestRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
+	memnet.Test(t, testRemovedReplicaRefusesReadsAtOnce)
+}
+
+func testRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
+	s := newTestShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
+	s.electFirst(0)
+	s.mustPutAt(0, "a", "1")
+	s.allSee("a", "1")
+	leader, removed := s.nodes[0], s.nodes[1]
+	if err := leader.ChangeMember(t.Context(), RemoveMember, removed.ID(), leader.View().Configuration().Index); err != nil {
+		t.Fatal(err)
+	}
+	s.mustPutAt(0, "a", "2")
+	began := time.Now()
+	_, _, err := removed.Read(t.Context(), ReadOptions{Consistency: wire.Linearizable, Patience: 3 * time.Second})
+	if took := time.Since(began); !errors.Is(err, newError(wire.CodeNoLeader, "")) || took > 100*time.Millisecond {
+		t.Errorf("after %s: %v", took, err)
+	}
+}
