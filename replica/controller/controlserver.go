@@ -115,7 +115,11 @@ func (c *Controller) answerReadIndex(ctx context.Context, f controlFrame, follow
 	defer cancel()
 	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
 	point, err := c.leaderReads.wait(ctx)
-	if g := c.group.Load(); err == nil && g != nil && g.stillReplicates(point.term, follower) {
+	switch g := c.group.Load(); {
+	case err != nil || g == nil:
+	case !g.stillReplicates(point.term, follower):
+		out.answer = controlNoFollower
+	default:
 		out.answer, out.term, out.index = controlYes, point.term, point.index
 	}
 	return out

@@ -23,8 +23,12 @@ const (
 	controlReply controlKind = 0x80
 )
 
-// controlYes is the answer "yes". Any other number means "no".
-const controlYes = 1
+// Answers. Any other number than controlYes means "no".
+const (
+	controlYes = 1
+	// to controlReadIndex: the leader sends no entries to the replica that has asked
+	controlNoFollower = 2
+)
 
 // controlFrame is a control message. Numbers that its kind does not need are 0. Layout, big endian:
 //

@@ -132,13 +132,17 @@ func testRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
 	s.mustPutAt(0, "a", "1")
 	s.allSee("a", "1")
 	leader, removed := s.nodes[0], s.nodes[1]
+	eventually(t, "the follower to answer stale reads", removed.HasCaughtUp)
 	if err := leader.ChangeMember(t.Context(), RemoveMember, removed.ID(), leader.View().Configuration().Index); err != nil {
 		t.Fatal(err)
 	}
-	s.mustPutAt(0, "a", "2")
-	began := time.Now()
-	_, _, err := removed.Read(t.Context(), ReadOptions{Consistency: wire.Linearizable, Patience: 3 * time.Second})
-	if took := time.Since(began); !errors.Is(err, newError(wire.CodeNoLeader, "")) || took > 100*time.Millisecond {
-		t.Errorf("after %s: %v", took, err)
+	session := s.mustPutAt(0, "a", "2").Index
+	for _, options := range []ReadOptions{{Consistency: wire.Linearizable}, {Consistency: wire.Stale, MinIndex: session}} {
+		options.Patience = 3 * time.Second
+		began := time.Now()
+		_, _, err := removed.Read(t.Context(), options)
+		if took := time.Since(began); !errors.Is(err, newError(wire.CodeNotReady, "")) || took > 100*time.Millisecond {
+			t.Errorf("%s, after %s: %v", options.Consistency, took, err)
+		}
 	}
 }

@@ -159,6 +159,9 @@ func (c *Controller) followerRound(ctx context.Context) (readPoint, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
 	reply, ok := c.controlPeer(leader).call(ctx, controlFrame{kind: controlReadIndex})
+	if ok && reply.answer == controlNoFollower {
+		return readPoint{}, newError(wire.CodeNotReady, "node "+c.cfg.Node+" gets no entries of shard "+c.shardText+" any more: ask another node")
+	}
 	if !ok || reply.answer != controlYes {
 		return readPoint{}, newError(wire.CodeNoLeader, "the leader of shard "+c.shardText+" ("+leader+") did not confirm the read: try again")
 	}

@@ -145,8 +145,11 @@ func (c *Controller) waitSession(ctx context.Context, end time.Time, mark uint64
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { // ends with the round or ctx
-		if point, err := c.readPoint(ctx, time.Time{}); err == nil && mark > point.index {
+		switch point, err := c.readPoint(ctx, time.Time{}); {
+		case err == nil && mark > point.index:
 			cancel(c.sessionUnknown(mark, point.index))
+		case err != nil && err.Code == wire.CodeNotReady: // this replica gets no entries
+			cancel(err)
 		}
 	}()
 	v, err := c.waitIndex(ctx, time.Time{}, mark)
