@@ -136,7 +136,7 @@ func testTransferUnderLoadReplacesNothing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		if c.Leading() {
-			_ = c.TransferLeadership(ctx, "")
+			_ = c.raft().LeadershipTransfer().Error() // as if the writes could not be held
 		} else if leading := s.leader(); leading != leader {
 			_ = s.nodes[leading].TransferLeadership(ctx, c.Node())
 		}

@@ -101,3 +101,34 @@ func testUnreachableFollowerIsNotBackedOff(t *testing.T) {
 		t.Errorf("caught up %v after it was reachable again", took)
 	}
 }
+
+// TestTransferWaitsForWritesInFlight: while a replica moves, a shard has four voters. An entry that
+// the next leader has stored is not committed yet, so its outcome would be unknown.
+func TestTransferWaitsForWritesInFlight(t *testing.T) {
+	memnet.Test(t, testTransferWaitsForWritesInFlight)
+}
+
+func testTransferWaitsForWritesInFlight(t *testing.T) {
+	s := newLinkedShard(t, 4, func(_ int, cfg *Config) {
+		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Second, time.Second, time.Second
+	})
+	s.lead(0)
+	s.mustPut("a", "1")
+	s.logs[2].hold()
+	s.logs[3].hold()
+	inFlight := s.nodes[0].Start(put("a", "2"))
+	eventually(t, "the write to be in the log", func() bool { return s.logs[2].waiting.Load() > 0 && s.logs[3].waiting.Load() > 0 })
+	transferred := make(chan error, 1)
+	go func() { transferred <- s.nodes[0].TransferLeadership(t.Context(), "n1") }()
+	time.Sleep(50 * time.Millisecond) // virtual: a slow disk
+	later := s.nodes[0].Start(put("a", "3"))
+	s.logs[2].release()
+	s.logs[3].release()
+	if _, err := inFlight.Wait(t.Context()); err != nil {
+		t.Errorf("the write in flight: %v", err)
+	}
+	must(t, <-transferred)
+	if _, err := later.Wait(t.Context()); err == nil || wire.AsError(err).Code != wire.CodeMisdirected || wire.AsError(err).Leader != "n1" {
+		t.Errorf("a write during the transfer: %v; want a refusal that names n1", err)
+	}
+}
