@@ -110,8 +110,8 @@ type changeBlock struct {
 	isFirst    bool
 }
 
-// KeepChanges sets how many bytes of changes the machine keeps at most, see View.ChangesSince. A
-// lower limit takes effect with the next change. Call it from the goroutine that applies entries.
+// KeepChanges sets how many bytes of changes the machine keeps at most, see View.ChangesSince. Call
+// it before the first entry is applied.
 func (m *Machine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
 
 // recordChange keeps a change that was just made.

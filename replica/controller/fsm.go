@@ -34,7 +34,6 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	f.machine.KeepChanges(f.c.WatchHistoryBytes())
 	responses := make([]any, len(logs))
 	for i, l := range logs {
 		responses[i] = f.apply(l)

@@ -12,10 +12,9 @@ import (
 // MaxHold is how long writes are held at most.
 const MaxHold = time.Second
 
-// hold keeps writes in the proposer's queue for a moment, so that a backup or a transfer of
-// leadership finds no entry in flight.
+// hold keeps writes in the proposer's queue for a moment, so that a backup finds the shard at rest.
 type hold struct {
-	id    string // of the backup or transfer that holds the writes; "": they are not held
+	id    string // of the backup that holds the writes; "": they are not held
 	since time.Time
 	next  time.Time // no other hold begins before
 	timer *time.Timer
@@ -33,7 +32,7 @@ func (c *Controller) HoldWrites(ctx context.Context, id string) error {
 	defer cancel()
 	b := c.proposer
 	if !b.hold(id) {
-		return newError(wire.CodeOverloaded, "writes of shard "+c.shardText+" were held for a backup or a change of leader a moment ago: try again")
+		return newError(wire.CodeOverloaded, "writes of shard "+c.shardText+" were held for another backup a moment ago: try again")
 	}
 	for {
 		idle := b.mu.hold.idle.wait()
@@ -51,21 +50,6 @@ func (c *Controller) HoldWrites(ctx context.Context, id string) error {
 
 // ReleaseWrites lets the writes go on that HoldWrites keeps waiting under this id.
 func (c *Controller) ReleaseWrites(id string) { c.proposer.release(id) }
-
-// transferHoldID is the id of the hold during a transfer of leadership.
-const transferHoldID = "transfer of leadership"
-
-// holdForTransfer keeps new writes waiting until release is called. Raft would step down with
-// entries in flight, and their outcome would be unknown. If these take long, the transfer goes on
-// without a hold: it may be meant to replace a slow leader.
-func (c *Controller) holdForTransfer(ctx context.Context) (release func()) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.Tuning.ElectionTimeout/2)
-	defer cancel()
-	if c.HoldWrites(ctx, transferHoldID) != nil {
-		return func() {}
-	}
-	return func() { c.ReleaseWrites(transferHoldID) }
-}
 
 // hold begins a hold, unless another one is under way or ended a moment ago.
 func (b *proposer) hold(id string) bool {
