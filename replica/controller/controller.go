@@ -58,8 +58,8 @@ type Config struct {
 	// MemoryElsewhere is what the other replicas of the node use of the same quota; nil: there are
 	// none.
 	MemoryElsewhere func() uint64
-	// Replicas returns how many replicas the node has open. They share the memory of log cache and
-	// watch history. nil: this is the only one.
+	// Replicas returns how many replicas the node has open. They share the memory of the log cache.
+	// nil: this is the only one.
 	Replicas func() int
 	// Turns are shared by the replicas of the node; nil: this is the only one.
 	Turns      *Turns
@@ -238,6 +238,7 @@ func prepare(cfg Config, port *peer.Server) (*Controller, error) {
 		c.fsm.machine = store.NewMachineFromPart(cfg.Part)
 	}
 	c.fromPart, c.cfg.Part = cfg.Part != nil, nil // or its rows would stay in memory for ever
+	c.fsm.machine.KeepChanges(cfg.Tuning.WatchHistoryBytes)
 	c.leaderReads = &readRounds{limit: cfg.Tuning.ReadRoundsInFlight, round: c.leaderRound, ctx: c.ctx, note: c.metrics.observeRound}
 	c.followerReads = &readRounds{limit: cfg.Tuning.ReadRoundsInFlight, round: c.followerRound, ctx: c.ctx, note: func(int) {}}
 	c.proposer = newProposer(c)
@@ -282,6 +283,9 @@ func (c *Controller) Fatal() <-chan error { return c.fatal }
 
 // Closed is closed when Close begins.
 func (c *Controller) Closed() <-chan struct{} { return c.closed }
+
+// WatchHistoryBytes is how many bytes of changes the views keep.
+func (c *Controller) WatchHistoryBytes() uint64 { return c.cfg.Tuning.WatchHistoryBytes }
 
 // fail stores the first fatal error. The node answers no more requests from then on, and its owner
 // ends it.

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // controlPending is how many ReadIndex requests of one member may wait. A member sends one for many
@@ -116,8 +117,8 @@ func (c *Controller) answerReadIndex(ctx context.Context, f controlFrame, follow
 	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
 	point, err := c.leaderReads.wait(ctx)
 	switch g := c.group.Load(); {
-	case err != nil || g == nil:
-	case !g.stillReplicates(point.term, follower):
+	case err != nil && err.Code != wire.CodeMisdirected:
+	case err != nil || g == nil || !g.stillReplicates(point.term, follower):
 		out.answer = controlNoFollower
 	default:
 		out.answer, out.term, out.index = controlYes, point.term, point.index

@@ -26,7 +26,8 @@ const (
 // Answers. Any other number than controlYes means "no".
 const (
 	controlYes = 1
-	// to controlReadIndex: the leader sends no entries to the replica that has asked
+	// to controlReadIndex: the replier sends no entries to the replica that has asked. It does not
+	// lead, or that replica was removed.
 	controlNoFollower = 2
 )
 

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -34,18 +35,11 @@ func (c *Controller) HoldWrites(ctx context.Context, id string) error {
 	if !b.hold(id) {
 		return newError(wire.CodeOverloaded, "writes of shard "+c.shardText+" were held for another backup a moment ago: try again")
 	}
-	for {
-		idle := b.mu.hold.idle.wait()
-		if b.inFlight() == 0 {
-			return nil
-		}
-		select {
-		case <-idle:
-		case <-ctx.Done():
-			b.release(id)
-			return newError(wire.CodeOverloaded, "the writes of shard "+c.shardText+" that are under way take too long: try again")
-		}
+	if !b.awaitIdle(ctx) {
+		b.release(id)
+		return newError(wire.CodeOverloaded, "the writes of shard "+c.shardText+" that are under way take too long: try again")
 	}
+	return nil
 }
 
 // ReleaseWrites lets the writes go on that HoldWrites keeps waiting under this id.
@@ -75,4 +69,45 @@ func (b *proposer) release(id string) {
 	now := time.Now()
 	h.id, h.next = "", now.Add(now.Sub(h.since))
 	b.signal()
+}
+
+// pauseForTransfer keeps new writes waiting until resume is called, for two election timeouts at
+// most. Raft would step down with entries in flight, and their outcome would be unknown. It waits
+// for those only half an election timeout: the transfer may be meant to replace a slow leader.
+func (b *proposer) pauseForTransfer(ctx context.Context) (resume func()) {
+	addPauses := func(n int) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.mu.pauses += n
+		b.signal()
+	}
+	addPauses(1)
+	end := sync.OnceFunc(func() { addPauses(-1) })
+	timeout := b.c.cfg.Tuning.ElectionTimeout
+	limit := time.AfterFunc(2*timeout, end)
+	ctx, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
+	b.awaitIdle(ctx)
+	return func() {
+		limit.Stop()
+		end()
+	}
+}
+
+// isHeld reports whether writes that are not urgent must wait. The caller holds mu.
+func (b *proposer) isHeld() bool { return b.mu.hold.id != "" || b.mu.pauses > 0 }
+
+// awaitIdle waits until no entry is in flight. It reports false if ctx ends first.
+func (b *proposer) awaitIdle(ctx context.Context) bool {
+	for {
+		idle := b.mu.hold.idle.wait()
+		if b.inFlight() == 0 {
+			return true
+		}
+		select {
+		case <-idle:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }

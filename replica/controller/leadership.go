@@ -154,7 +154,7 @@ func (c *Controller) TransferLeadership(ctx context.Context, to string) error {
 		return newError(wire.CodeConflict, fmt.Sprintf("node %s is not up or not fit to lead: look at cluster status", to))
 	}
 	defer c.stayAwake()()
-	defer c.holdForTransfer(ctx)()
+	defer c.proposer.pauseForTransfer(ctx)()
 	start := time.Now()
 	err := c.await(r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id)), 3*c.cfg.Tuning.ElectionTimeout)
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {

@@ -102,33 +102,70 @@ func testUnreachableFollowerIsNotBackedOff(t *testing.T) {
 	}
 }
 
-// TestTransferWaitsForWritesInFlight: while a replica moves, a shard has four voters. An entry that
-// the next leader has stored is not committed yet, so its outcome would be unknown.
-func TestTransferWaitsForWritesInFlight(t *testing.T) {
-	memnet.Test(t, testTransferWaitsForWritesInFlight)
-}
-
-func testTransferWaitsForWritesInFlight(t *testing.T) {
+// shardOfFour has the voters of a shard whose replica moves, and the default timeouts. n0 leads.
+func shardOfFour(t *testing.T) *linkedShard {
 	s := newLinkedShard(t, 4, func(_ int, cfg *Config) {
 		cfg.Tuning.HeartbeatTimeout, cfg.Tuning.ElectionTimeout, cfg.Tuning.LeaderLeaseTimeout = time.Second, time.Second, time.Second
+		cfg.Tuning.DiskStallTimeout = time.Minute
 	})
 	s.lead(0)
 	s.mustPut("a", "1")
+	return s
+}
+
+// TestTransferWaitsForWritesInFlight: with four voters, an entry that the next leader has stored is
+// not committed yet. So its outcome would be unknown.
+func TestTransferWaitsForWritesInFlight(t *testing.T) {
+	for name, test := range map[string]struct {
+		diskTakes time.Duration
+		inFlight  wire.Outcome
+	}{
+		"disks of two followers are slow":   {50 * time.Millisecond, wire.Applied},
+		"too slow, so the transfer goes on": {800 * time.Millisecond, wire.Unknown},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) { testTransferWithSlowDisks(t, test.diskTakes, test.inFlight) })
+		})
+	}
+}
+
+func testTransferWithSlowDisks(t *testing.T, diskTakes time.Duration, want wire.Outcome) {
+	s := shardOfFour(t)
 	s.logs[2].hold()
 	s.logs[3].hold()
 	inFlight := s.nodes[0].Start(put("a", "2"))
 	eventually(t, "the write to be in the log", func() bool { return s.logs[2].waiting.Load() > 0 && s.logs[3].waiting.Load() > 0 })
 	transferred := make(chan error, 1)
 	go func() { transferred <- s.nodes[0].TransferLeadership(t.Context(), "n1") }()
-	time.Sleep(50 * time.Millisecond) // virtual: a slow disk
+	time.Sleep(10 * time.Millisecond) // virtual time
 	later := s.nodes[0].Start(put("a", "3"))
+	time.Sleep(diskTakes)
 	s.logs[2].release()
 	s.logs[3].release()
+	got := wire.Applied
 	if _, err := inFlight.Wait(t.Context()); err != nil {
-		t.Errorf("the write in flight: %v", err)
+		got = wire.AsError(err).Outcome()
+	}
+	if got != want {
+		t.Errorf("the write in flight is %s, want %s", got, want)
 	}
 	must(t, <-transferred)
 	if _, err := later.Wait(t.Context()); err == nil || wire.AsError(err).Code != wire.CodeMisdirected || wire.AsError(err).Leader != "n1" {
 		t.Errorf("a write during the transfer: %v; want a refusal that names n1", err)
 	}
+}
+
+// TestPauseForTransferEndsByItself: the caller may wait for a new leader that never comes.
+func TestPauseForTransferEndsByItself(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := shardOfFour(t)
+		defer s.nodes[0].proposer.pauseForTransfer(t.Context())()
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		_, err := s.nodes[0].Propose(ctx, put("a", "2"))
+		if took := time.Since(began); err != nil || took < 2*time.Second {
+			t.Errorf("after %s: %v", took, err)
+		}
+	})
 }

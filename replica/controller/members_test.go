@@ -127,22 +127,20 @@ func TestRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
 }
 
 func testRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
-	s := newTestShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-	s.electFirst(0)
-	s.mustPutAt(0, "a", "1")
-	s.allSee("a", "1")
-	leader, removed := s.nodes[0], s.nodes[1]
+	s := shardOfFour(t)
+	removed := s.nodes[3]
 	eventually(t, "the follower to answer stale reads", removed.HasCaughtUp)
-	if err := leader.ChangeMember(t.Context(), RemoveMember, removed.ID(), leader.View().Configuration().Index); err != nil {
-		t.Fatal(err)
-	}
-	session := s.mustPutAt(0, "a", "2").Index
-	for _, options := range []ReadOptions{{Consistency: wire.Linearizable}, {Consistency: wire.Stale, MinIndex: session}} {
-		options.Patience = 3 * time.Second
-		began := time.Now()
-		_, _, err := removed.Read(t.Context(), options)
-		if took := time.Since(began); !errors.Is(err, newError(wire.CodeNotReady, "")) || took > 100*time.Millisecond {
-			t.Errorf("%s, after %s: %v", options.Consistency, took, err)
+	must(t, s.nodes[0].ChangeMember(t.Context(), RemoveMember, removed.ID(), s.nodes[0].View().Configuration().Index))
+	for leader := range 2 { // the removed replica does not hear of the second one
+		must(t, s.nodes[0].TransferLeadership(t.Context(), s.nodes[leader].Node()))
+		session := s.mustPutAt(leader, "a", "2").Index
+		for _, options := range []ReadOptions{{Consistency: wire.Linearizable}, {Consistency: wire.Stale, MinIndex: session}} {
+			options.Patience = 3 * time.Second
+			began := time.Now()
+			_, _, err := removed.Read(t.Context(), options)
+			if took := time.Since(began); !errors.Is(err, newError(wire.CodeNotReady, "")) || took > 100*time.Millisecond {
+				t.Errorf("n%d leads, %s, after %s: %v", leader, options.Consistency, took, err)
+			}
 		}
 	}
 }

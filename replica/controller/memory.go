@@ -27,20 +27,6 @@ func (c *Controller) logCacheBytes() uint64 {
 	return c.cfg.Tuning.LogCacheBytes / uint64(max(c.cfg.Replicas(), 1))
 }
 
-// fullHistories is how many replicas of a node may each keep Tuning.WatchHistoryBytes: those of a
-// cluster with the default number of shards. More replicas share that memory. Otherwise each split
-// would take more of it, and make each garbage collection longer.
-const fullHistories = 3
-
-// WatchHistoryBytes is how many bytes of changes the views keep. It changes with the number of
-// replicas on the node.
-func (c *Controller) WatchHistoryBytes() uint64 {
-	if replicas := uint64(c.cfg.Replicas()); replicas > fullHistories {
-		return c.cfg.Tuning.WatchHistoryBytes / replicas * fullHistories
-	}
-	return c.cfg.Tuning.WatchHistoryBytes
-}
-
 // reservations are the bytes that writes need from their admission to their end.
 type reservations struct{ reserved atomic.Uint64 }
 

@@ -24,6 +24,7 @@ type proposer struct {
 		inFlight int // entries proposed and not yet ended
 		closed   bool
 		hold     hold
+		pauses   int // see pauseForTransfer
 		turn     turnState
 	}
 	wake chan struct{} // has a token when an entry may be due: run then calls take
@@ -50,7 +51,7 @@ func (b *proposer) mayPropose() bool {
 	if len(b.mu.urgent) > 0 {
 		return true
 	}
-	if len(b.mu.queue) == 0 || b.mu.hold.id != "" {
+	if len(b.mu.queue) == 0 || b.isHeld() {
 		return false
 	}
 	return b.isFull() || b.mu.inFlight < pipelineDepth && !b.mu.turn.waits
@@ -174,7 +175,7 @@ func (b *proposer) takeFromQueue() []*Proposal {
 		return queue[:rest]
 	}
 	b.mu.urgent = take(b.mu.urgent)
-	if b.mu.hold.id == "" {
+	if !b.isHeld() {
 		b.mu.queue = take(b.mu.queue)
 	}
 	if len(batch) > 0 {

@@ -160,7 +160,7 @@ func (c *Controller) followerRound(ctx context.Context) (readPoint, *Error) {
 	defer cancel()
 	reply, ok := c.controlPeer(leader).call(ctx, controlFrame{kind: controlReadIndex})
 	if ok && reply.answer == controlNoFollower {
-		return readPoint{}, newError(wire.CodeNotReady, "node "+c.cfg.Node+" gets no entries of shard "+c.shardText+" any more: ask another node")
+		return readPoint{}, newError(wire.CodeNotReady, "node "+c.cfg.Node+" gets no entries of shard "+c.shardText+" from its last leader: ask another node")
 	}
 	if !ok || reply.answer != controlYes {
 		return readPoint{}, newError(wire.CodeNoLeader, "the leader of shard "+c.shardText+" ("+leader+") did not confirm the read: try again")

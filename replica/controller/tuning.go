@@ -37,7 +37,7 @@ type Tuning struct {
 	ReadRoundsInFlight int           `name:"read-rounds-in-flight" default:"1" group:"reads" help:"ReadIndex rounds under way at once; later readers share the next. More shorten the wait where the network is slow, and cost messages."`
 	ConfirmTimeout     time.Duration `name:"confirm-timeout" default:"1s" group:"reads" help:"How long a ReadIndex round waits for a majority of voters."`
 
-	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" group:"reads" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection. More than three replicas on a node share three times this."`
+	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" group:"reads" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection."`
 
 	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" group:"disk" help:"Time limit for a log write. After half of it a leader hands over; after all of it the node sends nothing until the write ends."`
 	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" group:"disk" help:"How often a full disk is tried again."`
