@@ -71,31 +71,23 @@ func (b *proposer) release(id string) {
 	b.signal()
 }
 
-// pauseForTransfer keeps new writes waiting until resume is called, for two election timeouts at
-// most. Raft would step down with entries in flight, and their outcome would be unknown. It waits
-// for those only half an election timeout: the transfer may be meant to replace a slow leader.
+// pauseForTransfer keeps all new writes waiting until resume is called, urgent ones too. Raft would
+// step down with entries in flight, and their outcome would be unknown. It waits for those only
+// half an election timeout: the transfer may be meant to replace a slow leader.
 func (b *proposer) pauseForTransfer(ctx context.Context) (resume func()) {
-	addPauses := func(n int) {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.mu.pauses += n
-		b.signal()
-	}
-	addPauses(1)
-	end := sync.OnceFunc(func() { addPauses(-1) })
-	timeout := b.c.cfg.Tuning.ElectionTimeout
-	limit := time.AfterFunc(2*timeout, end)
-	ctx, cancel := context.WithTimeout(ctx, timeout/2)
+	b.addPauses(1)
+	ctx, cancel := context.WithTimeout(ctx, b.c.cfg.Tuning.ElectionTimeout/2)
 	defer cancel()
 	b.awaitIdle(ctx)
-	return func() {
-		limit.Stop()
-		end()
-	}
+	return sync.OnceFunc(func() { b.addPauses(-1) })
 }
 
-// isHeld reports whether writes that are not urgent must wait. The caller holds mu.
-func (b *proposer) isHeld() bool { return b.mu.hold.id != "" || b.mu.pauses > 0 }
+func (b *proposer) addPauses(n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mu.pauses += n
+	b.signal()
+}
 
 // awaitIdle waits until no entry is in flight. It reports false if ctx ends first.
 func (b *proposer) awaitIdle(ctx context.Context) bool {

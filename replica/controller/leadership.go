@@ -154,7 +154,8 @@ func (c *Controller) TransferLeadership(ctx context.Context, to string) error {
 		return newError(wire.CodeConflict, fmt.Sprintf("node %s is not up or not fit to lead: look at cluster status", to))
 	}
 	defer c.stayAwake()()
-	defer c.proposer.pauseForTransfer(ctx)()
+	resume := c.proposer.pauseForTransfer(ctx)
+	defer resume()
 	start := time.Now()
 	err := c.await(r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id)), 3*c.cfg.Tuning.ElectionTimeout)
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
@@ -163,6 +164,8 @@ func (c *Controller) TransferLeadership(ctx context.Context, to string) error {
 	if err != nil { // the other may have been told to take over
 		return newError(wire.CodeUnknownOutcome, fmt.Sprintf("leadership may or may not go to %s (%v): look at cluster status", to, err))
 	}
+	// This node has stepped down. In a moment it can name the next leader to the writes that wait.
+	defer time.AfterFunc(c.cfg.Tuning.ElectionTimeout/10, resume).Stop()
 	if _, err := c.waitFor(ctx, func() bool { return c.Leader() == to }); err != nil {
 		return newError(wire.CodeUnknownOutcome, fmt.Sprintf("node %s did not become leader in time, and still may: look at cluster status", to))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -150,22 +151,50 @@ func testTransferWithSlowDisks(t *testing.T, diskTakes time.Duration, want wire.
 		t.Errorf("the write in flight is %s, want %s", got, want)
 	}
 	must(t, <-transferred)
-	if _, err := later.Wait(t.Context()); err == nil || wire.AsError(err).Code != wire.CodeMisdirected || wire.AsError(err).Leader != "n1" {
-		t.Errorf("a write during the transfer: %v; want a refusal that names n1", err)
+	_, err := later.Wait(t.Context())
+	if !errors.Is(err, newError(wire.CodeMisdirected, "")) {
+		t.Fatalf("a write during the transfer: %v, want a refusal", err)
+	}
+	if named := wire.AsError(err).Leader; want == wire.Applied && named != "n1" { // else the election is slow, too
+		t.Errorf("the refusal names %q as the leader", named)
 	}
 }
 
-// TestPauseForTransferEndsByItself: the caller may wait for a new leader that never comes.
-func TestPauseForTransferEndsByItself(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := shardOfFour(t)
-		defer s.nodes[0].proposer.pauseForTransfer(t.Context())()
-		began := time.Now()
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
-		_, err := s.nodes[0].Propose(ctx, put("a", "2"))
-		if took := time.Since(began); err != nil || took < 2*time.Second {
-			t.Errorf("after %s: %v", took, err)
-		}
-	})
+// TestWritesDoNotWaitAtAFormerLeader: it may never hear from the leader that it has handed over to.
+func TestWritesDoNotWaitAtAFormerLeader(t *testing.T) {
+	memnet.Test(t, testWritesDoNotWaitAtAFormerLeader)
+}
+
+func testWritesDoNotWaitAtAFormerLeader(t *testing.T) {
+	s := shardOfFour(t)
+	s.links[1][0].cut()
+	s.logs[2].hold()
+	s.logs[3].hold()
+	s.nodes[0].Start(put("a", "2"))
+	eventually(t, "the write to be in the log", func() bool { return s.logs[2].waiting.Load() > 0 && s.logs[3].waiting.Load() > 0 })
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	transferred := make(chan error, 1)
+	go func() { transferred <- s.nodes[0].TransferLeadership(ctx, "n1") }()
+	time.Sleep(10 * time.Millisecond) // virtual time
+	began, waiting := time.Now(), s.nodes[0].Start(put("a", "3"))
+	s.logs[2].release()
+	s.logs[3].release()
+	if _, err := waiting.Wait(ctx); !errors.Is(err, newError(wire.CodeMisdirected, "")) || time.Since(began) > 300*time.Millisecond {
+		t.Errorf("after %s: %v", time.Since(began), err)
+	}
+	<-transferred
+}
+
+// TestTransferHoldsUrgentWrites: with many transactions, entries would always be in flight.
+func TestTransferHoldsUrgentWrites(t *testing.T) {
+	b := waitingWrites(new(Turns), 0)
+	resume := b.pauseForTransfer(t.Context())
+	b.enqueue(&Proposal{command: store.Command{Kind: store.CommandForget}, size: 100})
+	if len(b.take()) > 0 {
+		t.Error("an urgent write is proposed during a transfer")
+	}
+	if resume(); !woken(b) || len(b.take()) != 1 {
+		t.Error("it is not proposed afterwards")
+	}
 }

@@ -45,13 +45,13 @@ const pipelineDepth = 2
 
 // mayPropose reports whether the next entry is due. The caller holds mu.
 func (b *proposer) mayPropose() bool {
-	if b.mu.inFlight >= b.c.cfg.Tuning.BatchesInFlight {
+	if b.mu.inFlight >= b.c.cfg.Tuning.BatchesInFlight || b.mu.pauses > 0 {
 		return false
 	}
 	if len(b.mu.urgent) > 0 {
 		return true
 	}
-	if len(b.mu.queue) == 0 || b.isHeld() {
+	if len(b.mu.queue) == 0 || b.mu.hold.id != "" {
 		return false
 	}
 	return b.isFull() || b.mu.inFlight < pipelineDepth && !b.mu.turn.waits
@@ -175,7 +175,7 @@ func (b *proposer) takeFromQueue() []*Proposal {
 		return queue[:rest]
 	}
 	b.mu.urgent = take(b.mu.urgent)
-	if !b.isHeld() {
+	if b.mu.hold.id == "" {
 		b.mu.queue = take(b.mu.queue)
 	}
 	if len(batch) > 0 {

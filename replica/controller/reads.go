@@ -135,7 +135,7 @@ func (c *Controller) sessionUnknown(mark, committed uint64) *Error {
 // waitSession waits until the index of a session is applied. The client may have made that index
 // up. So if it is above the present view, a ReadIndex round finds out whether it exists. Waiting
 // for the view goes on at the same time: without a leader there is no round, but the index may
-// still arrive.
+// still arrive. It ends if the last leader says that it sends no entries here.
 func (c *Controller) waitSession(ctx context.Context, end time.Time, mark uint64) (*store.View, *Error) {
 	if v := c.View(); v.Index() >= mark {
 		return v, nil
@@ -148,7 +148,7 @@ func (c *Controller) waitSession(ctx context.Context, end time.Time, mark uint64
 		switch point, err := c.readPoint(ctx, time.Time{}); {
 		case err == nil && mark > point.index:
 			cancel(c.sessionUnknown(mark, point.index))
-		case err != nil && err.Code == wire.CodeNotReady: // this replica gets no entries
+		case err != nil && err.Code == wire.CodeNotReady:
 			cancel(err)
 		}
 	}()
