@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -73,6 +74,21 @@ func testSilentNodeIsReplacedAfterReplaceAfterAndNotBefore(t *testing.T) {
 			t.Errorf("%s is %q, %v", key, item.Value, err)
 		}
 	}
+}
+
+func TestFindingsOverHTTP(t *testing.T) { memnet.Test(t, testFindingsOverHTTP) }
+
+func testFindingsOverHTTP(t *testing.T) {
+	c := newClusterInMemory(t, 3, 0)
+	findings := func() string {
+		_, body := c.call(http.MethodGet, "/v1/cluster/findings", "", "")
+		return strings.TrimSpace(body)
+	}
+	c.eventually("no findings", func(wire.PlacementPlan) bool { return findings() == `{"findings":[]}` })
+	c.stop("n3")
+	c.eventually("advice on the silent node", func(wire.PlacementPlan) bool {
+		return strings.Contains(findings(), `"command":["cluster","remove","n3"]`)
+	})
 }
 
 func TestStatusWarnsOfJoinAddressOfRemovedNode(t *testing.T) {

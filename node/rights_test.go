@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -67,6 +68,8 @@ var rightsTable = []struct{ method, path, body, needs string }{
 	{"HEAD", "/v1/cluster", "", everything},
 	{"GET", "/v1/cluster/table", "", someRight},
 	{"HEAD", "/v1/cluster/table", "", someRight},
+	{"GET", "/v1/cluster/findings", "", everything},
+	{"HEAD", "/v1/cluster/findings", "", everything},
 	{"GET", "/v1/cluster/plan", "", everything},
 	{"HEAD", "/v1/cluster/plan", "", everything},
 	{"POST", "/v1/cluster/shards/0/transfer-leader", "{}", everything},
@@ -142,7 +145,10 @@ func (c *growingCluster) call(method, path, body, token string) (int, string) {
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := http.DefaultClient.Do(request)
+	transport := http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return c.network.Dial(ctx, address)
+	}}
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -2,11 +2,13 @@ package shardrouter
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/diagnosis"
+	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -34,12 +36,28 @@ type shardOverview struct {
 	Replicas map[string]string `json:"replicas"`
 }
 
-// overviews is the state that all open consoles share. Without one, no overview is made.
+// overviews is the state that all open consoles and requests for findings share. Without them, no
+// overview is made.
 type overviews struct {
 	latest sharedAnswer[*overview]
 	// Only the request that asks for latest uses these.
 	loads slotLoads
 	ages  diagnosis.Ages
+}
+
+// serveFindings replies with what is wrong in the cluster, and what helps.
+func (r *Router) serveFindings(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the findings"); err != nil {
+		return err
+	}
+	now, complete := r.overview(req.Context())
+	switch {
+	case !complete:
+		return wire.Errorf(wire.CodeNotReady, "the nodes were not all asked: try again")
+	case now.Waiting != "":
+		return wire.Errorf(wire.CodeNotReady, "%s", now.Waiting)
+	}
+	return httpapi.WriteJSON(w, map[string][]diagnosis.Finding{"findings": append([]diagnosis.Finding{}, now.Findings...)})
 }
 
 // overview reports false if ctx, or that of a concurrent call, has ended first.

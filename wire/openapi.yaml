@@ -743,6 +743,26 @@ paths:
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Unknown'}
+  /v1/cluster/findings:
+    get:
+      operationId: getFindings
+      tags: [cluster]
+      summary: What is wrong with the cluster, and what helps
+      parameters:
+        - $ref: '#/components/parameters/RequestID'
+      responses:
+        '200':
+          description: The findings, which may be half a second old. None means that all is well
+          headers: *plain
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Findings'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/TokenNeeded'}
+        '403': {$ref: '#/components/responses/Foreign'}
+        '429': {$ref: '#/components/responses/Overloaded'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /v1/cluster/plan:
     get:
       operationId: getPlan
@@ -1523,6 +1543,31 @@ components:
         api_address: {type: string}
         zone: {type: string, description: Nodes of one zone may fail together}
         draining: {type: boolean, description: Its replicas move to other nodes}
+    Findings:
+      type: object
+      required: [findings]
+      properties:
+        findings:
+          type: array
+          items:
+            type: object
+            required: [id, severity, text, seconds]
+            properties:
+              id: {type: string, description: Stays the same while the numbers in the text change}
+              severity:
+                type: string
+                enum: [failure, warning, progress]
+                description: A node or shard does not serve; an operator should act; it ends by itself
+              text: {type: string}
+              seconds: {type: number, description: 'For how long it has been so, at least'}
+              remedies:
+                type: array
+                items:
+                  type: object
+                  required: [purpose, command]
+                  properties:
+                    purpose: {type: string}
+                    command: {type: array, items: {type: string}, description: Arguments of the program kvorum}
     PlacementPlan:
       type: object
       additionalProperties: false

@@ -35,6 +35,10 @@ func (d *driver) nodes() {
 	d.got("getPlan", p, err, want{status: 200, check: func() error {
 		return strict(p.Body, new(kvorum.PlacementPlan))
 	}})
+	f, err := d.c.GetFindingsWithResponse(d.ctx, &kvorum.GetFindingsParams{})
+	d.got("getFindings", f, err, want{status: 200, check: func() error {
+		return strict(f.Body, new(kvorum.Findings))
+	}})
 	for d.ctx.Err() == nil { // its replicas move by themselves
 		r, err := d.c.RemoveNodeWithResponse(d.ctx, "n4", &kvorum.RemoveNodeParams{})
 		if err == nil && (r.StatusCode() == http.StatusConflict || r.StatusCode() == http.StatusServiceUnavailable) {
