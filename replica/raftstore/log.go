@@ -235,7 +235,8 @@ func (s *Log) GetLog(index uint64, out *raft.Log) error {
 
 // DeleteRange implements raft.LogStore. Raft deletes entries at the beginning of the log, which a
 // snapshot has replaced, or at its end, which contradict the leader's. When it returns nil, the
-// deletion is on disk. When it returns an error, it may have taken effect or not.
+// deletion is on disk. When it returns an error, it may have taken effect or not; at the
+// beginning also in part.
 //
 // At the beginning it keeps the last entry of the range: after a snapshot was installed that is the
 // snapshot's last entry. Without it raft refuses the entries that follow, and guard G8 can't tell
@@ -243,14 +244,38 @@ func (s *Log) GetLog(index uint64, out *raft.Log) error {
 // more entry does no harm.
 func (s *Log) DeleteRange(low, high uint64) error {
 	s.cache.clear()
-	return s.disk.Watch(func() error {
-		s.writing.Lock()
-		defer s.writing.Unlock()
-		return s.remove(low, high)
-	})
+	for done := false; !done; {
+		err := s.disk.Watch(func() (err error) {
+			s.writing.Lock()
+			defer s.writing.Unlock()
+			done, err = s.removePiece(low, high)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// remove is DeleteRange. The caller holds writing.
+// deletionEntries is how many old entries are deleted at once. Writes wait meanwhile. bbolt reads
+// the entries that it deletes, so thousands take up to a second, and the disk would count as slow.
+const deletionEntries = 64
+
+// removePiece takes one step of DeleteRange, and reports whether it was the last. The caller holds
+// writing.
+func (s *Log) removePiece(low, high uint64) (done bool, err error) {
+	first, err := s.LogStore.FirstIndex()
+	if err != nil {
+		return false, err
+	}
+	if low <= first && first+deletionEntries < high && high < s.end.Load() {
+		return false, s.remove(first, first+deletionEntries)
+	}
+	return true, s.remove(max(low, first), high)
+}
+
+// remove is DeleteRange in one step. The caller holds writing.
 func (s *Log) remove(low, high uint64) error {
 	fileEnd, err := s.updateEnd()
 	if err != nil {
