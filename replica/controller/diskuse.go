@@ -129,8 +129,11 @@ func (c *Controller) freeDiskSpace() {
 
 // logFileIsLarge reports whether the log file should be copied: it has three times the size that
 // the log may need (bbolt itself takes up to twice that), and since the last copy more was written
-// than there is to copy.
+// than there is to copy. Entries that are about to be deleted are not worth a copy.
 func (c *Controller) logFileIsLarge() (size int64, isLarge bool) {
+	if c.stores.Log.IsShortening() {
+		return 0, false
+	}
 	size, err := c.stores.FileBytes()
 	due, trailing := c.logBounds()
 	if err != nil || size <= 3*int64(due+trailing) {

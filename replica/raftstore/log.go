@@ -49,6 +49,8 @@ type Log struct {
 	mustCheckEnd bool
 	// index of the last entry in the log; after a deletion that failed, the file may end before it
 	end atomic.Uint64
+	// calls of shorten that are deleting entries
+	shortening atomic.Int32
 }
 
 // newLog returns the log in b. If cacheBytes is nil, it caches no entries.
@@ -99,6 +101,9 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 
 // append runs write under the disk watchdog.
 func (s *Log) append(sealed []*raft.Log) error {
+	if err := s.shortenBeforeGap(sealed[0].Index); err != nil {
+		return err
+	}
 	isGap := false
 	err := s.disk.Watch(func() error {
 		s.writing.Lock() // inside Watch, since waiting for another write is waiting for the disk
@@ -244,35 +249,19 @@ func (s *Log) GetLog(index uint64, out *raft.Log) error {
 // more entry does no harm.
 func (s *Log) DeleteRange(low, high uint64) error {
 	s.cache.clear()
-	for done := false; !done; {
-		err := s.disk.Watch(func() (err error) {
-			s.writing.Lock()
-			defer s.writing.Unlock()
-			done, err = s.removePiece(low, high)
-			return err
-		})
-		if err != nil {
-			return err
-		}
+	if err := s.shorten(low, high); err != nil {
+		return err
 	}
-	return nil
+	return s.lockAndRemove(low, high)
 }
 
-// deletionEntries is how many old entries are deleted at once. Writes wait meanwhile. bbolt reads
-// the entries that it deletes, so thousands take up to a second, and the disk would count as slow.
-const deletionEntries = 64
-
-// removePiece takes one step of DeleteRange, and reports whether it was the last. The caller holds
-// writing.
-func (s *Log) removePiece(low, high uint64) (done bool, err error) {
-	first, err := s.LogStore.FirstIndex()
-	if err != nil {
-		return false, err
-	}
-	if low <= first && first+deletionEntries < high && high < s.end.Load() {
-		return false, s.remove(first, first+deletionEntries)
-	}
-	return true, s.remove(max(low, first), high)
+// lockAndRemove runs remove under the disk watchdog.
+func (s *Log) lockAndRemove(low, high uint64) error {
+	return s.disk.Watch(func() error {
+		s.writing.Lock()
+		defer s.writing.Unlock()
+		return s.remove(low, high)
+	})
 }
 
 // remove is DeleteRange in one step. The caller holds writing.

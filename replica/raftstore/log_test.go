@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"runtime"
-	"syscall"
 	"testing"
 	"weak"
 
@@ -277,75 +276,6 @@ func TestGapOfAnOlderProgramIsDeleted(t *testing.T) {
 		log := f.mustOpen().Log
 		for index := uint64(1); index <= 52; index++ {
 			if err := log.GetLog(index, new(raft.Log)); (err == nil) != (index > 50) {
-				t.Errorf("entry %d: %v", index, err)
-			}
-		}
-	})
-}
-
-// notedDeletions notes how many entries the largest deletion had.
-type notedDeletions struct {
-	raft.LogStore
-	largest  uint64
-	failFrom uint64 // a deletion that begins at this index or later fails; 0: none does
-}
-
-func (s *notedDeletions) DeleteRange(low, high uint64) error {
-	if s.failFrom > 0 && low >= s.failFrom {
-		return syscall.EIO
-	}
-	s.largest = max(s.largest, high-low+1)
-	return s.LogStore.DeleteRange(low, high)
-}
-
-// TestOldEntriesAreDeletedInPieces: all writes wait for a deletion, and thousands of entries take
-// bbolt up to a second. The end of the log is deleted at once, as it must leave no gap.
-func TestOldEntriesAreDeletedInPieces(t *testing.T) {
-	for name, test := range map[string]struct {
-		low, high, failFrom  uint64
-		first, last, largest uint64
-	}{
-		"the beginning":     {1, 900, 0, 900, 1000, deletionEntries},
-		"exactly one piece": {1, deletionEntries + 1, 0, deletionEntries + 1, 1000, deletionEntries},
-		"a piece fails":     {1, 900, 100, 2*deletionEntries + 1, 1000, deletionEntries},
-		"the end":           {101, 1000, 0, 1, 100, 900},
-	} {
-		inner := &notedDeletions{LogStore: raft.NewInmemStore(), failFrom: test.failFrom}
-		s := newTestLog(t, inner, 1<<20)
-		for index := range uint64(1000) {
-			must(t, s.StoreLog(&raft.Log{Index: index + 1, Term: 1}))
-		}
-		if err := s.DeleteRange(test.low, test.high); (err != nil) != (test.failFrom > 0) {
-			t.Errorf("%s: %v", name, err)
-		}
-		first, _ := s.FirstIndex()
-		last, _ := s.LastIndex()
-		if first != test.first || last != test.last || inner.largest != test.largest {
-			t.Errorf("%s: entries %d to %d are left, and %d were deleted at once; want %+v", name, first, last, inner.largest, test)
-		}
-	}
-}
-
-// TestPiecesOfADeletionAreOnDisk also shows that the deletion ends with each log store.
-func TestPiecesOfADeletionAreOnDisk(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedFolderWith(t, logStore)
-		s := f.mustOpen()
-		const snapshot = 3*deletionEntries + 50
-		var entries []*raft.Log
-		for index := s.Log.Stored() + 1; index <= snapshot+10; index++ {
-			entries = append(entries, &raft.Log{Index: index, Term: 2})
-		}
-		must(t, s.Log.StoreLogs(entries))
-		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, snapshot, 2, raft.Configuration{}, 1, &raft.InmemTransport{})
-		must(t, err)
-		must(t, sink.Close())
-		must(t, s.Log.DeleteRange(1, snapshot))
-		must(t, s.Close(t.Context()))
-
-		log := f.mustOpen().Log
-		for index := uint64(1); index <= snapshot+10; index++ {
-			if err := log.GetLog(index, new(raft.Log)); (err == nil) != (index >= snapshot) {
 				t.Errorf("entry %d: %v", index, err)
 			}
 		}
