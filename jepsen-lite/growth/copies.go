@@ -94,11 +94,10 @@ func (s *copies) untilSettled(ctx context.Context, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	return cluster.WaitFor(ctx, fmt.Sprintf("replicas on %d nodes", nodes), func(ctx context.Context) error {
-		if err := s.look(ctx); err != nil {
-			return err
-		}
+		// The plan first: the last move may begin between the two requests, and only the status
+		// shows it then.
 		plan, err := s.cluster.Nodes[0].Plan(ctx)
-		if err != nil {
+		if err := errors.Join(err, s.look(ctx)); err != nil {
 			return err
 		}
 		for _, step := range plan.Steps {
