@@ -30,6 +30,7 @@ type Node struct {
 	disk       *raftstore.Disk // that of the data folder
 	unlock     func() error    // of the data folder
 	turns      controller.Turns
+	activity   controller.Activity
 	port       *peer.Server
 	security   *peer.Security
 	router     *shardrouter.Router

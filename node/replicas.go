@@ -38,7 +38,8 @@ func (n *Node) replicaConfig(shard uint32, members []wire.Member) controller.Con
 		Cluster: n.cfg.Cluster, Shard: shard, Node: n.cfg.Node, Members: members, DataDir: n.replicaFolder(shard),
 		Disk: n.disk, MemoryQuota: n.cfg.MemoryQuota, MemoryElsewhere: func() uint64 { return n.memoryUsed(shard) },
 		Replicas: func() int { return len(n.replicas.All()) },
-		Turns:    &n.turns, Tuning: n.cfg.Tuning, Logger: n.cfg.Logger, Registerer: n.registry, Security: n.security, Dial: n.cfg.dial, MaxValueBytes: n.cfg.MaxValueBytes,
+		Turns:    &n.turns, Activity: &n.activity,
+		Tuning: n.cfg.Tuning, Logger: n.cfg.Logger, Registerer: n.registry, Security: n.security, Dial: n.cfg.dial, MaxValueBytes: n.cfg.MaxValueBytes,
 	}
 }
 

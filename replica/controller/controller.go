@@ -21,8 +21,8 @@ import (
 )
 
 // Config describes one replica. All fields are needed but ClusterID, ID, Joins, Locate, Disks,
-// Part, PartSince, PartsChanged, Logger, Registerer, MemoryQuota, MemoryElsewhere, Replicas and
-// Turns.
+// Part, PartSince, PartsChanged, Logger, Registerer, MemoryQuota, MemoryElsewhere, Replicas,
+// Turns and Activity.
 type Config struct {
 	Cluster   string
 	ClusterID string // see peer.Identity
@@ -61,8 +61,9 @@ type Config struct {
 	// Replicas returns how many replicas the node has open. They share the memory of the log cache.
 	// nil: this is the only one.
 	Replicas func() int
-	// Turns are shared by the replicas of the node; nil: this is the only one.
+	// Turns and Activity are shared by the replicas of the node; nil: this is the only one.
 	Turns      *Turns
+	Activity   *Activity
 	Tuning     Tuning
 	Security   *peer.Security // of connections to other nodes
 	Dial       peer.DialFunc  // opens them; default: network.Dial
@@ -101,6 +102,9 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.Turns == nil {
 		cfg.Turns = new(Turns)
+	}
+	if cfg.Activity == nil {
+		cfg.Activity = new(Activity)
 	}
 	if cfg.Replicas == nil {
 		cfg.Replicas = func() int { return 1 }

@@ -48,6 +48,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.noteParts(parts)
 	f.c.checkIdentity(f.machine.View())
 	f.changed.fire()
+	f.c.cfg.Activity.batches.Add(1)
 	return responses
 }
 
@@ -95,7 +96,7 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 	// The snapshot has a later time than the last entry that was applied. Readers see it before
 	// Restore returns, which may take long: so the count begins anew before and after.
 	f.appliedAt.Store(int64(time.Since(f.c.started)))
-	if err := f.machine.Restore(content); err != nil {
+	if err := f.machine.Restore(f.c.paceFirstSnapshot(content)); err != nil {
 		return err
 	}
 	f.appliedAt.Store(int64(time.Since(f.c.started)))
@@ -116,7 +117,7 @@ type fsmSnapshot struct {
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.view.WriteSnapshot(&pacedWriter{to: sink, isBusy: s.c.fsm.isBusy, began: time.Now()}); err != nil {
+	if err := s.view.WriteSnapshot(&pacedWriter{sink, pacer{s.c.fsm.isBusy, time.Now()}}); err != nil {
 		_ = sink.Cancel() // the first error is the one to tell
 		return err
 	}

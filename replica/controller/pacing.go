@@ -2,39 +2,89 @@ package controller
 
 import (
 	"io"
+	"sync/atomic"
 	"time"
 )
 
 const (
-	// A snapshot is written for pacedWork, then it pauses for pacedPause: it takes about a third of
-	// a core.
+	// A snapshot is written or read for pacedWork, then it pauses for pacedPause: it takes about a
+	// third of a core.
 	pacedWork  = time.Millisecond
 	pacedPause = 2 * time.Millisecond
-	// busyFor is how long after its last log entry a replica counts as busy.
+	// busyFor is how long after its last log entry a replica or a node counts as busy.
 	busyFor = 100 * time.Millisecond
 )
 
-// pacedWriter pauses while the replica is busy. Go lets a goroutine compute for 10 ms before
+// pacer makes long work pause while isBusy is true. Go lets a goroutine compute for 10 ms before
 // another one gets its processor, and a write passes several goroutines on several nodes.
-type pacedWriter struct {
-	to     io.Writer
+type pacer struct {
 	isBusy func() bool
 	began  time.Time // of the work since the last pause
 }
 
-// Write implements io.Writer.
-func (w *pacedWriter) Write(p []byte) (int, error) {
-	if time.Since(w.began) >= pacedWork {
-		if w.isBusy() {
+func (p *pacer) pauseIfDue() {
+	if time.Since(p.began) >= pacedWork {
+		if p.isBusy() {
 			time.Sleep(pacedPause)
 		}
-		w.began = time.Now()
+		p.began = time.Now()
 	}
+}
+
+type pacedWriter struct {
+	to io.Writer
+	pacer
+}
+
+// Write implements io.Writer.
+func (w *pacedWriter) Write(p []byte) (int, error) {
+	w.pauseIfDue()
 	return w.to.Write(p)
+}
+
+type pacedReader struct {
+	from io.Reader
+	pacer
+}
+
+// Read implements io.Reader.
+func (r *pacedReader) Read(p []byte) (int, error) {
+	r.pauseIfDue()
+	return r.from.Read(p)
 }
 
 // isBusy reports whether entries were applied lately. A replica that closes is not busy, so that it
 // does not wait longer for its snapshot.
 func (f *fsm) isBusy() bool {
 	return f.c.ctx.Err() == nil && f.c.sinceApplied() < busyFor
+}
+
+// Activity tells the replicas of a node whether any of them applies entries. The zero value is
+// ready to use.
+type Activity struct {
+	batches atomic.Uint64 // of entries that were applied
+}
+
+// observe returns a function for one goroutine. It reports whether it has seen new entries within
+// busyFor.
+func (a *Activity) observe() (isBusy func() bool) {
+	seen, seenAt := a.batches.Load(), time.Time{}
+	return func() bool {
+		if now := a.batches.Load(); now != seen {
+			seen, seenAt = now, time.Now()
+		}
+		return time.Since(seenAt) < busyFor
+	}
+}
+
+// paceFirstSnapshot makes reading the first snapshot of a learner pause while other replicas of
+// the node are busy. At full speed the garbage collector cannot keep up, and delays their writes.
+// Other snapshots are read at full speed: a shard or the start of the node may wait for them.
+func (c *Controller) paceFirstSnapshot(content io.Reader) io.Reader {
+	if !c.cfg.Joins || c.View().Index() > 0 || c.raft() == nil {
+		return content
+	}
+	isNodeBusy := c.cfg.Activity.observe()
+	isBusy := func() bool { return c.ctx.Err() == nil && isNodeBusy() }
+	return &pacedReader{content, pacer{isBusy, time.Now()}}
 }

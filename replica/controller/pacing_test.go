@@ -1,9 +1,14 @@
 package controller
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/store"
 )
 
 // slowWriter takes half a millisecond for each write.
@@ -18,7 +23,7 @@ func TestSnapshotPausesOnlyWhileReplicaIsBusy(t *testing.T) {
 	for busy, want := range map[bool]time.Duration{false: 100 * pacedWork, true: 100*pacedWork + 99*pacedPause} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			w := &pacedWriter{to: slowWriter{}, isBusy: func() bool { return busy }, began: start}
+			w := &pacedWriter{slowWriter{}, pacer{func() bool { return busy }, start}}
 			for range 200 {
 				if n, err := w.Write([]byte("frame")); n != len("frame") || err != nil {
 					t.Fatal(n, err)
@@ -26,6 +31,49 @@ func TestSnapshotPausesOnlyWhileReplicaIsBusy(t *testing.T) {
 			}
 			if took := time.Since(start); took != want {
 				t.Errorf("busy %v: took %v, want %v", busy, took, want)
+			}
+		})
+	}
+}
+
+// slowReader takes half a millisecond for each read.
+type slowReader struct{}
+
+func (slowReader) Read(p []byte) (int, error) { return slowWriter{}.Write(p) }
+
+func TestOnlyFirstSnapshotOfLearnerPausesForOtherReplicas(t *testing.T) {
+	closed, cancel := context.WithCancel(t.Context())
+	cancel()
+	const reads, always = 1000, 1000
+	for name, test := range map[string]struct {
+		change     func(c *Controller)
+		busyReads  int // another replica applies entries before each of the first reads
+		wantPauses time.Duration
+	}{
+		"busy node":      {func(*Controller) {}, always, reads/2 - 1},
+		"idle node":      {func(*Controller) {}, 0, 0},
+		"becomes idle":   {func(*Controller) {}, 1, busyFor/(pacedWork+pacedPause) + 1},
+		"first member":   {func(c *Controller) { c.cfg.Joins = false }, always, 0},
+		"node starts":    {func(c *Controller) { c.group.Store(nil) }, always, 0},
+		"later snapshot": {func(c *Controller) { c.fsm.machine.Advance(1, 1); c.fsm.machine.Publish() }, always, 0},
+		"replica closes": {func(c *Controller) { c.ctx = closed }, always, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &Controller{ctx: t.Context(), cfg: Config{Joins: true, Activity: new(Activity)}, fsm: &fsm{machine: store.New()}}
+			c.group.Store(new(group))
+			c.group.Load().instance.Store(new(raft.Raft))
+			test.change(c)
+			start, r := time.Now(), c.paceFirstSnapshot(slowReader{})
+			for n := range reads {
+				if n < test.busyReads {
+					c.cfg.Activity.batches.Add(1)
+				}
+				if n, err := r.Read(make([]byte, 5)); n != 5 || err != nil {
+					t.Fatal(n, err)
+				}
+			}
+			if pauses := (time.Since(start) - reads*pacedWork/2) / pacedPause; pauses != test.wantPauses {
+				t.Errorf("%s: %d pauses, want %d", name, pauses, test.wantPauses)
 			}
 		})
 	}

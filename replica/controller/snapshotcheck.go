@@ -27,7 +27,7 @@ func (g *group) withSnapshotCheck(rpc raft.RPC) raft.RPC {
 }
 
 func (c *Controller) checkSnapshot(content io.Reader, request *raft.InstallSnapshotRequest) error {
-	index, theirs, err := store.CheckSnapshot(content)
+	index, theirs, err := store.CheckSnapshot(c.paceFirstSnapshot(content))
 	own, known := c.View().Identity()
 	switch {
 	case err != nil:
