@@ -170,7 +170,7 @@ func TestG6RestoreIsAllOrNothing(t *testing.T) {
 func newTestFSM(t *testing.T) *fsm {
 	t.Helper()
 	s := testShard{t: t, members: testMembers(1), folders: []string{t.TempDir()}}
-	c := &Controller{cfg: s.config(0), fatal: make(chan error, 1)}
+	c := &Controller{cfg: s.config(0).withDefaults(), fatal: make(chan error, 1)}
 	c.log = c.cfg.Logger
 	c.metrics = newMetrics(c, nil)
 	c.fsm = &fsm{c: c, machine: store.New()}

@@ -81,7 +81,7 @@ func (a *Activity) observe() (isBusy func() bool) {
 // the node are busy. At full speed the garbage collector cannot keep up, and delays their writes.
 // Other snapshots are read at full speed: a shard or the start of the node may wait for them.
 func (c *Controller) paceFirstSnapshot(content io.Reader) io.Reader {
-	if !c.cfg.Joins || c.View().Index() > 0 || c.raft() == nil {
+	if r := c.raft(); !c.cfg.Joins || r == nil || r.LastIndex() > 0 {
 		return content
 	}
 	isNodeBusy := c.cfg.Activity.observe()

@@ -2,13 +2,12 @@ package controller
 
 import (
 	"context"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/kvorum/kvorum/store"
 )
 
 // slowWriter takes half a millisecond for each write.
@@ -41,9 +40,22 @@ type slowReader struct{}
 
 func (slowReader) Read(p []byte) (int, error) { return slowWriter{}.Write(p) }
 
+func newEmptyRaft(t *testing.T) *raft.Raft {
+	config, memory := raft.DefaultConfig(), raft.NewInmemStore()
+	config.LocalID, config.LogOutput = "n1", io.Discard
+	_, transport := raft.NewInmemTransport("n1")
+	r, err := raft.NewRaft(config, new(raft.MockFSM), memory, memory, raft.NewInmemSnapshotStore(), transport)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = r.Shutdown().Error() })
+	return r
+}
+
 func TestOnlyFirstSnapshotOfLearnerPausesForOtherReplicas(t *testing.T) {
 	closed, cancel := context.WithCancel(t.Context())
 	cancel()
+	members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2"}}}
 	const reads, always = 1000, 1000
 	for name, test := range map[string]struct {
 		change     func(c *Controller)
@@ -55,13 +67,13 @@ func TestOnlyFirstSnapshotOfLearnerPausesForOtherReplicas(t *testing.T) {
 		"becomes idle":   {func(*Controller) {}, 1, busyFor/(pacedWork+pacedPause) + 1},
 		"first member":   {func(c *Controller) { c.cfg.Joins = false }, always, 0},
 		"node starts":    {func(c *Controller) { c.group.Store(nil) }, always, 0},
-		"later snapshot": {func(c *Controller) { c.fsm.machine.Advance(1, 1); c.fsm.machine.Publish() }, always, 0},
+		"has entries":    {func(c *Controller) { _ = c.raft().BootstrapCluster(members).Error() }, always, 0},
 		"replica closes": {func(c *Controller) { c.ctx = closed }, always, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c := &Controller{ctx: t.Context(), cfg: Config{Joins: true, Activity: new(Activity)}, fsm: &fsm{machine: store.New()}}
+			c := &Controller{ctx: t.Context(), cfg: Config{Joins: true, Activity: new(Activity)}}
 			c.group.Store(new(group))
-			c.group.Load().instance.Store(new(raft.Raft))
+			c.group.Load().instance.Store(newEmptyRaft(t))
 			test.change(c)
 			start, r := time.Now(), c.paceFirstSnapshot(slowReader{})
 			for n := range reads {
