@@ -47,6 +47,38 @@ func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 	}
 }
 
+// TestG7LeaderStaysIfSlowWriteEnds: the write ends while the leader asks who could take over. The
+// next slow write still makes it hand over.
+func TestG7LeaderStaysIfSlowWriteEnds(t *testing.T) {
+	memnet.Test(t, testG7LeaderStaysIfSlowWriteEnds)
+}
+
+func testG7LeaderStaysIfSlowWriteEnds(t *testing.T) {
+	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
+	s.electFirst(0)
+	s.allReady()
+	leader := s.nodes[0]
+	term := leader.raft().CurrentTerm()
+	eventually(t, "the leader to have led for long enough", func() bool { return leader.ledFor() > 2*leader.cfg.Tuning.DiskStallTimeout })
+	s.links[0][2].hold(forward) // the leader waits for the answer of this node
+	s.logs[0].hold()
+	slow := leader.Start(put("slow", "1"))
+	eventually(t, "the leader to look for a successor", func() bool { return leader.timeoutNowTerm.Load() == term })
+	s.logs[0].release()
+	if _, err := slow.Wait(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.links[0][2].release(forward)
+	eventually(t, "the leader to decide", func() bool { return leader.timeoutNowTerm.Load() < term || !leader.Leading() })
+	if !leader.Leading() {
+		t.Fatal("the leader was deposed although its write had ended")
+	}
+
+	s.logs[0].hold()
+	leader.Start(put("hanging", "1"))
+	eventually(t, "another to lead", func() bool { return s.nodes[1].Leading() || s.nodes[2].Leading() })
+}
+
 // TestG7TimeoutNowIsIgnoredExceptFromLeader: a late message of an earlier leader neither deposes
 // the present one nor makes a follower start an election.
 func TestG7TimeoutNowIsIgnoredExceptFromLeader(t *testing.T) {

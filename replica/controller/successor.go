@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
 // A leader whose disk fails or stalls sends no more messages (guard G7), and the others would elect
@@ -19,6 +21,8 @@ import (
 //   - a leader sends it once in a term, and only if an entry of its term was applied: so each term
 //     makes progress;
 //   - if no write has failed yet, only a leader of more than 2 x DiskStallTimeout sends it;
+//   - it is not sent if the slow write has ended meanwhile: the successor may lack that entry, and
+//     would depose the leader without winning the election;
 //   - only a voter of the same term gets it, and nobody if some voter is in a later term: the
 //     sender may have been paused, and not know of a later leader;
 //   - a node that follows a leader, or leads, ignores it from others (rejectTimeoutNow).
@@ -28,7 +32,10 @@ import (
 // sendTimeoutNow tells another voter to take over, if this node leads. It returns at once; the work
 // goes on in a goroutine for at most HeartbeatTimeout/4 and two RPCTimeouts, and Close does not
 // wait for it.
-func (c *Controller) sendTimeoutNow() {
+func (c *Controller) sendTimeoutNow() { c.sendTimeoutNowIf(func() bool { return true }) }
+
+// sendTimeoutNowIf is sendTimeoutNow, but asks isNeeded when the successor is chosen.
+func (c *Controller) sendTimeoutNowIf(isNeeded func() bool) {
 	g := c.group.Load()
 	if g == nil {
 		return
@@ -45,16 +52,25 @@ func (c *Controller) sendTimeoutNow() {
 			break
 		}
 	}
-	go c.tellBestSuccessor(g, r, term)
+	go c.tellBestSuccessor(g, r, term, isNeeded)
 }
 
-func (c *Controller) tellBestSuccessor(g *group, r *raft.Raft, term uint64) {
+func (c *Controller) isDiskSlowOrFull() bool {
+	return c.disk.Slow() || c.disk.State() == raftstore.DiskFull
+}
+
+func (c *Controller) tellBestSuccessor(g *group, r *raft.Raft, term uint64, isNeeded func() bool) {
 	start := time.Now()
 	// after that the first follower times out by itself
 	soon := c.cfg.Tuning.HeartbeatTimeout / staggerDivisor
 	ctx, cancel := context.WithTimeout(c.ctx, soon)
 	defer cancel()
 	to, err := c.bestSuccessor(ctx, r, term)
+	if !isNeeded() {
+		c.timeoutNowTerm.CompareAndSwap(term, term-1) // the next slow write may need it
+		c.log.Info("a log write was slow, but has ended: this node goes on leading", "term", term)
+		return
+	}
 	if err == nil {
 		self := raft.ServerID(c.cfg.ID)
 		request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{

@@ -108,7 +108,7 @@ func (c *Controller) superviseHealth() {
 			c.repair()
 			c.boundDiskUse()
 			if c.disk.Slow() && c.ledFor() > 2*c.cfg.Tuning.DiskStallTimeout {
-				c.sendTimeoutNow()
+				c.sendTimeoutNowIf(c.isDiskSlowOrFull)
 			}
 		case raftstore.DiskStalled:
 			c.stalled.fire()
