@@ -79,8 +79,8 @@ func (w leaderMoves) isDue(shard uint32, node string) bool {
 	return time.Since(w[shard].since) >= leaderMoveDelay
 }
 
-// balance takes the next step of each shard, if there is one. Steps of different shards do not
-// depend on each other. It reports whether there was any.
+// balance takes the next step of each shard, if there is one. A copy may wait for others to the
+// same node. It reports whether there was any step.
 func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (moving bool) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
@@ -96,13 +96,16 @@ func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (mo
 			r.noteStep(r.changeMember(ctx, leader, controller.RemoveMember, id))
 		}
 	}
-	plan := placement.Rebalance(o.cluster)
+	plan, incoming := placement.Rebalance(o.cluster), o.incoming()
 	for _, step := range plan.Steps {
 		shard := uint32(step.Shard)
 		if busy[shard] || r.isSplitting(shard) && !o.replacesNode() || step.Kind == placement.MoveLeader && !moves.isDue(shard, step.Node) {
 			continue
 		}
-		busy[shard] = true
+		busy[shard] = true // also if the step waits: the shard's next one may remove a replica
+		if !incoming.admit(&o, step) {
+			continue
+		}
 		r.log.Info("changing the placement", "step", step.String(), "steps_left", len(plan.Steps))
 		r.noteStep(r.takeStep(ctx, o, step))
 	}
