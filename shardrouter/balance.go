@@ -27,7 +27,7 @@ const (
 
 // keepBalanced takes one step after the other while the local replica leads shard 0.
 func (r *Router) keepBalanced(ctx context.Context) {
-	moves := leaderMoves{}
+	moves, limit := leaderMoves{}, &copyLimit{}
 	interval := balanceInterval
 	for ctx.Err() == nil {
 		sleep(ctx, interval)
@@ -38,7 +38,7 @@ func (r *Router) keepBalanced(ctx context.Context) {
 		}
 		o := r.observe(ctx)
 		r.invite(ctx, o.blank)
-		if r.balance(ctx, o, moves) {
+		if r.balance(ctx, o, moves, limit) {
 			interval = movingInterval
 		}
 	}
@@ -81,7 +81,7 @@ func (w leaderMoves) isDue(shard uint32, node string) bool {
 
 // balance takes the next step of each shard, if there is one. A copy may wait for others to the
 // same node. It reports whether there was any step.
-func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (moving bool) {
+func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves, limit *copyLimit) (moving bool) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
 	busy := map[uint32]bool{}
@@ -96,18 +96,23 @@ func (r *Router) balance(ctx context.Context, o observed, moves leaderMoves) (mo
 			r.noteStep(r.changeMember(ctx, leader, controller.RemoveMember, id))
 		}
 	}
-	plan, incoming := placement.Rebalance(o.cluster), o.incoming()
+	plan := placement.Rebalance(o.cluster)
+	limit.update(&o, time.Now())
 	for _, step := range plan.Steps {
 		shard := uint32(step.Shard)
 		if busy[shard] || r.isSplitting(shard) && !o.replacesNode() || step.Kind == placement.MoveLeader && !moves.isDue(shard, step.Node) {
 			continue
 		}
 		busy[shard] = true // also if the step waits: the shard's next one may remove a replica
-		if !incoming.admit(&o, step) {
+		if limit.mustWait(&o, step) {
 			continue
 		}
 		r.log.Info("changing the placement", "step", step.String(), "steps_left", len(plan.Steps))
-		r.noteStep(r.takeStep(ctx, o, step))
+		err := r.takeStep(ctx, o, step)
+		r.noteStep(err)
+		if err == nil {
+			limit.count(step)
+		}
 	}
 	for shard := range moves {
 		if !slices.ContainsFunc(plan.Steps, func(s placement.Step) bool { return s.Kind == placement.MoveLeader && uint32(s.Shard) == shard }) {

@@ -21,8 +21,8 @@ import (
 //   - a leader sends it once in a term, and only if an entry of its term was applied: so each term
 //     makes progress;
 //   - if no write has failed yet, only a leader of more than 2 x DiskStallTimeout sends it;
-//   - it is not sent if the slow write has ended meanwhile: the successor may lack that entry, and
-//     would depose the leader without winning the election;
+//   - it is not sent if no write is slow any more once the successor is chosen: that node may lack
+//     the entry that was slow, and would depose the leader without winning the election;
 //   - only a voter of the same term gets it, and nobody if some voter is in a later term: the
 //     sender may have been paused, and not know of a later leader;
 //   - a node that follows a leader, or leads, ignores it from others (rejectTimeoutNow).

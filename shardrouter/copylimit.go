@@ -1,0 +1,70 @@
+package shardrouter
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	// maxIncomingBytes is how much data is copied to one node at the same time. A single shard may
+	// be larger. Loading several large shards at once delays the writes of the node's other
+	// replicas.
+	maxIncomingBytes = 64 << 20
+	// maxCopyWait is how long one copy makes others wait. It may never end.
+	maxCopyWait = 5 * time.Minute
+)
+
+// copyLimit decides which copies of replicas may begin. The zero value is ready to use.
+type copyLimit struct {
+	began    map[string]time.Time // by id: when a learner that catches up was first seen
+	incoming map[string]int64     // by node: the size of the shards that are being copied to it
+}
+
+// update begins a round. It leaves out learners that have caught up: they may wait for a vote until
+// another step of their shard is done, so two shards could wait for each other.
+func (l *copyLimit) update(o *observed, now time.Time) {
+	before := l.began
+	l.began, l.incoming = map[string]time.Time{}, map[string]int64{}
+	for _, leader := range o.leaders {
+		for _, id := range leader.Configuration.Learners {
+			if o.isLost(leader.Shard, id) || o.isReady(leader.Shard, id) {
+				continue
+			}
+			l.began[id] = cmp.Or(before[id], now)
+			if now.Sub(l.began[id]) < maxCopyWait {
+				l.incoming[controller.NodeOf(id)] += int64(leader.Bytes)
+			}
+		}
+	}
+}
+
+// mustWait reports whether a step would begin a copy to a node that receives too much already.
+func (l *copyLimit) mustWait(o *observed, step placement.Step) bool {
+	leader, incoming := o.leaders[uint32(step.Shard)], l.incoming[step.Node]
+	beginsCopy := step.Kind == placement.AddReplica && memberOn(leader, step.Node) == ""
+	return beginsCopy && incoming > 0 && incoming+step.Bytes > maxIncomingBytes && !o.isUrgent(leader)
+}
+
+// count notes a step of this round that has succeeded.
+func (l *copyLimit) count(step placement.Step) { l.incoming[step.Node] += step.Bytes }
+
+// isUrgent reports whether a shard has too few voters that work, or a split may wait for its moves.
+func (o *observed) isUrgent(leader wire.NodeStatus) bool {
+	for part, parent := range o.parents {
+		if leader.Shard == part || leader.Shard == parent {
+			return true
+		}
+	}
+	voters, working := o.shard(leader).Voters, 0
+	for _, n := range o.cluster.Nodes {
+		if slices.Contains(voters, n.Name) && n.SilentFor == 0 && !n.DiskFails {
+			working++
+		}
+	}
+	return working < cmp.Or(o.cluster.Factor, placement.DefaultFactor)
+}
