@@ -25,7 +25,7 @@ import (
 
 var (
 	oneSeed   = flag.String("seed", "", "run this seed alone")
-	manySeeds = flag.String("seeds", "", "range of seeds to run (default 1, and 1-4 with the long tests)")
+	manySeeds = flag.String("seeds", "", "range of seeds to run (default 1, and 1-3 with the long tests)")
 	repeated  = flag.Int("repeated", 1, "how many seeds to run again, to compare their traces")
 	orders    = flag.Int("orders", 6, "how many orders of goroutines to compare")
 )
@@ -49,7 +49,8 @@ var sharedLab = sync.OnceValues(func() (*lab.Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	return lab.New(context.Background(), lab.Config{Build: build.Config{Root: root, Say: func(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }}})
+	say := func(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
+	return lab.New(context.Background(), lab.Config{Build: build.Config{Root: root, Say: say}, Engine: newEngine})
 })
 
 func openLab(t *testing.T) *lab.Lab {
