@@ -67,7 +67,7 @@ test-wasmtime: ## both engines must give the same runs, bit for bit (needs a C c
 	$(wasmtime) vet ./...
 	$(wasmtime) test ./... -skip '^TestEveryProbeIsReached$$' $(TESTFLAGS)
 
-test-sim-wasmtime: ## all tests of the package sim, with Wasmtime: faster than test-all (needs a C compiler)
+test-sim-wasmtime: ## all tests of the package sim; Wasmtime runs their clusters (needs a C compiler)
 	export KVORUM_LONG=1; $(wasmtime) test -overlay testdata/overlay.json -vet=off -timeout 20m $(TESTFLAGS) github.com/kvorum/kvorum/sim
 
 probes-reached: ## does every rare situation still occur? (up to an hour)
