@@ -49,6 +49,7 @@ type reply struct {
 	// of operations on a key
 	revision  uint64
 	expiresIn time.Duration
+	expiresAt time.Time
 	replayed  bool
 }
 

@@ -11,13 +11,14 @@ import (
 )
 
 // Increment adds by, which may be negative, to the number that is the key's value, and returns the
-// sum. An absent key counts from 0. A present key keeps its expiry: TTL is for one that is created.
+// sum. An absent key counts from 0. A present key keeps its expiry: TTL and ExpiresAt are for
+// one that is created.
 // Error.Code is wire.CodeNotANumber if the value is no whole number in decimal digits, and
 // wire.CodeNumberRange if the sum does not fit into 64 bits. Then nothing was changed.
 //
 // Without an idempotency key, or Config.AutoIdempotency, it is not known after a lost connection
 // whether the number was incremented. With one the client repeats it, and gets the first sum.
-// Options: TTL, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
+// Options: TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
 func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Option) (sum int64, written Written, err error) {
 	const operation = "increment"
 	w := keyWrite{operation: operation, method: http.MethodPost, key: key, action: "/increment", query: url.Values{"by": {strconv.FormatInt(by, 10)}}, by: by, needsBody: true}
@@ -38,9 +39,23 @@ func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Op
 // the key gets a new revision. An absent key gives ErrNotFound. Options: IfRevision, IfPresent,
 // IdempotencyKey.
 func (c *Client) SetExpiry(ctx context.Context, key string, ttl time.Duration, list ...Option) (Written, error) {
-	w := keyWrite{operation: "expiry", method: http.MethodPost, key: key, action: "/expiry", query: url.Values{"ttl": {"none"}}}
 	o := c.optionsOf(list)
-	o.expires, o.ttl = ttl != 0, ttl
+	o.hasTTL, o.ttl = ttl != 0, ttl
+	return c.setExpiry(ctx, key, o)
+}
+
+// SetDeadline is SetExpiry with a time of the wall clock: see ExpiresAt.
+func (c *Client) SetDeadline(ctx context.Context, key string, deadline time.Time, list ...Option) (Written, error) {
+	o := c.optionsOf(list)
+	o.hasDeadline, o.deadline = true, deadline
+	return c.setExpiry(ctx, key, o)
+}
+
+func (c *Client) setExpiry(ctx context.Context, key string, o options) (Written, error) {
+	w := keyWrite{operation: "expiry", method: http.MethodPost, key: key, action: "/expiry"}
+	if !o.hasTTL && !o.hasDeadline {
+		w.query = url.Values{"ttl": {"none"}}
+	}
 	_, written, failure := c.writeKey(ctx, w, o)
 	if failure != nil {
 		return Written{}, failure

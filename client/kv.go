@@ -16,7 +16,8 @@ type Item struct {
 	Revision uint64
 	// ExpiresIn is about how long the key still lives; 0: it does not expire.
 	ExpiresIn time.Duration
-	Receipt   Receipt // zero in listings
+	ExpiresAt time.Time // its deadline; zero if it has none, or ExpiresIn is 0
+	Receipt   Receipt   // zero in listings
 }
 
 // Written is the result of a write.
@@ -26,6 +27,7 @@ type Written struct {
 	Replayed bool   // an earlier attempt under the same idempotency key did it; this is its reply
 	// ExpiresIn is how long the key lives; 0: it does not expire, or Replayed is set.
 	ExpiresIn time.Duration
+	ExpiresAt time.Time // its deadline; zero if it has none, or ExpiresIn is 0
 	Receipt   Receipt
 }
 
@@ -55,29 +57,30 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	if failure != nil {
 		return Item{}, failure
 	}
-	return Item{Key: key, Value: reply.body, Revision: reply.revision, ExpiresIn: reply.expiresIn, Receipt: reply.receipt}, nil
+	return Item{Key: key, Value: reply.body, Revision: reply.revision, ExpiresIn: reply.expiresIn, ExpiresAt: reply.expiresAt, Receipt: reply.receipt}, nil
 }
 
-// Put stores a value, whether or not the key is there. Without TTL the key does not expire, also if
-// it did before. Options: TTL, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
+// Put stores a value, whether or not the key is there. Without TTL or ExpiresAt the key does not
+// expire, also if it did before.
+// Options: TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
 func (c *Client) Put(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
 	return c.write(ctx, "put", http.MethodPut, key, value, list)
 }
 
 // Create stores a value if the key is absent, else it gives ErrPreconditionFailed. Options:
-// TTL, IdempotencyKey.
+// TTL, ExpiresAt, IdempotencyKey.
 func (c *Client) Create(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
 	return c.write(ctx, "create", http.MethodPut, key, value, with(list, IfAbsent()))
 }
 
 // Update replaces the value of a key that is there, else it gives ErrPreconditionFailed. Options:
-// TTL, IfRevision, IdempotencyKey.
+// TTL, ExpiresAt, IfRevision, IdempotencyKey.
 func (c *Client) Update(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
 	return c.write(ctx, "update", http.MethodPut, key, value, append([]Option{IfPresent()}, list...))
 }
 
 // CompareAndSet replaces the value if the key is at revision, else it gives ErrPreconditionFailed,
-// whose Error.Problem.Revision is the present one. Options: TTL, IdempotencyKey.
+// whose Error.Problem.Revision is the present one. Options: TTL, ExpiresAt, IdempotencyKey.
 func (c *Client) CompareAndSet(ctx context.Context, key string, value []byte, revision uint64, list ...Option) (Written, error) {
 	return c.write(ctx, "compare-and-set", http.MethodPut, key, value, with(list, IfRevision(revision)))
 }
@@ -119,12 +122,7 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 	if o.idempotencyKey == "" && c.config.AutoIdempotency {
 		o.idempotencyKey = NewIdempotencyKey()
 	}
-	if o.expires {
-		if w.query == nil {
-			w.query = url.Values{}
-		}
-		w.query.Set("ttl", o.ttl.String())
-	}
+	w.query = o.withExpiry(w.query)
 	r := &request{operation: w.operation, key: w.key, method: w.method, path: keyPath + EscapeKey(w.key) + w.action, query: w.query.Encode(), body: w.value,
 		write: true, receipted: true, needsBody: w.needsBody, header: o.conditionHeader(), idempotencyKey: o.idempotencyKey, repeatable: o.idempotencyKey != ""}
 	r.packed = w.packed(o)
@@ -133,13 +131,13 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 		failure.IdempotencyKey = o.idempotencyKey
 		return nil, Written{}, failure
 	}
-	return reply, Written{Revision: reply.revision, Created: reply.status == http.StatusCreated, ExpiresIn: reply.expiresIn,
+	return reply, Written{Revision: reply.revision, Created: reply.status == http.StatusCreated, ExpiresIn: reply.expiresIn, ExpiresAt: reply.expiresAt,
 		Replayed: reply.replayed, Receipt: reply.receipt}, nil
 }
 
 // packed returns the write as a line of a pack; one without Op if it must go alone.
 func (w keyWrite) packed(o options) wire.BatchOperation {
-	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, TTL: uint64(o.ttl.Milliseconds()),
+	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, TTL: uint64(o.ttl.Milliseconds()), ExpiresAt: o.deadline,
 		IfAbsent: o.condition == ifAbsent, IfPresent: o.condition == ifPresent, IdempotencyKey: o.idempotencyKey}
 	if o.condition == ifRevision {
 		line.IfRevision = o.revision
@@ -168,13 +166,13 @@ func (w keyWrite) check(o options) *Error {
 	switch {
 	case isDelete && o.condition == ifAbsent:
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "a delete cannot depend on the key's absence")
-	case isDelete && o.expires:
-		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "a delete takes no TTL: SetExpiry makes a key expire")
+	case isDelete && (o.hasTTL || o.hasDeadline):
+		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "a delete takes no TTL or ExpiresAt: SetExpiry or SetDeadline makes a key expire")
 	case o.condition == ifChanged:
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "IfChanged is for reads: a write takes IfRevision")
 	}
 	if e := o.checkRevision(w.operation, w.key); e != nil {
 		return e
 	}
-	return o.checkTTL(w.operation, w.key)
+	return o.checkExpiry(w.operation, w.key)
 }

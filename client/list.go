@@ -133,7 +133,7 @@ func (l *lister) consume(response *http.Response, silence *watchdog.Watchdog) er
 		l.last = key
 		silence.Stop() // the caller may take its time
 		l.progress.Stop()
-		more := l.yield(Item{Key: key, Value: entry.Value, Revision: entry.Revision, ExpiresIn: time.Duration(entry.TTL) * time.Millisecond}, nil)
+		more := l.yield(Item{Key: key, Value: entry.Value, Revision: entry.Revision, ExpiresIn: wire.TimeLeft(entry.TTL, entry.ExpiresAt), ExpiresAt: entry.ExpiresAt}, nil)
 		silence.Start()
 		l.progress.Start()
 		l.left--

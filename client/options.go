@@ -20,8 +20,10 @@ type options struct {
 	idempotencyKey string
 	consistency    wire.Consistency
 	maxStale       time.Duration
-	expires        bool // TTL was given
+	hasTTL         bool
 	ttl            time.Duration
+	hasDeadline    bool
+	deadline       time.Time
 }
 
 type condition uint8
@@ -54,9 +56,19 @@ func IfChanged(revision uint64) Option {
 // under heavy load). A key has 1 to 255 visible ASCII characters, and must be unique to this write.
 func IdempotencyKey(key string) Option { return func(o *options) { o.idempotencyKey = key } }
 
-// TTL makes a write store a key that is deleted after d, from wire.MinTTL to wire.MaxTTL. Without
-// it the key does not expire. An Increment uses it only if it creates the key.
-func TTL(d time.Duration) Option { return func(o *options) { o.expires, o.ttl = true, d } }
+// TTL makes a write store a key that is deleted after d, from wire.MinTTL to wire.MaxTTL. It is
+// never deleted early, but time in which the cluster is down may not count: use it for locks. An
+// Increment uses it only if it creates the key.
+func TTL(d time.Duration) Option { return func(o *options) { o.hasTTL, o.ttl = true, d } }
+
+// ExpiresAt makes a write store a key that is absent from deadline on, by the wall clock of its
+// shard's leader, also if the cluster was down: use it for sessions and codes. The deadline is
+// rounded down to whole ms. If it has passed, the write is applied and the key expires at once.
+// The zero time is refused, and so is ExpiresAt together with TTL. An Increment uses it only if it
+// creates the key.
+func ExpiresAt(deadline time.Time) Option {
+	return func(o *options) { o.hasDeadline, o.deadline = true, deadline }
+}
 
 // Consistency chooses the consistency of a read.
 func Consistency(c wire.Consistency) Option { return func(o *options) { o.consistency = c } }
@@ -104,13 +116,35 @@ func (o options) checkRevision(operation, key string) *Error {
 	return nil
 }
 
-// checkTTL refuses a time to live that the servers would refuse. 0 is often the rest of a time that
+// checkExpiry refuses an expiry that the servers would refuse. 0 is often the rest of a time that
 // is over: such a key must not live for ever.
-func (o options) checkTTL(operation, key string) *Error {
-	if o.expires && (o.ttl < wire.MinTTL || o.ttl > wire.MaxTTL) {
+func (o options) checkExpiry(operation, key string) *Error {
+	if o.hasTTL && o.hasDeadline {
+		return refuse(operation, key, wire.CodeInvalidRequest, "TTL and ExpiresAt exclude each other: give one")
+	}
+	if o.hasDeadline {
+		if err := wire.CheckDeadline(o.deadline); err != nil {
+			return refuse(operation, key, wire.CodeInvalidRequest, err.Error())
+		}
+	}
+	if o.hasTTL && (o.ttl < wire.MinTTL || o.ttl > wire.MaxTTL) {
 		return refuse(operation, key, wire.CodeInvalidRequest, fmt.Sprintf("the time to live is %s: use one from %s to %d days", o.ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour)))
 	}
 	return nil
+}
+
+// withExpiry adds the time to live or the deadline to the query of a write, which may be nil.
+func (o options) withExpiry(query url.Values) url.Values {
+	if query == nil && (o.hasTTL || o.hasDeadline) {
+		query = url.Values{}
+	}
+	if o.hasTTL {
+		query.Set("ttl", o.ttl.String())
+	}
+	if o.hasDeadline {
+		query.Set("expires_at", wire.FormatDeadline(o.deadline))
+	}
+	return query
 }
 
 func checkConsistency(c wire.Consistency, maxStale time.Duration) error {

@@ -158,7 +158,7 @@ func (call *packedCall) answer() (*reply, *Error) {
 	switch {
 	case problem == nil && result.Outcome == wire.Applied:
 		return &reply{status: result.Status, body: result.Value, receipt: receipt, revision: result.Revision,
-			expiresIn: time.Duration(result.TTL) * time.Millisecond, replayed: result.Replayed}, nil
+			expiresIn: wire.TimeLeft(result.TTL, result.ExpiresAt), expiresAt: result.ExpiresAt, replayed: result.Replayed}, nil
 	case problem == nil:
 		return nil, r.noReply(fmt.Errorf("the result says %s without a reason", result.Outcome), call.pack.endpoint, true)
 	case problem.Code == wire.CodeSendAlone && result.Outcome == wire.NotApplied:

@@ -40,6 +40,14 @@ func parseNumber(s string, bits int) uint64 {
 	return n
 }
 
+// parseExpiresAt reads the deadline of a key; the zero time: the header is missing or malformed.
+func parseExpiresAt(h http.Header) (deadline time.Time) {
+	if text := h.Get(wire.HeaderExpiresAt); text != "" {
+		deadline, _ = wire.ParseDeadline(text)
+	}
+	return deadline
+}
+
 // parseExpiresIn reads how long a key still lives; 0: the header is missing.
 func parseExpiresIn(h http.Header) time.Duration {
 	ttl, err := time.ParseDuration(h.Get(wire.HeaderExpiresIn) + "s")

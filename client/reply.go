@@ -20,7 +20,8 @@ import (
 func newReply(response *http.Response) *reply {
 	h := response.Header
 	revision, _ := parseETag(h.Get("ETag"))
-	return &reply{status: response.StatusCode, receipt: parseReceipt(h), revision: revision, expiresIn: parseExpiresIn(h), replayed: h.Get(wire.HeaderReplayed) == "true"}
+	return &reply{status: response.StatusCode, receipt: parseReceipt(h), revision: revision,
+		expiresIn: parseExpiresIn(h), expiresAt: parseExpiresAt(h), replayed: h.Get(wire.HeaderReplayed) == "true"}
 }
 
 // problem reads an error reply. A write counts as not applied only if the server says so, or for

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/watchdog"
 	"github.com/kvorum/kvorum/wire"
@@ -182,7 +181,8 @@ func (w *watcher) take(kind string, data []byte) (more bool, err error) {
 	if err := json.Unmarshal(data, &event); err != nil {
 		return false, fmt.Errorf("event of a watch: %w", err)
 	}
-	told := Event{Kind: kind, ID: w.after, Item: Item{Key: string(event.Key), Value: event.Value, Revision: event.Revision, ExpiresIn: time.Duration(event.TTL) * time.Millisecond}}
+	told := Event{Kind: kind, ID: w.after, Item: Item{Key: string(event.Key), Value: event.Value, Revision: event.Revision,
+		ExpiresIn: wire.TimeLeft(event.TTL, event.ExpiresAt), ExpiresAt: event.ExpiresAt}}
 	if event.Previous != nil {
 		told.Previous = &Item{Value: event.Previous.Value, Revision: event.Previous.Revision}
 	}

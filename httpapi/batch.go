@@ -104,7 +104,8 @@ func badLine(err error) error {
 }
 
 func batchRequest(op wire.BatchOperation, maxValue int64) (Request, error) {
-	req := Request{Key: op.Key, TTL: time.Duration(op.TTL) * time.Millisecond, Step: op.By, IdempotencyKey: op.IdempotencyKey, IdempotencyNumber: op.IdempotencyNumber, Consistency: wire.Linearizable}
+	req := Request{Key: op.Key, TTL: time.Duration(op.TTL) * time.Millisecond, ExpiresAt: op.ExpiresAt, Step: op.By,
+		IdempotencyKey: op.IdempotencyKey, IdempotencyNumber: op.IdempotencyNumber, Consistency: wire.Linearizable}
 	switch op.Op {
 	case "get":
 		req.Operation = Get

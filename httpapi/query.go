@@ -57,23 +57,16 @@ func parseWriteQuery(raw string, req *Request) error {
 	var known []string
 	switch req.Operation {
 	case Put, SetExpiry:
-		known = []string{"ttl"}
+		known = []string{"ttl", "expires_at"}
 	case Increment:
-		known = []string{"by", "ttl"}
+		known = []string{"by", "ttl", "expires_at"}
 	}
 	values, err := ParseQuery(raw, "this write of a key", known...)
 	if err != nil {
 		return err
 	}
-	ttl := values.Get("ttl")
-	switch {
-	case req.Operation == SetExpiry && ttl == "":
-		return wire.Invalid("ttl is missing: give how long the key lives from now on, such as ttl=30s, or ttl=none")
-	case req.Operation == SetExpiry && ttl == "none":
-	case values.Has("ttl"):
-		if req.TTL, err = parseTTL(ttl); err != nil {
-			return err
-		}
+	if err := parseExpiry(values, req); err != nil {
+		return err
 	}
 	if values.Has("by") {
 		if req.Step, err = strconv.ParseInt(values.Get("by"), 10, 64); err != nil {
@@ -81,6 +74,26 @@ func parseWriteQuery(raw string, req *Request) error {
 		}
 	}
 	return nil
+}
+
+// parseExpiry reads the parameters ttl and expires_at.
+func parseExpiry(values url.Values, req *Request) (err error) {
+	ttl := values.Get("ttl")
+	switch {
+	case values.Has("ttl") && values.Has("expires_at"):
+		return wire.Invalid("ttl and expires_at exclude each other: give one")
+	case values.Has("expires_at"):
+		// The + of a zone arrives as a space unless it was percent-encoded.
+		if req.ExpiresAt, err = wire.ParseDeadline(strings.ReplaceAll(values.Get("expires_at"), " ", "+")); err != nil {
+			return wire.Invalid("%v", err)
+		}
+	case req.Operation == SetExpiry && ttl == "":
+		return wire.Invalid("ttl is missing: give how long the key lives from now on, such as ttl=30s, or ttl=none, or a time as expires_at")
+	case req.Operation == SetExpiry && ttl == "none":
+	case values.Has("ttl"):
+		req.TTL, err = parseTTL(ttl)
+	}
+	return err
 }
 
 // parseTTL reads a time to live. The machine counts whole ms, so a part of one is rounded up.

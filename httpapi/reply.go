@@ -20,6 +20,7 @@ type Reply struct {
 	// ExpiresIn is how long the key lives, if it expires and the reply says that it is there; else
 	// 0.
 	ExpiresIn time.Duration
+	ExpiresAt time.Time // its deadline, if it has one
 	Replayed  bool
 	Receipt   Receipt
 
@@ -102,6 +103,9 @@ func (p *Reply) writeSuccess(h http.Header, op Operation, session Session) {
 	p.Receipt.setHeaders(h, values)
 	if p.ExpiresIn > 0 {
 		h[wire.HeaderExpiresIn] = []string{strconv.FormatFloat(p.ExpiresIn.Seconds(), 'f', 3, 64)}
+	}
+	if !p.ExpiresAt.IsZero() {
+		h[wire.HeaderExpiresAt] = []string{wire.FormatDeadline(p.ExpiresAt)}
 	}
 	if tag > receiptValues {
 		h["Etag"] = single(values, receiptValues)

@@ -42,8 +42,9 @@ type Request struct {
 	Value     []byte // put, restore; see ReadValue
 	// TTL is how long the key lives: put, restore, increment if it creates the key, and set expiry.
 	// 0: until it is deleted.
-	TTL  time.Duration
-	Step int64 // increment
+	TTL       time.Duration
+	ExpiresAt time.Time // unless zero: a deadline in place of TTL
+	Step      int64     // increment
 
 	Conditions Conditions // of the headers; lines of a batch have none
 	// Condition and Revision are what the store's machine checks when it writes: the Conditions of

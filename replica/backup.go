@@ -50,7 +50,7 @@ func (r *Replica) Backup(ctx context.Context) (*Rows, ShardState, error) {
 	if _, known := view.Identity(); !known {
 		return nil, ShardState{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	state := ShardState{Index: view.Index(), Keys: view.Keys(), HighestRevision: uint64(view.HighestRevision())}
+	state := ShardState{Index: view.Index(), Keys: view.VisibleKeys(), HighestRevision: uint64(view.HighestRevision())}
 	return r.rowsOf(view, RowsQuery{Limit: math.MaxInt}), state, nil
 }
 

@@ -35,11 +35,20 @@ func (r *Replica) read(ctx context.Context, req *httpapi.Request) (httpapi.Reply
 	}
 	row, found := view.Get(req.Key)
 	reply := answerRead(req, row, found, r.readReceipt(view, read))
-	if row.Expires > 0 {
-		reply.ExpiresIn = r.controller.ExpiresIn(row.Expires)
-	}
+	r.setExpiry(&reply, row.Expires, row.Deadline)
 	reply.TrackValue = r.trackValue
 	return reply, nil
+}
+
+// setExpiry adds to a reply when its key expires. The arguments are those of store.Row.
+func (r *Replica) setExpiry(reply *httpapi.Reply, expires, deadline uint64) {
+	switch {
+	case deadline > 0:
+		reply.ExpiresAt = wire.DeadlineAt(deadline)
+		reply.ExpiresIn = wire.TimeLeft(0, reply.ExpiresAt)
+	case expires > 0:
+		reply.ExpiresIn = r.controller.ExpiresIn(expires)
+	}
 }
 
 // readable checks that the shard owns the key's slot in the view that is read. Otherwise the sender
@@ -111,7 +120,7 @@ func CommandOf(req *httpapi.Request) store.Command {
 	}
 	return store.Command{
 		Kind: kind, Key: req.Key, Value: req.Value, TTL: uint64(req.TTL.Milliseconds()), Step: req.Step, Condition: req.Condition, Revision: req.Revision, SlotRevision: req.SlotRevision,
-		IdempotencyKey: req.IdempotencyKey, Number: req.IdempotencyNumber,
+		IdempotencyKey: req.IdempotencyKey, Number: req.IdempotencyNumber, Deadline: wire.DeadlineMilliseconds(req.ExpiresAt),
 	}
 }
 
@@ -124,9 +133,7 @@ func (r *Replica) answerWrite(req *httpapi.Request, applied controller.Applied) 
 	}
 	reply := writeReply(req, result)
 	reply.Receipt = r.writeReceipt(applied)
-	if result.Expires > 0 {
-		reply.ExpiresIn = r.controller.ExpiresIn(result.Expires)
-	}
+	r.setExpiry(reply, result.Expires, result.Deadline)
 	return *reply, nil
 }
 

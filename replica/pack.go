@@ -106,9 +106,7 @@ func (p *packRun) answerGet(i int, view *store.View, read controller.ReadReceipt
 		return
 	}
 	reply := answerRead(req, row, found, r.readReceipt(view, read))
-	if row.Expires > 0 {
-		reply.ExpiresIn = r.controller.ExpiresIn(row.Expires)
-	}
+	r.setExpiry(&reply, row.Expires, row.Deadline)
 	p.setReply(i, &reply)
 }
 
@@ -139,7 +137,9 @@ func (p *packRun) setReply(i int, reply *httpapi.Reply) {
 	}
 	result := reply.BatchResult(i, p.requests[i].Operation)
 	result.Receipt, result.Replayed = p.receipt, reply.Replayed
-	result.TTL = uint64(reply.ExpiresIn.Round(time.Millisecond).Milliseconds())
+	if result.ExpiresAt = reply.ExpiresAt; result.ExpiresAt.IsZero() {
+		result.TTL = uint64(reply.ExpiresIn.Round(time.Millisecond).Milliseconds())
+	}
 	if reply.Status == http.StatusNoContent { // a single delete has no ETag
 		result.Revision = 0
 	}

@@ -113,7 +113,7 @@ func (s *Rows) fill() error {
 	want, size := min(rowsChunk, s.left), 0
 	s.done = true
 	view.Scan(s.query.Prefix, s.after, func(key []byte, row store.Row) bool {
-		entry := wire.Entry{Key: key, Value: row.Value, Revision: uint64(row.Revision)}
+		entry := wire.Entry{Key: key, Value: row.Value, Revision: uint64(row.Revision), ExpiresAt: wire.DeadlineAt(row.Deadline)}
 		if row.Expires > 0 {
 			entry.TTL = uint64(s.expiresIn(row.Expires).Milliseconds())
 		}

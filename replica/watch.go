@@ -40,6 +40,7 @@ type KeyChange struct {
 	Key              []byte     `json:"key"`
 	Value            []byte     `json:"value,omitempty"`             // after a put
 	TTL              uint64     `json:"ttl_ms,omitempty"`            // of a put: how long the key lives
+	Deadline         uint64     `json:"deadline,omitempty"`          // of a put: see store.Row
 	PreviousRevision uint64     `json:"previous_revision,omitempty"` // 0: the key was absent
 	PreviousValue    []byte     `json:"previous_value,omitempty"`
 	RestoredRows     *uint64    `json:"restored_rows,omitempty"` // see store.Change.RestoredRows
@@ -352,7 +353,7 @@ func (w *watches) change(c *store.Change, noPrevious bool) *KeyChange {
 		change.Kind = "expired"
 	}
 	if row, present := c.Row(); present {
-		change.Value = row.Value
+		change.Value, change.Deadline = row.Value, row.Deadline
 		if row.Expires > 0 {
 			change.TTL = uint64(w.controller.ExpiresIn(row.Expires).Milliseconds())
 		}

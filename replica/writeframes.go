@@ -50,7 +50,7 @@ type ForwardedWrite struct {
 // ForwardedWriteOf returns a request as PathWrites takes it. ok is false for all other requests.
 func ForwardedWriteOf(req *httpapi.Request) (w ForwardedWrite, ok bool) {
 	w = ForwardedWrite{req.Operation == httpapi.Delete, req.Key, req.Value, req.Condition, req.Revision, req.IdempotencyKey}
-	return w, (w.Delete || req.Operation == httpapi.Put) && !req.NeedsRead && req.TTL == 0 && len(req.Value) <= largestForwardedValue
+	return w, (w.Delete || req.Operation == httpapi.Put) && !req.NeedsRead && req.TTL == 0 && req.ExpiresAt.IsZero() && len(req.Value) <= largestForwardedValue
 }
 
 // AppendFrame encodes a write that ForwardedWriteOf has accepted.

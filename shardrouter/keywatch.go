@@ -262,7 +262,7 @@ func (k *keyWatch) tell(news *replica.WatchNews) error {
 	c := news.Change
 	k.wrote = time.Now()
 	k.note(c)
-	event := wire.KeyEvent{Entry: wire.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, TTL: c.TTL}, HasValue: c.Kind == wire.EventPut}
+	event := wire.KeyEvent{Entry: wire.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, TTL: c.TTL, ExpiresAt: wire.DeadlineAt(c.Deadline)}, HasValue: c.Kind == wire.EventPut}
 	if k.previous && c.PreviousRevision > 0 {
 		event.Previous = &wire.Entry{Value: c.PreviousValue, Revision: c.PreviousRevision}
 	}

@@ -1,6 +1,13 @@
 package store
 
 func (m *Machine) apply(c *Command) Result {
+	m.removeDueKeys(c) // D2
+	r := m.dispatch(c)
+	m.removeDueKeys(c) // D1: it may have stored or unlocked a row that is due
+	return r
+}
+
+func (m *Machine) dispatch(c *Command) Result {
 	switch {
 	case c.Kind == CommandInit:
 		return Result{Code: m.init(c.Identity), Epoch: m.state.epoch}
@@ -105,7 +112,7 @@ func (m *Machine) write(c *Command) Result {
 func (m *Machine) execute(c *Command, r *Result) {
 	s := &m.state.slots[r.Slot]
 	if c.Kind == CommandPut && c.Condition == Always {
-		m.store(c, r, c.Value, m.state.expiryOf(c.TTL)) // the most frequent command: no lookup before the write
+		m.store(c, r, c.Value, m.state.expiryFor(c)) // the most frequent command: no lookup before the write
 		return
 	}
 	switch c.Kind {
@@ -126,13 +133,13 @@ func (m *Machine) execute(c *Command, r *Result) {
 			r.Revision = old.revision()
 		}
 	case c.Kind == CommandPut:
-		m.store(c, r, c.Value, m.state.expiryOf(c.TTL))
+		m.store(c, r, c.Value, m.state.expiryFor(c))
 	case c.Kind == CommandIncrement:
 		m.increment(c, r, old)
 	case old == nil:
 		r.Code = NotFound
 	case c.Kind == CommandSetExpiry:
-		m.store(c, r, old.value(), m.state.expiryOf(c.TTL))
+		m.store(c, r, old.value(), m.state.expiryFor(c))
 	default:
 		m.remove(r.Slot, c.Key, Removed)
 		r.Code, r.Revision = Deleted, s.revision
@@ -142,10 +149,11 @@ func (m *Machine) execute(c *Command, r *Result) {
 // store stores a row for a command, and completes r.
 func (m *Machine) store(c *Command, r *Result, value []byte, expires uint64) {
 	r.Code = m.put(r.Slot, c.Key, value, expires)
-	r.Revision, r.Expires = m.state.slots[r.Slot].revision, expires
+	r.Revision = m.state.slots[r.Slot].revision
+	r.Expires, r.Deadline = splitExpiry(expires)
 }
 
-// put stores a row as of now. expires is the time of the machine at which it is removed; 0: never.
+// put stores a row as of now. expires is a result of expiryFor.
 func (m *Machine) put(slot Slot, key, value []byte, expires uint64) Code {
 	s := m.touch(slot)
 	s.countWrite()

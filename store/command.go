@@ -16,6 +16,9 @@ const (
 	CommandDeletePrefix CommandKind = 21 // remove many rows; see deleteprefix.go
 	CommandGet          CommandKind = 22 // in transactions only: read a row
 
+	// restoreWithDeadline is how an entry stores a CommandRestore that has a Deadline.
+	restoreWithDeadline CommandKind = 23
+
 	// The commands of transactions; see transaction.go.
 	CommandTransact CommandKind = 48
 	CommandPrepare  CommandKind = 49
@@ -78,7 +81,9 @@ type Command struct {
 	Key, Value []byte // Value: put and restore
 	// TTL is how long the row lives, in ms; 0: until it is deleted. An increment uses it only if it
 	// creates the row. Not for delete.
-	TTL            uint64
+	TTL uint64
+	// Deadline, unless 0, takes the place of TTL: ms since 1970, see deadline.go.
+	Deadline       uint64
 	Step           int64 // increment
 	Condition      Condition
 	Revision       Revision // with IfRevision
@@ -113,11 +118,12 @@ type Command struct {
 
 // Entry is the content of one entry of the replicated log.
 type Entry struct {
-	// Time is the wall clock of the leader, ms since 1970. It is information only.
+	// Time is the wall clock of the leader, ms since 1970. Only deadlines depend on it.
 	Time      uint64
 	Stopwatch Reading
-	// ExpiryLimit is how many rows expire in this entry at most; 0 and higher numbers than
-	// MaxExpirations mean MaxExpirations. It needs LogFormat.
+	// ExpiryLimit is how many rows with a time to live this entry removes at most, and how many
+	// with a deadline; 0 and higher numbers than MaxExpirations mean MaxExpirations. It needs
+	// LogFormat.
 	ExpiryLimit uint64
 	Commands    []Command
 }

@@ -45,9 +45,14 @@ func (m *Machine) deletePrefix(d *PrefixDeletion) Result {
 		return r
 	}
 	for _, row := range rows {
-		m.remove(m.state.identity.SlotFunction.Slot(row.key()), row.key(), Removed)
+		why := Expired
+		if !row.isDue(m.clock) {
+			why = Removed
+			r.Count++
+		}
+		m.remove(m.state.identity.SlotFunction.Slot(row.key()), row.key(), why)
 	}
-	r.Count, r.LastKey = uint64(len(rows)), last
+	r.LastKey = last
 	return r
 }
 

@@ -81,7 +81,7 @@ func idempotencyRowSum(of Slot, o idempotencyRow) sum {
 }
 
 // fingerprint identifies a request: requests with the same kind, key, value, condition, revision,
-// time to live and step have the same one.
+// time to live, deadline and step have the same one.
 func (h *hasher) fingerprint(c *Command) uint64 {
 	kind := c.Kind
 	if kind.isTransaction() {
@@ -92,6 +92,10 @@ func (h *hasher) fingerprint(c *Command) uint64 {
 	b = appendBytes(b, c.Key)
 	if c.TTL != 0 || c.Step != 0 {
 		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, c.TTL), uint64(c.Step))
+	}
+	if c.Deadline != 0 {
+		b[2] |= flagDeadline // or the deadline could be the start of a value
+		b = binary.BigEndian.AppendUint64(b, c.Deadline)
 	}
 	h.head = b
 	return binary.BigEndian.Uint64(h.finish(c.Value))

@@ -57,11 +57,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 	case CommandPut, CommandDelete, CommandIncrement, CommandSetExpiry:
 		dst = appendWrite(dst, c)
 	case CommandRestore:
-		dst = binary.AppendUvarint(dst, uint64(c.Revision))
-		dst = binary.AppendUvarint(dst, uint64(c.SlotRevision))
-		dst = binary.AppendUvarint(dst, c.TTL)
-		dst = appendBytes(dst, c.Key)
-		dst = appendBytes(dst, c.Value)
+		dst = appendRestore(dst, c)
 	case CommandDeletePrefix:
 		dst = appendPrefixDeletion(dst, c.Deletion)
 	case CommandGet:
@@ -98,6 +94,9 @@ func appendWrite(dst []byte, c *Command) []byte {
 	if flags&flagExpires != 0 {
 		dst = binary.AppendUvarint(dst, c.TTL)
 	}
+	if flags&flagDeadline != 0 {
+		dst = binary.AppendUvarint(dst, c.Deadline)
+	}
 	dst = appendBytes(dst, c.IdempotencyKey)
 	dst = appendBytes(dst, c.Key)
 	switch c.Kind {
@@ -114,6 +113,7 @@ const (
 	flagBatched  = 1 << 2
 	flagNumbered = 1 << 3
 	flagExpires  = 1 << 4
+	flagDeadline = 1 << 5
 )
 
 func (c *Command) flags() (flags byte) {
@@ -126,7 +126,22 @@ func (c *Command) flags() (flags byte) {
 	if c.TTL > 0 && c.Kind != CommandDelete {
 		flags |= flagExpires
 	}
+	if c.Deadline > 0 && c.Kind != CommandDelete {
+		flags |= flagDeadline
+	}
 	return flags
+}
+
+// appendRestore appends the fields of a CommandRestore to dst, which ends with its kind.
+func appendRestore(dst []byte, c *Command) []byte {
+	if c.Deadline > 0 {
+		dst[len(dst)-1] = byte(restoreWithDeadline)
+		dst = binary.AppendUvarint(dst, c.Deadline)
+	}
+	dst = binary.AppendUvarint(dst, uint64(c.Revision))
+	dst = binary.AppendUvarint(dst, uint64(c.SlotRevision))
+	dst = binary.AppendUvarint(dst, c.TTL)
+	return appendBytes(appendBytes(dst, c.Key), c.Value)
 }
 
 func appendIdentity(dst []byte, id *Identity) []byte {
@@ -261,9 +276,8 @@ func decodeCommand(c *cursor, cmd *Command) {
 	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 		cmd.IdempotencyKey, cmd.Key, cmd.Value = c.string(), c.bytes(), c.bytes()
 		cmd.Transaction = decodeTransaction(c, cmd.Kind)
-	case CommandRestore:
-		cmd.Revision, cmd.SlotRevision, cmd.TTL = Revision(c.uvarint()), Revision(c.uvarint()), c.uvarint()
-		cmd.Key, cmd.Value = c.bytes(), c.bytes()
+	case CommandRestore, restoreWithDeadline:
+		decodeRestore(c, cmd)
 	case CommandRegisterShard:
 		cmd.Shard = Shard(c.uvarint32())
 		cmd.Members = decodeMembers(c)
@@ -284,6 +298,16 @@ func decodeCommand(c *cursor, cmd *Command) {
 	}
 }
 
+func decodeRestore(c *cursor, cmd *Command) {
+	if cmd.Kind == restoreWithDeadline {
+		if cmd.Kind, cmd.Deadline = CommandRestore, c.uvarint(); cmd.Deadline == 0 {
+			c.fail()
+		}
+	}
+	cmd.Revision, cmd.SlotRevision, cmd.TTL = Revision(c.uvarint()), Revision(c.uvarint()), c.uvarint()
+	cmd.Key, cmd.Value = c.bytes(), c.bytes()
+}
+
 func decodeWrite(c *cursor, cmd *Command) {
 	decodeFlags(c, cmd)
 	cmd.IdempotencyKey = c.string()
@@ -298,7 +322,7 @@ func decodeWrite(c *cursor, cmd *Command) {
 
 func decodeFlags(c *cursor, cmd *Command) {
 	flags := c.byte()
-	if flags >= flagExpires<<1 || cmd.Kind == CommandDelete && flags >= flagExpires {
+	if flags >= flagDeadline<<1 || cmd.Kind == CommandDelete && flags >= flagExpires {
 		c.err = fmt.Errorf("unknown condition or flag %d", flags)
 		return
 	}
@@ -313,6 +337,11 @@ func decodeFlags(c *cursor, cmd *Command) {
 	}
 	if flags&flagExpires != 0 {
 		if cmd.TTL = c.uvarint(); cmd.TTL == 0 {
+			c.fail()
+		}
+	}
+	if flags&flagDeadline != 0 {
+		if cmd.Deadline = c.uvarint(); cmd.Deadline == 0 {
 			c.fail()
 		}
 	}

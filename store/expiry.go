@@ -9,6 +9,7 @@ import (
 // A row with a time to live is removed by the first log entry whose time has reached its expiry.
 // Until then every reader sees it, so the removal has one place in the order of operations. Each
 // replica removes the same rows at the same entry. The time is that of the machine: see clock.go.
+// deadline.go has the rules for rows that expire by the wall clock.
 
 // MaxExpirations bounds the rows that expire in one entry, so that other writes do not wait long if
 // very many are due at the same time. The next entries remove the rest.
@@ -27,6 +28,10 @@ func (st *state) expiryOf(ttl uint64) uint64 {
 
 func (st *state) addExpiry(s *slotContent, r row) {
 	*s.expiries.locate(expiryKey(r)) = expiryRow(r)
+	if _, deadline := splitExpiry(r.expires()); deadline > 0 {
+		st.nextDeadline = min(st.nextDeadline, deadline)
+		return
+	}
 	st.nextExpiry = min(st.nextExpiry, r.expires())
 }
 
@@ -43,10 +48,10 @@ func expiryRow(r row) row {
 	return appendBytes(entry, key)
 }
 
-// firstExpiry returns the row that expires first, and when; never if there is none.
+// firstExpiry returns the row whose time to live ends first, and when; never if there is none.
 func (s *slotContent) firstExpiry() (key []byte, expires uint64) {
 	first := s.expiries.first()
-	if first == nil {
+	if first == nil || binary.BigEndian.Uint64(first.key()) >= deadlineBit {
 		return nil, never
 	}
 	return first.key()[expiryField:], binary.BigEndian.Uint64(first.key())
@@ -79,7 +84,7 @@ func (m *Machine) expire(limit uint64) {
 func (v *View) NextExpiryBound() uint64 { return v.nextExpiry }
 
 // HasOverdueRows reports whether the last entry may have left rows that were due.
-func (v *View) HasOverdueRows() bool { return v.nextExpiry <= v.time }
+func (v *View) HasOverdueRows() bool { return v.nextExpiry <= v.time || v.HasHiddenRows() }
 
 // NextExpiry returns the time of the machine at which the next row expires; the highest number if
 // none does. The next entry removes what is due.

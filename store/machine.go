@@ -18,7 +18,7 @@ type Machine struct {
 	commands []Command
 	touched  [SlotCount]bool
 	dirty    []Slot // the slots in touched, in order of the first touch
-	clock    uint64 // wall clock in the current entry, ms since 1970: information only
+	clock    uint64 // wall clock in the current entry, ms since 1970
 
 	rowBuffer [idempotencyRowSize]byte // a new idempotency row
 
@@ -67,6 +67,7 @@ func (m *Machine) Step(index, term uint64, entry []byte) ([]Result, error) {
 	m.state.advance(term, e.Stopwatch)
 	m.clock = e.Time
 	m.expire(e.ExpiryLimit)
+	m.passDeadlines(e.ExpiryLimit)
 	results := make([]Result, len(e.Commands))
 	for i := range e.Commands {
 		results[i] = m.apply(&e.Commands[i])

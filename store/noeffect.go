@@ -29,7 +29,7 @@ func (v *View) writeWithoutEffect(c *Command) (Result, bool) {
 		r.Code, r.Shard = NotOwner, slot.ownership.MovedTo
 		return r, true
 	}
-	if slot.isLocked(c.Key) {
+	if slot.isLocked(c.Key) || v.HasHiddenRows() && v.hides(slot.rows.get(c.Key)) {
 		return Result{}, false
 	}
 	if c.Kind == CommandRestore {

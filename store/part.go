@@ -56,6 +56,7 @@ func (m *Machine) cut(s *Split) *Part {
 		m.state.totals = m.state.totals.minus(to.totals())
 		m.state.usage.move(slot, &first.usage)
 	}
+	first.hiddenUpTo = m.state.hiddenUpTo
 	part := newPart(m.state.index, m.state.term, first)
 	part.view.changes = m.changes.end()
 	return part
@@ -68,7 +69,7 @@ func (m *Machine) cut(s *Split) *Part {
 func NewMachineFromPart(p *Part) *Machine {
 	m, v := New(), p.view
 	m.state = &state{
-		position: v.position, totals: v.totals, identity: v.identity, epoch: v.epoch,
+		position: v.position, totals: v.totals, identity: v.identity, epoch: v.epoch, hiddenUpTo: v.hiddenUpTo,
 		inherited: v.inherited, configuration: v.configuration, usage: p.usage.clone(), // nextExpiry 0: look at once
 	}
 	for s := range p.Slots.All() {

@@ -66,7 +66,7 @@ func (m *Machine) restore(c *Command, r *Result) {
 	r.Revision = c.Revision
 	if r.Code == Created {
 		place := s.rows.locate(c.Key)
-		*place = newRow(c.Key, c.Value, c.Revision, c.Revision, m.clock, m.state.expiryOf(c.TTL))
+		*place = newRow(c.Key, c.Value, c.Revision, c.Revision, m.clock, m.state.expiryFor(c))
 		m.state.add(s, *place)
 		m.recordChange(Change{Kind: Stored, Slot: r.Slot, Revision: c.Revision, row: *place})
 	}

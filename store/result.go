@@ -135,7 +135,7 @@ type Result struct {
 	// With Replayed: the log entry of the first result; 0 for an increment.
 	ReplayIndex, ReplayTerm uint64
 	Number                  int64  // with Incremented
-	Expires                 uint64 // when the row that was written expires, see Row; 0: never
+	Expires, Deadline       uint64 // of the row that was written, see Row
 	Count                   uint64 // delete prefix: how many rows were removed
 	// LastKey is the last key that CommandDeletePrefix removed, if there may be more; else "".
 	LastKey     string

@@ -18,8 +18,11 @@ type Row struct {
 	// only and can go back.
 	Modified uint64
 	// Expires is the time of the machine from which on the row is removed, see View.Elapsed; 0: it
-	// stays.
+	// has no time to live.
 	Expires uint64
+	// Deadline is the time of the wall clock from which on the row is absent, ms since 1970; 0: it
+	// has none. A row has at most one of Expires and Deadline.
+	Deadline uint64
 }
 
 // row is the data of one key in one allocation, without pointers for the garbage collector. It
@@ -103,7 +106,7 @@ func (r row) value() []byte {
 	return r.fields()[rowFields:]
 }
 
-// expires is 0 if the row does not expire.
+// expires is 0 if the row does not expire. See splitExpiry.
 func (r row) expires() uint64 {
 	if r.isExpiring() {
 		return binary.BigEndian.Uint64(r.fields()[rowFields:])
@@ -112,7 +115,8 @@ func (r row) expires() uint64 {
 }
 
 func (r row) public() Row {
-	return Row{Value: r.value(), Revision: r.revision(), Created: r.created(), Modified: r.modified(), Expires: r.expires()}
+	expires, deadline := splitExpiry(r.expires())
+	return Row{Value: r.value(), Revision: r.revision(), Created: r.created(), Modified: r.modified(), Expires: expires, Deadline: deadline}
 }
 
 func rowBytes(r row) uint64 {

@@ -23,7 +23,7 @@ func (v *View) Scan(prefix, after []byte, fn func(key []byte, row Row) bool) {
 		}
 	}
 	for len(h) > 0 {
-		if !fn(bytes.Clone(h[0].key), h[0].row.public()) {
+		if !v.hides(h[0].row) && !fn(bytes.Clone(h[0].key), h[0].row.public()) {
 			return
 		}
 		h = h.advance(prefix)

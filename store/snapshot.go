@@ -11,7 +11,7 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // big-endian). The frames are, in this order:
 //
 //	header      once: version, position, stopwatch, identity, epoch, inherited, configuration, totals, sum of all digests,
-//	            number of slots and of parts that follow
+//	            number of slots and of parts that follow; hiddenUpTo unless it is 0
 //	table       once, at shard 0 only
 //	slot        once for each slot in use, ascending: ownership, revision, restoring, digest, numbers of rows, idempotency rows, locks and decisions
 //	  rows        its rows in key order

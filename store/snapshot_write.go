@@ -93,6 +93,9 @@ func (f *frameWriter) header(v *View) {
 	d := v.Digest()
 	f.b = append(f.b, d[:]...)
 	f.numbers(v.slotsInUse(), uint64(len(v.parts)))
+	if v.hiddenUpTo > 0 {
+		f.numbers(v.hiddenUpTo)
+	}
 	f.end()
 }
 

@@ -36,6 +36,10 @@ type state struct {
 	totals
 	identity *Identity // nil before the first init; never changes afterwards
 	epoch    Epoch
+	// hiddenUpTo is the time of the last entry if that has hidden rows, else 0; see deadline.go
+	hiddenUpTo uint64
+	// nextDeadline is not later than the first deadline of an unlocked row, hidden or not
+	nextDeadline uint64
 	// nextExpiry is not later than the first expiry of a row; see Machine.expire
 	nextExpiry uint64
 	replaced   uint64 // bytes of all rows replaced or deleted so far, see View.KeptBy; not in snapshots

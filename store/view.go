@@ -10,6 +10,8 @@ type View struct {
 	replaced      uint64
 	inherited     uint64
 	nextExpiry    uint64 // see state
+	nextDeadline  uint64
+	hiddenUpTo    uint64
 	configuration Configuration
 	parts         []*Part
 	table         *Table
@@ -42,7 +44,7 @@ func emptyView() *View {
 // next returns the view of st. Only the slots in dirty have changed since v.
 func (v *View) next(st *state, dirty []Slot) *View {
 	n := &View{
-		position: st.position, totals: st.totals, identity: st.identity, epoch: st.epoch,
+		position: st.position, totals: st.totals, identity: st.identity, epoch: st.epoch, nextDeadline: st.nextDeadline, hiddenUpTo: st.hiddenUpTo,
 		replaced: st.replaced, inherited: st.inherited, nextExpiry: st.nextExpiry, configuration: st.configuration, parts: st.parts, table: st.table, groups: v.groups,
 	}
 	for _, s := range dirty {
@@ -159,7 +161,7 @@ func (v *View) Slots() (owned SlotSet) {
 // its slot.
 func (v *View) Get(key []byte) (Row, bool) {
 	r := v.slot(v.Slot(key)).rows.get(key)
-	if r == nil {
+	if r == nil || v.hides(r) {
 		return Row{}, false
 	}
 	return r.public(), true

@@ -29,6 +29,9 @@ func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
 	o.IfRevision = l.positive(`,"if_revision":`, math.MaxUint64)
 	if o.Op == "put" {
 		o.TTL = l.positive(`,"ttl_ms":`, uint64(MaxTTL/time.Millisecond))
+		if o.TTL == 0 {
+			o.ExpiresAt = l.deadline()
+		}
 	}
 	if l.skip(`,"idempotency_key":"`) {
 		if o.IdempotencyKey = string(l.text()); o.IdempotencyKey == "" {
@@ -73,7 +76,7 @@ func (d *ResultDecoder) decodeUsual(line []byte) (r BatchResult, ok bool) {
 		value = bytes.Clone(value)
 	}
 	r.Value, r.HasValue = value, value != nil
-	r.TTL, r.Replayed = l.positive(`,"ttl_ms":`, math.MaxUint64), l.skip(`,"replayed":true`)
+	r.TTL, r.ExpiresAt, r.Replayed = l.positive(`,"ttl_ms":`, math.MaxUint64), l.deadline(), l.skip(`,"replayed":true`)
 	if l.skip(`,"receipt":`) {
 		last := max(0, len(l.rest)-1)
 		r.Receipt, l.rest = d.decodeReceipt(l.rest[:last]), l.rest[last:]
@@ -123,6 +126,18 @@ func (l *usualLine) positive(field string, limit uint64) (n uint64) {
 	}
 	l.rest = l.rest[i:]
 	return n
+}
+
+// deadline reads the field expires_at; the zero time if it is absent.
+func (l *usualLine) deadline() time.Time {
+	if !l.skip(`,"expires_at":"`) {
+		return time.Time{}
+	}
+	deadline, err := ParseDeadline(string(l.text()))
+	if err != nil {
+		l.rest = nil
+	}
+	return deadline
 }
 
 // text reads a string whose opening quote was skipped.

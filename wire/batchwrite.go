@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"strconv"
+	"time"
 	"unicode/utf8"
 )
 
@@ -22,6 +23,7 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 	line = appendIf(line, `,"if_present":true`, o.IfPresent)
 	line = appendUnlessZero(line, `,"if_revision":`, o.IfRevision)
 	line = appendUnlessZero(line, `,"ttl_ms":`, o.TTL)
+	line = appendDeadline(line, o.ExpiresAt)
 	if o.Op == "increment" {
 		line = strconv.AppendInt(append(line, `,"by":`...), o.By, 10)
 	}
@@ -56,6 +58,7 @@ func (e *ResultEncoder) AppendLine(line []byte, r *BatchResult) []byte {
 		line = appendJSON(append(line, `,"problem":`...), r.Problem)
 	}
 	line = appendUnlessZero(line, `,"ttl_ms":`, r.TTL)
+	line = appendDeadline(line, r.ExpiresAt)
 	line = appendIf(line, `,"replayed":true`, r.Replayed)
 	if r.Receipt != nil {
 		if r.Receipt != e.receipt {
@@ -113,6 +116,13 @@ func appendUnlessZero(line []byte, field string, n uint64) []byte {
 		return line
 	}
 	return strconv.AppendUint(append(line, field...), n, 10)
+}
+
+func appendDeadline(line []byte, deadline time.Time) []byte {
+	if deadline.IsZero() {
+		return line
+	}
+	return appendText(append(line, `,"expires_at":`...), FormatDeadline(deadline))
 }
 
 func appendIf(line []byte, field string, wanted bool) []byte {

@@ -15,6 +15,8 @@ type Entry struct {
 	// TTL is how long the key still lives, in ms; 0: until it is deleted. In import files it is how
 	// long it shall live.
 	TTL uint64
+	// ExpiresAt is the deadline of a key that has one in place of a TTL; else the zero time.
+	ExpiresAt time.Time
 }
 
 // End is the last line of every NDJSON reply. A stream without it was cut.
@@ -35,7 +37,9 @@ type BatchOperation struct {
 	IfPresent  bool   // If-Match: *
 	IfRevision uint64 // If-Match: "rev", 0 = none
 	// TTL is how long the key lives, in ms; 0: until it is deleted. Not for get and delete.
-	TTL            uint64
+	TTL uint64
+	// ExpiresAt, unless zero, is a deadline in place of a TTL. See CheckDeadline.
+	ExpiresAt      time.Time
 	By             int64 // increment: what to add; 0 changes nothing. Without "by", JSON means 1.
 	IdempotencyKey string
 	// IdempotencyNumber, 1 to MaxIdempotencyNumber, makes the write one of many under one
@@ -75,9 +79,10 @@ type BatchResult struct {
 	Problem  *Problem
 
 	// In packs only, see PackQuery.
-	TTL      uint64   // how long the key still lives, in ms; 0: until it is deleted
-	Replayed bool     // an earlier request under the same idempotency key did it
-	Receipt  *Receipt // nil if no replica executed it; shared by results: read only
+	TTL       uint64    // how long the key still lives, in ms; 0: until it is deleted
+	ExpiresAt time.Time // the deadline of a key that has one in place of a TTL
+	Replayed  bool      // an earlier request under the same idempotency key did it
+	Receipt   *Receipt  // nil if no replica executed it; shared by results: read only
 }
 
 // IsForAnotherReplica reports whether the operation was refused because its replica does not lead

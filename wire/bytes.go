@@ -42,11 +42,12 @@ type entryJSON struct {
 	ValueBase64 *string `json:"value_base64,omitempty"`
 	Revision    uint64  `json:"revision,omitempty"`
 	TTL         uint64  `json:"ttl_ms,omitempty"`
+	ExpiresAt   *string `json:"expires_at,omitempty"`
 }
 
 // MarshalJSON writes text where it can, base64 where it must.
 func (e Entry) MarshalJSON() ([]byte, error) {
-	j := entryJSON{Revision: e.Revision, TTL: e.TTL}
+	j := e.withoutBytes()
 	j.Key, j.KeyBase64 = textOrBase64(e.Key)
 	j.Value, j.ValueBase64 = textOrBase64(e.Value)
 	return json.Marshal(j)
@@ -63,8 +64,16 @@ func (e *Entry) UnmarshalJSON(b []byte) error {
 	return err
 }
 
+// withoutBytes returns all fields but key and value.
+func (e Entry) withoutBytes() entryJSON {
+	return entryJSON{Revision: e.Revision, TTL: e.TTL, ExpiresAt: deadlineField(e.ExpiresAt)}
+}
+
 func (j entryJSON) entry() (e Entry, err error) {
 	e.Revision, e.TTL = j.Revision, j.TTL
+	if e.ExpiresAt, err = parseDeadlineField(j.ExpiresAt); err != nil {
+		return e, err
+	}
 	if e.Key, err = joinBytes("key", j.Key, j.KeyBase64); err != nil {
 		return e, err
 	}
@@ -82,6 +91,7 @@ type batchOperationJSON struct {
 	IfPresent      bool    `json:"if_present,omitempty"`
 	IfRevision     *uint64 `json:"if_revision,omitempty"`
 	TTL            *uint64 `json:"ttl_ms,omitempty"`
+	ExpiresAt      *string `json:"expires_at,omitempty"`
 	By             *int64  `json:"by,omitempty"`
 	IdempotencyKey *string `json:"idempotency_key,omitempty"`
 	Number         *uint64 `json:"idempotency_number,omitempty"`
@@ -101,6 +111,7 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 	if o.TTL != 0 {
 		j.TTL = &o.TTL
 	}
+	j.ExpiresAt = deadlineField(o.ExpiresAt)
 	if o.Op == "increment" {
 		j.By = &o.By
 	}
@@ -115,7 +126,7 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 }
 
 // batchFields are the names of batchOperationJSON's fields.
-var batchFields = [...]string{"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms", "by", "idempotency_key", "idempotency_number", "revision", "slot_revision"}
+var batchFields = [...]string{"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms", "expires_at", "by", "idempotency_key", "idempotency_number", "revision", "slot_revision"}
 
 // UnmarshalJSON is the inverse of MarshalJSON. It refuses what could be meant otherwise than it
 // would be taken: fields that are unknown, spelt in another case, given twice or null, an empty
@@ -142,6 +153,9 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 	}
 	if j.TTL != nil {
 		o.TTL = *j.TTL
+	}
+	if o.ExpiresAt, err = parseDeadlineField(j.ExpiresAt); err != nil {
+		return err
 	}
 	if o.Op == "increment" {
 		o.By = 1
@@ -171,8 +185,10 @@ func (j *batchOperationJSON) validate() error {
 	// An unknown op passes here: the caller reports it.
 	case (j.Op == "get" || j.Op == "delete" || j.Op == "increment" || j.Op == "expiry") && given:
 		return errors.New("only a put takes a value")
-	case (j.Op == "get" || j.Op == "delete") && j.TTL != nil:
-		return errors.New("only a put, an increment and an expiry take ttl_ms")
+	case (j.Op == "get" || j.Op == "delete") && (j.TTL != nil || j.ExpiresAt != nil):
+		return errors.New("only a put, an increment and an expiry take ttl_ms or expires_at")
+	case j.TTL != nil && j.ExpiresAt != nil:
+		return errTwoExpiries
 	case j.TTL != nil && (*j.TTL == 0 || *j.TTL > uint64(MaxTTL/time.Millisecond)):
 		return fmt.Errorf("ttl_ms is from 1 to %d; leave it out for a key that does not expire", MaxTTL/time.Millisecond)
 	case j.Op != "increment" && j.By != nil:
@@ -196,12 +212,14 @@ type batchResultJSON struct {
 	ValueBase64 *string  `json:"value_base64,omitempty"`
 	Problem     *Problem `json:"problem,omitempty"`
 	TTL         uint64   `json:"ttl_ms,omitempty"`
+	ExpiresAt   *string  `json:"expires_at,omitempty"`
 	Replayed    bool     `json:"replayed,omitempty"`
 	Receipt     *Receipt `json:"receipt,omitempty"`
 }
 
 func (r *BatchResult) withoutValue() batchResultJSON {
-	return batchResultJSON{Index: r.Index, Status: r.Status, Outcome: r.Outcome, Revision: r.Revision, Problem: r.Problem, TTL: r.TTL, Replayed: r.Replayed, Receipt: r.Receipt}
+	return batchResultJSON{Index: r.Index, Status: r.Status, Outcome: r.Outcome, Revision: r.Revision, Problem: r.Problem,
+		TTL: r.TTL, ExpiresAt: deadlineField(r.ExpiresAt), Replayed: r.Replayed, Receipt: r.Receipt}
 }
 
 // MarshalJSON writes text where it can, base64 where it must.
@@ -222,6 +240,9 @@ func (r *BatchResult) UnmarshalJSON(b []byte) error {
 	}
 	*r = BatchResult{Index: j.Index, Status: j.Status, Outcome: j.Outcome, Revision: j.Revision, Problem: j.Problem, HasValue: j.Value != nil || j.ValueBase64 != nil}
 	r.TTL, r.Replayed, r.Receipt = j.TTL, j.Replayed, j.Receipt
+	if r.ExpiresAt, err = parseDeadlineField(j.ExpiresAt); err != nil {
+		return err
+	}
 	r.Value, err = joinBytes("value", j.Value, j.ValueBase64)
 	return err
 }

@@ -6,7 +6,7 @@ import "encoding/json"
 const (
 	EventPut     = "put"     // the key was stored, or is there at the beginning
 	EventDeleted = "deleted" // the key was deleted
-	EventExpired = "expired" // the key's time to live was over
+	EventExpired = "expired" // the key's time to live was over, or its deadline has passed
 	// EventReady: all that there was has been sent, and changes follow. Its data is {}.
 	EventReady = "ready"
 	EventEnd   = "end" // the stream ends; its data is a Problem that says why
@@ -30,7 +30,7 @@ func (e KeyEvent) MarshalJSON() ([]byte, error) {
 	j := struct {
 		entryJSON
 		Previous *entryJSON `json:"previous,omitempty"`
-	}{entryJSON: entryJSON{Revision: e.Revision, TTL: e.TTL}}
+	}{entryJSON: e.withoutBytes()}
 	j.Key, j.KeyBase64 = textOrBase64(e.Key)
 	if e.HasValue {
 		j.Value, j.ValueBase64 = textOrBase64(e.Value)

@@ -24,6 +24,8 @@ const (
 	HeaderReplayed = "Kvorum-Replayed"
 	// how long the key still lives, in seconds with 3 decimals; only if it expires
 	HeaderExpiresIn = "Kvorum-Expires-In"
+	// the deadline of the key, see FormatDeadline; only if it has one
+	HeaderExpiresAt = "Kvorum-Expires-At"
 	// taken over when given, made otherwise, echoed in the reply and the logs
 	HeaderRequestID = "X-Request-Id"
 

@@ -17,7 +17,7 @@ const valuePiece = 8 << 10
 // WriteTo writes the entry as a line, the value piece by piece. It is the same JSON object as that
 // of MarshalJSON, with the value at the end.
 func (e Entry) WriteTo(out io.Writer) (int64, error) {
-	j := entryJSON{Revision: e.Revision, TTL: e.TTL}
+	j := e.withoutBytes()
 	j.Key, j.KeyBase64 = textOrBase64(e.Key)
 	return writeWithValue(out, j, e.Value)
 }
@@ -34,7 +34,7 @@ func (e KeyEvent) IsLarge() bool {
 
 // WriteTo is Entry.WriteTo for an event.
 func (e KeyEvent) WriteTo(out io.Writer) (int64, error) {
-	j := entryJSON{Revision: e.Revision, TTL: e.TTL}
+	j := e.withoutBytes()
 	j.Key, j.KeyBase64 = textOrBase64(e.Key)
 	counted := &countingWriter{out: out}
 	counted.beginObject(j)

@@ -39,11 +39,14 @@ func ParseEntry(line []byte) (Entry, error) {
 		return Entry{}, errors.New("not valid Unicode: give bytes that are not text as key_base64 and value_base64")
 	}
 	var j entryJSON
-	if err := readObject(line, &j, []string{"key", "key_base64", "value", "value_base64", "revision", "ttl_ms"}); err != nil {
+	if err := readObject(line, &j, []string{"key", "key_base64", "value", "value_base64", "revision", "ttl_ms", "expires_at"}); err != nil {
 		return Entry{}, err
 	}
 	if j.Value == nil && j.ValueBase64 == nil {
 		return Entry{}, errors.New(`no value: give value or value_base64 ("value":"" for the empty value)`)
+	}
+	if j.TTL > 0 && j.ExpiresAt != nil {
+		return Entry{}, errTwoExpiries
 	}
 	return j.entry()
 }

@@ -75,6 +75,7 @@ paths:
               Kvorum-Session: {$ref: '#/components/headers/Session'}
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
+            Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
           content:
             application/octet-stream:
               schema: {type: string, format: binary}
@@ -84,6 +85,7 @@ paths:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
+            Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
             Content-Range: {description: 'Which part, and the length of the value: `bytes 0-99/1234`', schema: {type: string}}
           content:
             application/octet-stream:
@@ -94,6 +96,7 @@ paths:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
+            Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
@@ -128,6 +131,7 @@ paths:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
+            Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
             Content-Length:
               description: Length of the value in bytes
               schema: {type: integer, minimum: 0}
@@ -137,6 +141,7 @@ paths:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
+            Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
         '400': {$ref: '#/components/responses/NoBody'}
         '401': {$ref: '#/components/responses/NoBody'}
         '403': {$ref: '#/components/responses/NoBody'}
@@ -157,14 +162,15 @@ paths:
       summary: Store or replace a value
       description: |
         Without a condition: store or replace. `If-None-Match: *`: create only. `If-Match: *`: update only.
-        `If-Match: "revision"`: compare-and-set. The key lives for `ttl`; without it the key does not expire, also if it did
-        before.
+        `If-Match: "revision"`: compare-and-set. The key lives for `ttl` or until `expires_at`; without them it does not
+        expire, also if it did before.
       parameters:
         - &timeToLive
           name: ttl
           in: query
           description: 'How long the key lives from now on: a duration such as 30s, 10m or 24h, from 1ms to 3650 days'
           schema: {type: string}
+        - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -181,6 +187,7 @@ paths:
             <<: *receipt
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
+            Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
             Kvorum-Replayed: {$ref: '#/components/headers/Replayed'}
         '201':
           description: Created
@@ -251,6 +258,7 @@ paths:
       parameters:
         - {name: by, in: query, description: What to add; it may be negative, schema: {type: integer, format: int64, default: 1}}
         - {name: ttl, in: query, description: 'How long the key lives, as for PUT, if this request creates it; else it has no effect', schema: {type: string}}
+        - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -297,7 +305,8 @@ paths:
       summary: Change how long a key lives, without its value
       description: The key gets a new revision.
       parameters:
-        - {name: ttl, in: query, required: true, description: 'How long the key lives from now on, as for PUT; `none`: it does not expire', schema: {type: string}}
+        - {name: ttl, in: query, description: 'How long the key lives from now on, as for PUT; `none`: it does not expire. Give this or expires_at', schema: {type: string}}
+        - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -1077,6 +1086,13 @@ components:
     bearer: {type: http, scheme: bearer, description: A token of `kvorum token create`}
     basic: {type: http, scheme: basic, description: The token is the password; the user name does not count}
   parameters:
+    Deadline:
+      name: expires_at
+      in: query
+      description: |
+        In place of `ttl`: the key is absent from this time on, by the wall clock of its shard's leader. RFC 3339, such as
+        2030-01-31T18:00:00Z, rounded down to whole ms. If it has passed, the write is applied and the key expires at once.
+      schema: {type: string, format: date-time}
     Key:
       name: key
       in: path
@@ -1193,6 +1209,10 @@ components:
       description: The key's revision, quoted
       required: true
       schema: {type: string, pattern: '^"[1-9][0-9]*"$'}
+    ExpiresAt:
+      description: 'The deadline of the key, in UTC. Only if it has one, and not in a reply that is given again'
+      required: false
+      schema: {type: string, format: date-time}
     ExpiresIn:
       description: 'How long the key still lives, in seconds. Only if it expires, and not in a reply that is given again'
       required: false
@@ -1346,7 +1366,8 @@ components:
         value: {type: string}
         value_base64: {type: string, format: byte}
         revision: {type: integer, minimum: 1}
-        ttl_ms: {type: integer, minimum: 1, description: 'How long the key still lives, in ms; left out: it does not expire'}
+        ttl_ms: {type: integer, minimum: 1, description: 'How long the key still lives, in ms, if it has a time to live'}
+        expires_at: {type: string, format: date-time, description: 'The deadline of the key, if it has one'}
     KeyEvent:
       type: object
       description: 'An Entry. Without a value the key is gone'
@@ -1359,6 +1380,7 @@ components:
         value_base64: {type: string, format: byte}
         revision: {type: integer, minimum: 1}
         ttl_ms: {type: integer, minimum: 1}
+        expires_at: {type: string, format: date-time}
         previous: {$ref: '#/components/schemas/Entry'}
     PrefixDeleted:
       type: object
@@ -1398,8 +1420,9 @@ components:
           minimum: 1
           maximum: 315360000000
           description: |
-            How long the key lives, in ms: for put and expiry; for increment if it creates the key. Left out: the key does not
-            expire, so an expiry without it removes the present one
+            How long the key lives, in ms: for put and expiry; for increment if it creates the key. Without this and expires_at
+            the key does not expire, so an expiry without both removes the present one
+        expires_at: {type: string, format: date-time, description: 'A deadline in place of ttl_ms, as for PUT'}
         by: {type: integer, format: int64, default: 1, description: 'Increment only: what to add'}
         idempotency_key: {type: string, minLength: 1, maxLength: 255}
         idempotency_number:
@@ -1461,6 +1484,7 @@ components:
         value_base64: {type: string, format: byte}
         problem: {$ref: '#/components/schemas/Problem'}
         ttl_ms: {type: integer, minimum: 1, description: 'With packed: how long the key still lives'}
+        expires_at: {type: string, format: date-time, description: 'With packed: the deadline of the key, in place of ttl_ms'}
         replayed: {type: boolean, description: 'With packed: as the header Kvorum-Replayed'}
         receipt:
           type: object

@@ -93,7 +93,7 @@ func (p *program) confirm(format string, a ...any) error {
 
 type getCmd struct {
 	keyArgument `embed:""`
-	JSON        bool `name:"json" help:"Print key, value and revision as one line of JSON, and ttl_ms if the key expires."`
+	JSON        bool `name:"json" help:"Print key, value and revision as one line of JSON, and ttl_ms or expires_at if the key expires."`
 	Receipt     bool `help:"Say on standard error who answered, and how fresh the answer is."`
 	reading     `embed:""`
 	connection  `embed:""`
@@ -117,7 +117,9 @@ func (c *getCmd) Run(p *program) error {
 	}
 	if r := item.Receipt; c.Receipt && r.Node != "" {
 		fmt.Fprintf(p.stderr, "revision %d, shard %d, node %s, epoch %d, term %d, index %d, %s\n", item.Revision, r.Shard, r.Node, r.Epoch, r.Term, r.Index, r.Consistency)
-		if item.ExpiresIn > 0 {
+		if !item.ExpiresAt.IsZero() {
+			fmt.Fprintf(p.stderr, "expires at %s\n", wire.FormatDeadline(item.ExpiresAt))
+		} else if item.ExpiresIn > 0 {
 			fmt.Fprintf(p.stderr, "expires in %s\n", item.ExpiresIn)
 		}
 	}
@@ -144,7 +146,11 @@ func (c connection) openReader(r reading) (*client.Client, error) {
 }
 
 func entryOf(item client.Item) wire.Entry {
-	return wire.Entry{Key: []byte(item.Key), Value: item.Value, Revision: item.Revision, TTL: uint64(item.ExpiresIn.Milliseconds())}
+	entry := wire.Entry{Key: []byte(item.Key), Value: item.Value, Revision: item.Revision, ExpiresAt: item.ExpiresAt}
+	if item.ExpiresAt.IsZero() {
+		entry.TTL = uint64(item.ExpiresIn.Milliseconds())
+	}
+	return entry
 }
 
 type listCmd struct {

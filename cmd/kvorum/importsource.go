@@ -10,6 +10,7 @@ import (
 	"io"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/kvorum/kvorum/wire"
 )
@@ -29,9 +30,10 @@ type importLine struct {
 	sequence uint64
 	key      []byte
 	value    []byte
-	ttl      uint64 // ms; 0: it does not expire
-	ownKey   bool   // goes under an idempotency key of its own
-	unknown  bool   // was sent before, and may have been stored or still be
+	ttl      uint64    // ms; 0: none
+	deadline time.Time // zero: none
+	ownKey   bool      // goes under an idempotency key of its own
+	unknown  bool      // was sent before, and may have been stored or still be
 }
 
 // badLine is the error for a line that cannot be parsed.
@@ -119,7 +121,7 @@ func (s *source) parse(line importLine, text []byte) (importLine, error) {
 			}
 			return line, &badLine{reason}
 		}
-		line.key, line.value, line.ttl = entry.Key, entry.Value, entry.TTL
+		line.key, line.value, line.ttl, line.deadline = entry.Key, entry.Value, entry.TTL, entry.ExpiresAt
 	}
 	switch {
 	case len(line.key) == 0:

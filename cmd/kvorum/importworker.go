@@ -224,7 +224,7 @@ func (w *importWorker) send(ctx context.Context, lines []importLine) ([]wire.Bat
 	}
 	operations := make([]wire.BatchOperation, len(lines))
 	for i, line := range lines {
-		operations[i] = wire.BatchOperation{Op: "put", Key: line.key, Value: line.value, TTL: line.ttl}
+		operations[i] = wire.BatchOperation{Op: "put", Key: line.key, Value: line.value, TTL: line.ttl, ExpiresAt: line.deadline}
 		if w.job.cmd.IdempotencyKeys {
 			operations[i].IdempotencyKey, operations[i].IdempotencyNumber = w.idempotencyKey(line)
 		}
@@ -241,6 +241,9 @@ func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.Bat
 	}
 	if line.ttl > 0 {
 		options = append(options, client.TTL(time.Duration(line.ttl)*time.Millisecond))
+	}
+	if !line.deadline.IsZero() {
+		options = append(options, client.ExpiresAt(line.deadline))
 	}
 	_, err := w.job.kv.Put(ctx, string(line.key), line.value, options...)
 	result := wire.BatchResult{Outcome: client.OutcomeOf(err)}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
 )
 
 type incrCmd struct {
@@ -20,7 +21,7 @@ type incrCmd struct {
 
 // Help is shown by 'kvorum incr --help'.
 func (*incrCmd) Help() string {
-	return "An absent key counts from 0. --ttl is for a key that this command creates: one that is there keeps its expiry."
+	return "An absent key counts from 0. --ttl and --expires-at are for a key that this command creates: one that is there keeps its expiry."
 }
 
 // Run increments a number.
@@ -66,12 +67,26 @@ func (s *step) UnmarshalText(text []byte) error {
 
 // expiring is for writes that may create a key.
 type expiring struct {
-	TTL *time.Duration `name:"ttl" placeholder:"DURATION" help:"Delete the key after this time, such as 30s or 24h. Without it the key does not expire."`
+	TTL       *time.Duration `name:"ttl" xor:"expiry" placeholder:"DURATION" help:"Delete the key when the cluster has run for this time, such as 30s or 24h."`
+	ExpiresAt *deadline      `xor:"expiry" placeholder:"TIME" help:"Delete the key at this time, such as 2030-01-31T18:00:00Z. Without this or --ttl it does not expire."`
 }
 
 func (e expiring) options() []client.Option {
-	if e.TTL == nil {
-		return nil
+	switch {
+	case e.TTL != nil:
+		return []client.Option{client.TTL(*e.TTL)}
+	case e.ExpiresAt != nil:
+		return []client.Option{client.ExpiresAt(time.Time(*e.ExpiresAt))}
 	}
-	return []client.Option{client.TTL(*e.TTL)}
+	return nil
+}
+
+// deadline is the value of --expires-at.
+type deadline time.Time
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *deadline) UnmarshalText(text []byte) error {
+	t, err := wire.ParseDeadline(string(text))
+	*d = deadline(t)
+	return err
 }

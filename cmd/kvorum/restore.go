@@ -199,7 +199,7 @@ func (j *restoreJob) feed(ctx context.Context, in io.Reader, sha256 string, batc
 			}
 			size = len(entry.Key) + len(entry.Value)
 		}
-		batch = append(batch, wire.BatchOperation{Op: "restore", Key: entry.Key, Value: entry.Value, TTL: entry.TTL, Revision: entry.Revision, SlotRevision: j.slotRevision})
+		batch = append(batch, wire.BatchOperation{Op: "restore", Key: entry.Key, Value: entry.Value, TTL: entry.TTL, ExpiresAt: entry.ExpiresAt, Revision: entry.Revision, SlotRevision: j.slotRevision})
 		if time.Since(shown) > meterPause {
 			shown = time.Now()
 			show(r.Bytes())

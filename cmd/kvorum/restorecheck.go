@@ -13,7 +13,7 @@ import (
 type keyCount struct{ lasting, expiring uint64 }
 
 func (n *keyCount) count(entry wire.Entry) {
-	if entry.TTL > 0 {
+	if entry.TTL > 0 || !entry.ExpiresAt.IsZero() {
 		n.expiring++
 	} else {
 		n.lasting++

@@ -24,7 +24,8 @@ const lifetime = 30 * time.Minute
 
 var errNoSession = errors.New("there is no such session: log in")
 
-// sessions are keys that expire.
+// sessions are keys with a deadline. Unlike a time to live, it also passes while the cluster is
+// down.
 type sessions struct {
 	kv       *client.Client
 	lifetime time.Duration
@@ -32,13 +33,13 @@ type sessions struct {
 
 func (s sessions) login(ctx context.Context, user string) (id string, err error) {
 	id = rand.Text()
-	_, err = s.kv.Create(ctx, "session:"+id, []byte(user), client.TTL(s.lifetime))
+	_, err = s.kv.Create(ctx, "session:"+id, []byte(user), client.ExpiresAt(time.Now().Add(s.lifetime)))
 	return id, err
 }
 
 // use returns the user of a session, and lets it live for its whole lifetime again.
 func (s sessions) use(ctx context.Context, id string) (user string, err error) {
-	_, err = s.kv.SetExpiry(ctx, "session:"+id, s.lifetime)
+	_, err = s.kv.SetDeadline(ctx, "session:"+id, time.Now().Add(s.lifetime))
 	if errors.Is(err, client.ErrNotFound) {
 		return "", errNoSession
 	}

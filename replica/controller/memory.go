@@ -59,7 +59,7 @@ func addsRow(command *store.Command) bool {
 // full quota must not end locks, nor report an applied write as not applied.
 func keepsSize(view *store.View, command *store.Command) bool {
 	if command.Kind == store.CommandSetExpiry {
-		if row, present := view.Get(command.Key); !present || row.Expires > 0 {
+		if row, present := view.Get(command.Key); !present || row.Expires > 0 || row.Deadline > 0 {
 			return true
 		}
 	}

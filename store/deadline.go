@@ -1,0 +1,180 @@
+package store
+
+import (
+	"cmp"
+	"encoding/binary"
+)
+
+// A deadline is a time of the wall clock, in ms since 1970. The machine compares it with
+// Entry.Time, so the leader decides and all replicas agree. The rules:
+//
+//	D1  A row is absent from the first entry on whose time has reached its deadline. That may be
+//	    the entry that stores it. A locked row stays until it is unlocked.
+//	D2  An entry removes a limited number of such rows. It hides the rest: views leave them out,
+//	    and a command removes those of its keys before it is executed.
+//	D3  A row never comes back. An entry with an earlier time than the one before first removes
+//	    all rows that it would not hide.
+//	D4  Only the time of the present entry counts. So a clock that was far ahead has no effect on
+//	    rows that are stored after it was corrected.
+
+// deadlineBit marks the expiry of a row as a deadline. It is above maxTime, so in the tree of
+// expiries these rows follow all that have a time to live.
+const deadlineBit = 1 << 62
+
+// splitExpiry returns Row.Expires and Row.Deadline for the expiry that a row stores.
+func splitExpiry(expiry uint64) (expires, deadline uint64) {
+	if expiry >= deadlineBit {
+		return 0, expiry - deadlineBit
+	}
+	return expiry, 0
+}
+
+// expiryFor is the expiry of a row that the command stores now; 0: none.
+func (st *state) expiryFor(c *Command) uint64 {
+	if c.Deadline > 0 {
+		return deadlineBit + min(c.Deadline, maxTime)
+	}
+	return st.expiryOf(c.TTL)
+}
+
+// isDue reports whether the row, which may be nil, has a deadline that the clock has reached.
+func (r row) isDue(clock uint64) bool {
+	return r != nil && r.expires() > deadlineBit && r.expires()-deadlineBit <= clock
+}
+
+// deadlinesAfter yields key and deadline of the unlocked rows with a later deadline, the earliest
+// first.
+func (s *slotContent) deadlinesAfter(clock uint64) func(yield func([]byte, uint64) bool) {
+	return func(yield func([]byte, uint64) bool) {
+		var start [expiryField]byte
+		binary.BigEndian.PutUint64(start[:], deadlineBit+min(clock, maxTime)+1)
+		rows := s.expiries.iter()
+		for more := rows.seek(start[:]); more; more = rows.next() {
+			key := rows.row().key()
+			if !yield(key[expiryField:], binary.BigEndian.Uint64(key)-deadlineBit) {
+				return
+			}
+		}
+	}
+}
+
+// firstDeadlineAfter returns the first of deadlinesAfter; never if there is none.
+func (s *slotContent) firstDeadlineAfter(clock uint64) (key []byte, deadline uint64) {
+	for key, deadline := range s.deadlinesAfter(clock) {
+		return key, deadline
+	}
+	return nil, never
+}
+
+// passDeadlines removes or hides all rows that are due at the present entry. limit is
+// Entry.ExpiryLimit.
+func (m *Machine) passDeadlines(limit uint64) {
+	st, now := m.state, min(m.clock, maxTime)
+	if now < st.hiddenUpTo { // D3
+		m.removeDeadlines(now, st.hiddenUpTo, never)
+	}
+	st.hiddenUpTo = 0 // D4
+	if now < st.nextDeadline {
+		return
+	}
+	st.nextDeadline = m.removeDeadlines(0, now, min(cmp.Or(limit, MaxExpirations), MaxExpirations))
+	if st.nextDeadline <= now { // D2
+		st.hiddenUpTo = now
+	}
+}
+
+// removeDeadlines removes at most limit rows with after < deadline <= upTo. It returns the earliest
+// deadline above after that is left.
+func (m *Machine) removeDeadlines(after, upTo, limit uint64) (next uint64) {
+	next = never
+	for s := range m.state.slots {
+		slot := &m.state.slots[s]
+		key, deadline := slot.firstDeadlineAfter(after)
+		for ; deadline <= upTo && limit > 0; limit-- {
+			m.remove(Slot(s), key, Expired)
+			key, deadline = slot.firstDeadlineAfter(after)
+		}
+		next = min(next, deadline)
+	}
+	return next
+}
+
+// removeDueKeys removes the rows that a command names, if they are due and not locked.
+func (m *Machine) removeDueKeys(c *Command) {
+	if m.clock < m.state.nextDeadline || m.state.identity == nil {
+		return
+	}
+	m.removeIfDue(c.Key)
+	if t := c.Transaction; t != nil {
+		t.keys(m.removeIfDue)
+		for _, key := range t.Keys {
+			m.removeIfDue(key)
+		}
+	}
+}
+
+func (m *Machine) removeIfDue(key []byte) {
+	slot := m.state.identity.SlotFunction.Slot(key)
+	if s := &m.state.slots[slot]; s.rows.get(key).isDue(m.clock) && !s.isLocked(key) {
+		m.remove(slot, key, Expired)
+	}
+}
+
+// hides reports whether a row is absent for readers, but not yet removed (D2).
+func (v *View) hides(r row) bool {
+	return v.hiddenUpTo > 0 && r.isDue(v.hiddenUpTo) && !v.slot(v.Slot(r.key())).isLocked(r.key())
+}
+
+// VisibleKeys returns the number of keys that Scan finds. Keys also counts those that are past
+// their deadline and not yet removed. It takes time in proportion to their number.
+func (v *View) VisibleKeys() uint64 {
+	keys := v.keys
+	for s := range SlotCount {
+		for _, deadline := range v.slot(Slot(s)).deadlinesAfter(0) {
+			if deadline > v.hiddenUpTo {
+				break
+			}
+			keys--
+		}
+	}
+	return keys
+}
+
+// NextDeadlineBound returns a time that is not later than NextDeadline, in O(1).
+func (v *View) NextDeadlineBound() uint64 { return v.nextDeadline }
+
+// NextDeadline returns the earliest deadline of the rows that are visible and not locked, in ms
+// since 1970; the highest number if there is none.
+func (v *View) NextDeadline() uint64 {
+	next := uint64(never)
+	for s := range SlotCount {
+		_, deadline := v.slot(Slot(s)).firstDeadlineAfter(v.hiddenUpTo)
+		next = min(next, deadline)
+	}
+	return next
+}
+
+// HasHiddenRows reports whether the last entry has left rows that are past their deadline.
+func (v *View) HasHiddenRows() bool { return v.hiddenUpTo > 0 }
+
+// ShowsDueRow reports whether the view shows one of the keys although clock, in ms since 1970, has
+// reached its deadline. Without keys it looks at all rows.
+func (v *View) ShowsDueRow(clock uint64, keys ...[]byte) bool {
+	if clock < v.nextDeadline && v.locks == 0 {
+		return false
+	}
+	if len(keys) == 0 {
+		if v.NextDeadline() <= clock {
+			return true
+		}
+		for _, l := range v.Locks() {
+			keys = append(keys, l.Key)
+		}
+	}
+	for _, key := range keys {
+		if r := v.slot(v.Slot(key)).rows.get(key); r.isDue(clock) && !v.hides(r) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,175 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func (c Command) until(deadline uint64) Command {
+	c.Deadline = deadline
+	return c
+}
+
+func visibleDeadlines(v *View) map[string]uint64 {
+	found := map[string]uint64{}
+	v.Scan(nil, nil, func(key []byte, row Row) bool {
+		found[string(key)] = row.Deadline
+		return true
+	})
+	return found
+}
+
+// deadlineModel has the deadline of each key. It removes all that are due at once.
+type deadlineModel map[string]uint64
+
+func (m deadlineModel) pass(now uint64) {
+	maps.DeleteFunc(m, func(_ string, deadline uint64) bool { return deadline > 0 && deadline <= now })
+}
+
+// step draws a command, executes it in the model, and returns it with its result.
+func (m deadlineModel) step(t *rapid.T) (Command, Result) {
+	key, deadline := string(genKey.Draw(t, "key")), rapid.Uint64Range(0, 9).Draw(t, "deadline")
+	_, present := m[key]
+	either := func(ifPresent, ifAbsent Code) Result {
+		return Result{Code: map[bool]Code{true: ifPresent, false: ifAbsent}[present]}
+	}
+	storeIf := func(stores bool) {
+		if stores {
+			m[key] = deadline
+		}
+	}
+	c := put(key, "1").until(deadline)
+	switch rapid.SampledFrom([]string{"put", "put", "put", "create", "increment", "expiry", "delete", "compare", "prefix"}).Draw(t, "kind") {
+	case "put":
+		storeIf(true)
+		return c, either(Replaced, Created)
+	case "create":
+		storeIf(!present)
+		return c.when(IfAbsent, 0), either(PreconditionFailed, Created)
+	case "increment":
+		storeIf(!present)
+		c.Kind = CommandIncrement
+		return c, Result{Code: Incremented}
+	case "expiry":
+		storeIf(present)
+		c.Kind = CommandSetExpiry
+		return c, either(Replaced, NotFound)
+	case "delete":
+		delete(m, key)
+		return del(key), either(Deleted, NotFound)
+	case "compare":
+		storeIf(!present)
+		txn := &Transaction{Compare: []Comparison{{Kind: IsPresent, Key: c.Key}}, Else: []Command{c}}
+		return Command{Kind: CommandTransact, Key: []byte("home"), Transaction: txn}, either(ExecutedThen, ExecutedElse)
+	}
+	before := len(m)
+	delete(m, key)
+	deletion := &PrefixDeletion{Prefix: key, Slots: SlotsOf(LastByte.Slot(c.Key))}
+	return Command{Kind: CommandDeletePrefix, Deletion: deletion}, Result{Code: OK, Count: uint64(before - len(m))}
+}
+
+// The clock jumps in both directions, and each entry may remove only one row. A second machine is
+// restored from a snapshot before each entry.
+func TestDeadlinesAgainstModel(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m, model := started(t, identity(LastByte)), deadlineModel{}
+		for range 12 {
+			e := Entry{Time: rapid.Uint64Range(0, 9).Draw(t, "clock"), ExpiryLimit: 1}
+			var want []Result
+			model.pass(e.Time)
+			for range rapid.IntRange(0, 30).Draw(t, "commands") {
+				c, r := model.step(t)
+				e.Commands, want = append(e.Commands, c), append(want, r)
+				model.pass(e.Time)
+			}
+			other := restored(t, snapshotOf(t, m.View()))
+			for i, got := range mustApply(t, m, e) {
+				if got.Code != want[i].Code || got.Count != want[i].Count {
+					t.Fatalf("%+v: %+v, want %+v", e.Commands[i], got, want[i])
+				}
+			}
+			v := m.View()
+			if got := visibleDeadlines(v); !maps.Equal(got, model) || v.VisibleKeys() != uint64(len(model)) {
+				t.Fatalf("%d keys: %v, want %v", v.VisibleKeys(), got, model)
+			}
+			if mustApply(t, other, e); !bytes.Equal(snapshotOf(t, other.View()), snapshotOf(t, v)) {
+				t.Fatalf("the machine from a snapshot differs")
+			}
+		}
+	})
+}
+
+func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {
+	parent := started(t, identity(LastByte))
+	puts := []Command{put("later-a", "v").until(300)}
+	for i := range 3 * MaxExpirations {
+		puts = append(puts, put(fmt.Sprintf("%04d-a", i), "v").until(100))
+	}
+	do(t, parent, 1, puts...)
+	do(t, parent, 200, splitting(1, 2, 'a'))
+	m := NewMachineFromPart(restored(t, snapshotOf(t, parent.View())).View().Parts()[0])
+	if m.View().Keys() != 2*MaxExpirations+1 {
+		t.Fatalf("%d rows are left, want one entry to remove only %d", m.View().Keys(), MaxExpirations)
+	}
+	create := put("2999-a", "v").when(IfAbsent, 0)
+	for _, clock := range []uint64{50, 300} {
+		v := m.View()
+		_, found := v.Get(create.Key)
+		if _, refused := v.NoEffect(&create); found || refused || len(visibleDeadlines(v)) != 1 || v.NextDeadline() != 300 {
+			t.Errorf("before %d: found %v, refused %v, %d keys", clock, found, refused, v.VisibleKeys())
+		}
+		do(t, m, clock)
+	}
+	if m.View().Keys() != 0 {
+		t.Error("the new shard has not removed all rows")
+	}
+}
+
+func TestLockedRowExpiresWhenItIsUnlocked(t *testing.T) {
+	for decision, want := range map[Decision]map[string]uint64{Abort: {}, ExecuteThen: {"k": 300}, ExecuteElse: {}} {
+		m, key := started(t, identity(LastByte)), []byte("k")
+		txn := &Transaction{ID: TransactionID{1}, Decision: decision, Keys: [][]byte{key},
+			Then: []Command{{Kind: CommandSetExpiry, Key: key, Deadline: 300}}, Else: []Command{put("k", "w").until(150)}}
+		do(t, m, 1, put("k", "v").until(100), Command{Kind: CommandPrepare, Key: key, Transaction: txn})
+		do(t, m, 200, del("k"))
+		if v := m.View(); !v.ShowsDueRow(200) || !v.ShowsDueRow(200, key) || v.ShowsDueRow(99) {
+			t.Fatal("the locked row must stay, and be due from its deadline on")
+		}
+		do(t, m, 200, Command{Kind: CommandFinish, Transaction: &Transaction{ID: txn.ID, Decision: decision, Keys: txn.Keys}})
+		if got := visibleDeadlines(m.View()); !maps.Equal(got, want) {
+			t.Errorf("decision %d: %v, want %v", decision, got, want)
+		}
+	}
+}
+
+func TestRestoreKeepsDeadlines(t *testing.T) {
+	m := started(t, identity(LastByte))
+	restore := func(key string, deadline uint64) Command {
+		return Command{Kind: CommandRestore, Key: []byte(key), Revision: 3, SlotRevision: 50, Deadline: deadline}
+	}
+	for _, r := range do(t, m, 200, Command{Kind: CommandPrepareRestore, SlotRevision: 50}, restore("past-a", 100), restore("past-a", 100), restore("later-a", 300)) {
+		if !r.Code.Applied() {
+			t.Errorf("%+v", r)
+		}
+	}
+	if got := visibleDeadlines(m.View()); !maps.Equal(got, map[string]uint64{"later-a": 300}) {
+		t.Errorf("restored: %v", got)
+	}
+}
+
+func TestDeadlineIsPartOfRequestAndDigest(t *testing.T) {
+	a, b := started(t, identity(LastByte)), started(t, identity(LastByte))
+	do(t, a, 1, put("k", "v").until(100))
+	do(t, b, 1, put("k", "v").until(101))
+	if a.View().Digest() == b.View().Digest() {
+		t.Error("different deadlines give the same digest")
+	}
+	c := put("k", "v").under("once")
+	if r := do(t, a, 1, c.until(100), c.until(100), c.until(101)); !r[1].Replayed || r[2].Code != IdempotencyMismatch {
+		t.Errorf("%+v", r)
+	}
+}
