@@ -7,15 +7,18 @@
 # Settings, by the environment or .env: KVORUM_PORT (8080, the API), KVORUM_ALLOWED_HOSTS, KVORUM_OPS_PORT (8404: /metrics, /stats, /healthz),
 # HAPROXY_IMAGE, KVORUM_ANONYMOUS (write: what clients without a token may do). All ports are on loopback only; nothing else is published.
 
-x-hardened: &hardened
-  networks: [cluster]
-  restart: unless-stopped
+x-confined: &confined
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   logging:
     driver: json-file
     options: {max-size: 10m, max-file: "3"}
+
+x-hardened: &hardened
+  <<: *confined
+  networks: [cluster]
+  restart: unless-stopped
 
 x-kvorum: &kvorum
   <<: *hardened
@@ -122,6 +125,21 @@ services:
     volumes: ["n1:/data", "secret:/secret"]
   n2: {<<: *node, hostname: n2, volumes: ["n2:/data", "secret:/secret"]}
   n3: {<<: *node, hostname: n3, volumes: ["n3:/data", "secret:/secret"]}
+
+  # Creates the cluster, and ends. At each later `up` it finds the cluster and changes nothing, also if a node has lost its volume.
+  init:
+    <<: *confined
+    image: kvorum/kvorum:local
+    pull_policy: never
+    user: "65532:65532"
+    command: [cluster, init, --timeout, 1m]
+    network_mode: "service:n1" # without TLS, the token is sent only on loopback
+    restart: on-failure
+    depends_on: [n1, n2, n3]
+    environment:
+      KVORUM_SECRET_FILE: *secret
+    volumes: ["secret:/secret:ro"]
+    mem_limit: 128m
 
   # docker compose --profile grow up -d
   n4: {<<: *node, hostname: n4, volumes: ["n4:/data", "secret:/secret"], profiles: [grow]}

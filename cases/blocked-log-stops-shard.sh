@@ -13,6 +13,7 @@ for i in 0 1 2; do
 		--peer-listen 127.0.0.1:${peer[i]} --data "$T/${n[i]}" >"$T/${n[i]}.log" 2>&1 & pids[i]=$!
 done
 export KVORUM_ENDPOINT=127.0.0.1:${api[0]},127.0.0.1:${api[1]},127.0.0.1:${api[2]}
+"$K" cluster init >/dev/null
 for _ in $(seq 60); do "$K" put k 0 >/dev/null 2>&1 && break; sleep 0.5; done
 for i in 0 1 2; do curl -fs -o /dev/null "http://127.0.0.1:${api[i]}/v1/health/leader" && L=$i; done
 [ -n "$L" ] || { say "no leader at the start"; exit 2; }

@@ -11,7 +11,7 @@ up() { "$K" serve --cluster case --shards 1 --join "$(members)" --name ${n[$1]} 
 	--peer-listen 127.0.0.1:$((b + $1)) --data "$T/${n[$1]}" >>"$T/log" 2>&1 & pids[$1]=$!; }
 whole() { local s=$SECONDS; while [ $((SECONDS - s)) -lt $1 ]; do "$K" cluster status >"$T/status" && return 0; sleep 0.5; done; return 1; }
 export KVORUM_ENDPOINT=127.0.0.1:$((b + 4)),127.0.0.1:$((b + 5)),127.0.0.1:$((b + 6))
-for i in 0 1 2; do up $i; done; whole 30 || { say "no cluster"; exit 2; }
+for i in 0 1 2; do up $i; done; "$K" cluster init >/dev/null; whole 30 || { say "no cluster"; exit 2; }
 "$K" put k v >/dev/null; kill -9 ${pids[2]}; wait ${pids[2]}; rm -rf "$T/c"; n[2]=d # the disk of c is gone, d takes its place
 up 2
 for _ in $(seq 40); do curl -fs -m 2 -o /dev/null http://127.0.0.1:$((b + 6))/v1/kv/k && break; sleep 0.5; done

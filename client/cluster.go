@@ -27,6 +27,14 @@ func (c *Client) Operation(ctx context.Context, idempotencyKey string) (wire.Ide
 	return operation, c.call(ctx, r, nil, &operation)
 }
 
+// InitCluster creates the cluster of nodes that were started with --join, or returns the one that
+// is there. It is safe to repeat. The error is ErrUnavailable while a node of --join is missing.
+func (c *Client) InitCluster(ctx context.Context) (wire.InitReply, error) {
+	var reply wire.InitReply
+	r := &request{operation: "cluster init", method: http.MethodPost, path: "/v1/cluster/init", write: true, repeatable: true}
+	return reply, c.call(ctx, r, nil, &reply)
+}
+
 // ClusterStatus gives the state of all shards and replicas as one node sees it.
 func (c *Client) ClusterStatus(ctx context.Context) (wire.ClusterStatus, error) {
 	var status wire.ClusterStatus

@@ -29,7 +29,7 @@ type cluster struct {
 // startCluster starts the node n1.
 func startCluster(t *testing.T, config node.Config) *cluster {
 	config.Cluster, config.Version, config.Listen, config.PeerListen = "demo", "test", "127.0.0.1:0", "127.0.0.1:0"
-	config.CreateAfter, config.DrainTime, config.Tuning = 1, 1, controller.DefaultTuning()
+	config.DrainTime, config.Tuning = 1, controller.DefaultTuning()
 	config.Tuning.DiskReserveBytes = 64 << 10
 	c := &cluster{t: t, config: config, nodes: map[string]*node.Node{}}
 	c.start("n1")

@@ -33,7 +33,7 @@ curls() { curl -s --fail --retry 60 --retry-delay 1 --retry-all-errors "$@"; } #
 ups() { # ups WHAT: up -d, and what it left
 	local start=$SECONDS running
 	compose up -d
-	running=$(compose ps --status running --quiet | wc -l)
+	running=$(compose ps --status running --services | grep -cvx init)
 	echo "$1: up -d took $((SECONDS - start)) s, $running containers run"
 	[ "$running" = 5 ]
 }

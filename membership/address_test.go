@@ -15,11 +15,11 @@ func TestAddressesInThePlanCanBeDialed(t *testing.T) {
 		answers = append(answers, answer{address: join[i], info: Info{Name: join[i], Disk: join[i], APIAddress: api, Join: join}})
 	}
 	next := decide(record{Disk: join[0]}, answers)
-	if len(next.propose) != 3 {
+	if len(next.founders) != 3 {
 		t.Fatalf("%+v, want a proposal of three nodes", next)
 	}
 	for i, want := range []string{"10.0.0.1:8080", "kv2:8081", "[fd00::3]:8082"} {
-		if got := next.propose[i]; got.APIAddress != want || got.PeerAddress != join[i] {
+		if got := next.founders[i]; got.APIAddress != want || got.PeerAddress != join[i] {
 			t.Errorf("clients reach the node of %s at %s, want %s; other nodes at %s", join[i], got.APIAddress, want, got.PeerAddress)
 		}
 	}

@@ -15,17 +15,17 @@ type answer struct {
 
 // step is what a node does next on its way into a cluster.
 type step struct {
-	adopt   *Plan  // this cluster exists, and the node belongs to it
-	propose []Node // ask these nodes, this one included, to create a cluster
-	forget  bool   // the accepted plan can never be completed
-	wait    string // why there is nothing to do yet
+	adopt    *Plan  // this cluster exists, and the node belongs to it
+	founders []Node // these may create a cluster if they are told to; the first one proposes it
+	forget   bool   // the accepted plan can never be completed
+	wait     string // why there is nothing to do yet
 }
 
 // decide is the whole protocol of one node: from its record and what the nodes at the addresses of
 // --join said, to the next step. See the package comment.
 func decide(self record, answers []answer) step {
 	if plan, wait := createdCluster(answers); plan != nil || wait != "" {
-		if plan != nil && self.Plan != nil && self.Plan.ID != plan.ID && !plan.hasDisk(self.Disk) && reaches(answers, self.Plan.Nodes[0].Disk) {
+		if plan != nil && self.Plan != nil && self.Plan.ID != plan.ID && !plan.hasDisk(self.Disk) && isPromised(self, answers) {
 			// That node may still create a cluster which needs this one.
 			return step{wait: fmt.Sprintf("a cluster is there, but this node has promised to join another one, of node %s: correct --join", self.Plan.Nodes[0].Name)}
 		}
@@ -38,23 +38,21 @@ func decide(self record, answers []answer) step {
 		}
 	}
 	if len(missing) > 0 {
-		return step{wait: "a new cluster is created when all nodes of --join are up at the same time; missing: " + strings.Join(missing, "; ")}
+		return step{wait: "no node of --join that answers has a cluster, and 'kvorum cluster init' creates one only if all answer; missing: " + strings.Join(missing, "; ")}
 	}
-	if wait := disagreement(self, answers); wait != "" {
+	if wait := disagreement(answers); wait != "" {
 		return step{wait: wait}
 	}
-	proposer := answers[0].info
-	switch {
-	case proposer.Disk == self.Disk:
-		var nodes []Node
-		for _, a := range answers {
-			nodes = append(nodes, Node{Name: a.info.Name, Disk: a.info.Disk, Zone: a.info.Zone, PeerAddress: a.address, APIAddress: WithHost(a.info.APIAddress, hostOf(a.address))})
-		}
-		return step{propose: nodes}
-	case self.Plan != nil && self.Plan.Nodes[0].Disk != proposer.Disk:
-		return step{forget: true}
+	next := step{wait: "no node of --join has a cluster: for a new one, run 'kvorum cluster init' once; a node that has lost its data waits until its cluster finds it"}
+	for _, a := range answers {
+		next.founders = append(next.founders, Node{Name: a.info.Name, Disk: a.info.Disk, Zone: a.info.Zone, PeerAddress: a.address, APIAddress: WithHost(a.info.APIAddress, hostOf(a.address))})
 	}
-	return step{wait: "node " + proposer.Name + ", the first one of --join, creates the cluster"}
+	if !slices.ContainsFunc(next.founders, func(n Node) bool { return n.Disk == self.Disk }) {
+		next.wait = "no cluster is there yet, and none of the addresses of --join leads to this node: it joins when 'kvorum cluster init' has created one"
+		return next
+	}
+	next.forget = self.Plan != nil && self.Plan.Nodes[0].Disk != next.founders[0].Disk
+	return next
 }
 
 // createdCluster returns the cluster that the nodes belong to, nil if there is none. If they belong
@@ -73,13 +71,15 @@ func createdCluster(answers []answer) (plan *Plan, wait string) {
 	return plan, ""
 }
 
-// reaches reports whether the node with this disk has answered.
-func reaches(answers []answer, disk string) bool {
-	return slices.ContainsFunc(answers, func(a answer) bool { return a.err == nil && a.info.Disk == disk })
+// isPromised reports whether another node has proposed the plan of self, answers, and may still
+// complete that plan.
+func isPromised(self record, answers []answer) bool {
+	proposer := self.Plan.Nodes[0].Disk
+	return proposer != self.Disk && slices.ContainsFunc(answers, func(a answer) bool { return a.err == nil && a.info.Disk == proposer && !a.info.Created })
 }
 
 // disagreement says why the nodes cannot form one cluster: somebody has to correct their flags.
-func disagreement(self record, answers []answer) string {
+func disagreement(answers []answer) string {
 	byDisk, byName := map[string]string{}, map[string]string{}
 	for _, a := range answers {
 		if other := byDisk[a.info.Disk]; other != "" {
@@ -92,9 +92,6 @@ func disagreement(self record, answers []answer) string {
 		if !slices.Equal(a.info.Join, answers[0].info.Join) {
 			return fmt.Sprintf("node %s was started with --join=%s, node %s with --join=%s: use the same list everywhere", answers[0].info.Name, strings.Join(answers[0].info.Join, ","), a.info.Name, strings.Join(a.info.Join, ","))
 		}
-	}
-	if byDisk[self.Disk] == "" {
-		return "no cluster is there yet, and none of the addresses of --join leads to this node: it joins when the others have created one"
 	}
 	return ""
 }

@@ -17,6 +17,7 @@ import (
 const (
 	pathInfo    = "/v1/node"
 	pathPropose = "/v1/node/cluster"
+	pathInit    = "/v1/node/init"
 )
 
 // maxBody bounds requests and replies, in bytes: a plan with 10,000 nodes is smaller.
@@ -40,6 +41,10 @@ func (n peerNetwork) Info(ctx context.Context, address string) (info Info, err e
 
 func (n peerNetwork) Propose(ctx context.Context, address string, proposal Proposal) error {
 	return n.call(ctx, address, http.MethodPost, pathPropose, proposal, nil)
+}
+
+func (n peerNetwork) Init(ctx context.Context, address string) (result InitResult, err error) {
+	return result, n.call(ctx, address, http.MethodPost, pathInit, nil, &result)
 }
 
 func (n peerNetwork) call(ctx context.Context, address, method, path string, in, out any) error {
@@ -93,6 +98,14 @@ func (m *Member) Handler(next http.Handler) http.Handler {
 			if err != nil {
 				http.Error(w, fmt.Sprint(err), http.StatusConflict)
 			}
+		case req.URL.Path == pathInit && req.Method == http.MethodPost:
+			result, err := m.initAsProposer(req.Context())
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusInternalServerError)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(result)
 		default:
 			next.ServeHTTP(w, req)
 		}

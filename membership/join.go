@@ -3,14 +3,10 @@ package membership
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
-
-	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
 // missedBy says why this node must not create or join a cluster; "" if no other cluster knows it.
@@ -52,13 +48,9 @@ func (m *Member) Join(ctx context.Context) (Plan, error) {
 			notice = time.Now().Add(noticeInterval)
 			m.cfg.Logger.Info("waiting for a cluster", "reason", wait)
 		}
-		next := pause
-		if left := m.cfg.CreateAfter - time.Since(m.opened); left > 0 {
-			next = min(next, left)
-		}
 		select {
 		case <-m.news: // another node has told it, or it has itself taken a step
-		case <-time.After(next):
+		case <-time.After(pause):
 			pause = min(2*pause, lastPause)
 		case <-ctx.Done():
 			return Plan{}, ctx.Err()
@@ -82,9 +74,6 @@ func (m *Member) Waiting() string {
 // advance takes the next step, and returns what the node waits for.
 func (m *Member) advance(ctx context.Context) (wait string, err error) {
 	if len(m.cfg.Join) == 0 {
-		if wait := m.mayNotCreate(); wait != "" {
-			return wait, nil
-		}
 		self := m.Info()
 		machine, _ := os.Hostname() // without a name the addresses stay as they are
 		return "", m.create(ctx, []Node{{Name: self.Name, Disk: self.Disk, Zone: self.Zone, PeerAddress: WithHost(m.cfg.PeerAddress, machine), APIAddress: WithHost(self.APIAddress, machine)}})
@@ -116,16 +105,8 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 			return true
 		})
 		return "", err
-	case next.propose != nil:
-		if wait := m.mayNotCreate(); wait != "" {
-			return wait, nil
-		}
-		if err := m.create(ctx, next.propose); err != nil {
-			return err.Error(), nil
-		}
-		return "", nil
 	}
-	return next.wait, nil
+	return cmp.Or(m.missedBy(""), next.wait), nil
 }
 
 // OwnAddress asks all addresses of Config.Join who is there, and returns the first that leads to
@@ -145,17 +126,6 @@ func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	return own
 }
 
-// mayNotCreate says why this node does not create a cluster yet; "" if it may.
-func (m *Member) mayNotCreate() string {
-	if missed := m.missedBy(""); missed != "" || m.record().Plan != nil {
-		return missed
-	}
-	if time.Since(m.opened) < m.cfg.CreateAfter {
-		return "a new cluster is created soon, if no other one knows this node"
-	}
-	return ""
-}
-
 func (m *Member) askAll(ctx context.Context) []answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -169,43 +139,4 @@ func (m *Member) askAll(ctx context.Context) []answer {
 	}
 	asking.Wait()
 	return answers
-}
-
-// create has all nodes accept a plan, and then creates its cluster. After an error it can be called
-// again: it goes on with the same plan while the nodes are the same.
-func (m *Member) create(ctx context.Context, nodes []Node) error {
-	plan := newPlan(raftstore.NewID(), m.cfg.Settings, nodes)
-	if r := m.record(); r.Plan != nil && slices.Equal(r.Plan.Nodes, nodes) {
-		plan = *r.Plan
-	}
-	if err := m.Accept(Proposal{Plan: plan}); err != nil {
-		return err
-	}
-	if err := m.tellAll(ctx, Proposal{Plan: plan}); err != nil {
-		return err
-	}
-	if err := m.Accept(Proposal{Plan: plan, Created: true}); err != nil {
-		return err
-	}
-	m.cfg.Logger.Info("created a cluster", "cluster", m.cfg.Cluster, "id", plan.ID, "nodes", len(nodes), "shards", plan.ShardCount)
-	_ = m.tellAll(ctx, Proposal{Plan: plan, Created: true}) // those that miss it ask
-	return nil
-}
-
-// tellAll sends a proposal to all other nodes, and returns the errors of those that did not accept.
-func (m *Member) tellAll(ctx context.Context, proposal Proposal) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	others := proposal.Plan.Nodes[1:] // the first one is this node
-	errs := make([]error, len(others))
-	var telling sync.WaitGroup
-	for i, n := range others {
-		telling.Go(func() {
-			if err := m.cfg.Network.Propose(ctx, n.PeerAddress, proposal); err != nil {
-				errs[i] = fmt.Errorf("node %s: %w", n.Name, err)
-			}
-		})
-	}
-	telling.Wait()
-	return errors.Join(errs...)
 }

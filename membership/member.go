@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/kvorum/kvorum/wire"
 )
@@ -25,9 +24,6 @@ type Config struct {
 	// of them. Empty: a cluster of one node.
 	Join     []string
 	Settings Settings // for a cluster that this node creates
-	// CreateAfter is how long a new node listens before it creates a cluster: one that has lost its
-	// data must not.
-	CreateAfter time.Duration
 	// MissedBy names a node whose replicas look for some that this node does not have, and its
 	// cluster's id; "": none does. So that cluster knows this node.
 	MissedBy func() (node, clusterID string)
@@ -41,6 +37,8 @@ type Network interface {
 	Info(ctx context.Context, address string) (Info, error)
 	// Propose asks the node to accept a plan. A nil error means that it has stored it.
 	Propose(ctx context.Context, address string, proposal Proposal) error
+	// Init asks the first node of Config.Join to create the cluster.
+	Init(ctx context.Context, address string) (InitResult, error)
 }
 
 // Info is what a node says of itself.
@@ -65,9 +63,9 @@ type Proposal struct {
 
 // Member is one node's membership of a cluster.
 type Member struct {
-	cfg    Config
-	opened time.Time
-	news   chan struct{} // one token: the record may have changed
+	cfg       Config
+	proposing chan struct{} // full while the node creates a cluster
+	news      chan struct{} // one token: the record may have changed
 
 	mu struct {
 		sync.Mutex
@@ -82,7 +80,7 @@ func Open(cfg Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Member{cfg: cfg, opened: time.Now(), news: make(chan struct{}, 1)}
+	m := &Member{cfg: cfg, proposing: make(chan struct{}, 1), news: make(chan struct{}, 1)}
 	m.mu.record = r
 	return m, nil
 }

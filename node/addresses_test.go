@@ -163,7 +163,7 @@ func TestAdministrationRefusesUnknownParameters(t *testing.T) {
 	c := newGrowingCluster(t, 1)
 	c.awaitStoredTable()
 	for _, call := range []string{
-		"POST /v1/cluster/nodes/n1/drain", "DELETE /v1/cluster/nodes/n1", "POST /v1/cluster/shards/0/split", "POST /v1/tokens", "DELETE /v1/tokens/t",
+		"POST /v1/cluster/init", "POST /v1/cluster/nodes/n1/drain", "DELETE /v1/cluster/nodes/n1", "POST /v1/cluster/shards/0/split", "POST /v1/tokens", "DELETE /v1/tokens/t",
 	} {
 		method, path, _ := strings.Cut(call, " ")
 		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+c.nodes["n1"].APIAddress()+path+"?dry_run=true", nil)

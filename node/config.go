@@ -42,9 +42,6 @@ type Config struct {
 	// ReplaceAfter is how long a node may be silent before its replicas are created again on
 	// others.
 	ReplaceAfter time.Duration
-	// CreateAfter is how long a new node listens before it creates a cluster, see package
-	// membership.
-	CreateAfter time.Duration
 	// names of the operator's under which clients may reach the node; see shardrouter.Config
 	AllowedHosts []string
 
@@ -83,7 +80,6 @@ const (
 	DefaultDrainTime = 1500 * time.Millisecond
 	// long enough for a machine to start again
 	DefaultReplaceAfter = 5 * time.Minute
-	DefaultCreateAfter  = 2 * time.Second
 )
 
 func (c Config) withDefaults() Config {
@@ -101,9 +97,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.DrainTime <= 0 {
 		c.DrainTime = DefaultDrainTime
-	}
-	if c.CreateAfter <= 0 {
-		c.CreateAfter = DefaultCreateAfter
 	}
 	if c.ReplaceAfter <= 0 {
 		c.ReplaceAfter = DefaultReplaceAfter

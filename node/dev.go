@@ -8,7 +8,6 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -168,9 +167,8 @@ func (cfg DevConfig) nodeConfig(name string) Config {
 	node.Cluster, node.Node, node.ShardCount, node.SlotFunction = "dev", name, uint32(cfg.Shards), cfg.SlotFunction
 	node.DataDir = filepath.Join(cfg.DataDir, name)
 	node.Tuning, node.Logger, node.Version = cfg.Tuning, cfg.Logger, cfg.Version
-	node.CreateAfter = time.Millisecond // no other cluster knows these nodes
-	node.Metrics = nil                  // the process has them once, beside the router's
-	nodes := uint64(cfg.Nodes)          // they share the process
+	node.Metrics = nil         // the process has them once, beside the router's
+	nodes := uint64(cfg.Nodes) // they share the process
 	if node.MemoryQuota > 0 {
 		node.MemoryQuota = max(node.MemoryQuota/nodes, 1)
 	}
@@ -198,6 +196,7 @@ func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 	d.server.OnShutdown(d.router.EndWatches)
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopRouter = cancel
+	d.joined.Go(func() { d.Nodes[0].initCluster(ctx) })
 	for _, part := range []func() error{func() error { return d.router.Run(ctx) }, func() error { return d.server.Serve(front) }} {
 		d.joined.Add(1)
 		go func() {

@@ -20,11 +20,9 @@ import (
 
 // growingCluster is a cluster whose nodes come and go, each as 'kvorum serve' starts it.
 type growingCluster struct {
-	t      testing.TB
-	folder string
-	join   []string
-	// see Config; default: at once
-	createAfter  time.Duration
+	t            testing.TB
+	folder       string
+	join         []string
 	replaceAfter time.Duration
 	tune         func(*controller.Tuning) // may be nil
 	network      Network
@@ -49,7 +47,7 @@ func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logg
 // begin starts the first nodes.
 func (c *growingCluster) begin(nodes int) *growingCluster {
 	t := c.t
-	c.folder, c.createAfter, c.nodes = t.TempDir(), 1, map[string]*Node{}
+	c.folder, c.nodes = t.TempDir(), map[string]*Node{}
 	listeners := map[string]devListeners{}
 	for i := range nodes {
 		l, err := listenTwoOn(t.Context(), c.network)
@@ -68,6 +66,7 @@ func (c *growingCluster) begin(nodes int) *growingCluster {
 		}
 	})
 	if nodes > 0 {
+		c.nodes["n1"].initCluster(t.Context())
 		c.connect("n1") // it runs all the time
 	}
 	if nodes > 0 && len(c.security.Secrets) > 0 { // at first a node answers all tokens with 503
@@ -101,7 +100,7 @@ func (c *growingCluster) startOn(name string, l devListeners) {
 	if c.tune != nil {
 		c.tune(&tuning)
 	}
-	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: tuning, CreateAfter: c.createAfter, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
+	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: tuning, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -26,9 +26,26 @@ func (n *Node) openMember() (err error) {
 		Folder: n.cfg.DataDir, Cluster: n.cfg.Cluster, Name: n.cfg.Node, APIAddress: n.cfg.AdvertiseAPI, PeerAddress: cmp.Or(n.cfg.AdvertisePeer, n.peerAddr), Zone: n.cfg.Zone, Join: n.cfg.Join,
 		Settings: membership.Settings{ShardCount: n.cfg.ShardCount, SlotFunction: n.cfg.SlotFunction.String(), IdempotencyBytes: n.cfg.IdempotencyBytes / uint64(n.cfg.ShardCount)},
 		Network:  membership.NewNetwork(peer.Identity{Cluster: n.cfg.Cluster, Node: n.cfg.Node}, n.security, n.cfg.dial),
-		Logger:   n.cfg.Logger, CreateAfter: n.cfg.CreateAfter, MissedBy: n.missedBy,
+		Logger:   n.cfg.Logger, MissedBy: n.missedBy,
 	})
 	return err
+}
+
+// initPause is the time between two attempts of initCluster.
+const initPause = 50 * time.Millisecond
+
+// initCluster does what 'kvorum cluster init' does, until there is a cluster or ctx ends.
+func (n *Node) initCluster(ctx context.Context) {
+	for {
+		if _, err := n.member.Init(ctx); err == nil {
+			return
+		}
+		select {
+		case <-time.After(initPause):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // missedTime is for how long a call for a replica that this node does not have counts: the replicas

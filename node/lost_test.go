@@ -1,55 +1,49 @@
 package node
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/membership"
-	"github.com/kvorum/kvorum/network"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// TestFirstNodeThatLostItsDiskJoinsAgain: a cluster began with one node, without --join, and others
-// joined it. When the first one loses its disk and is started as before, it must not create a
-// second cluster, but get its data again.
+// TestFirstNodeThatLostItsDiskJoinsAgain: the first node has only itself in --join. It loses its
+// disk, and the others do not reach it for a long time. It must not grant a lock that is held.
 func TestFirstNodeThatLostItsDiskJoinsAgain(t *testing.T) {
-	c := newGrowingCluster(t, 0)
-	c.createAfter = 2 * time.Second
-	first, err := listenTwo(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.startOn("n1", first)
-	c.join = []string{first.peers.Addr().String()}
+	memnet.Test(t, testFirstNodeThatLostItsDiskJoinsAgain)
+}
+
+func testFirstNodeThatLostItsDiskJoinsAgain(t *testing.T) {
+	c := newClusterInMemory(t, 1, 0)
 	c.start("n2")
 	c.start("n3")
-	c.connect("n2")
 	c.eventually("the others to be able to go on without n1", func(plan wire.PlacementPlan) bool {
 		return len(plan.Nodes) == 3 && plan.Nodes[0].MayNotStop == ""
 	})
-	if _, err := c.client.Put(t.Context(), "k", []byte("v")); err != nil {
+	if _, err := c.client.Put(t.Context(), "lock", []byte("first")); err != nil {
 		t.Fatal(err)
 	}
-	c.stop("n1")
+	c.awaitStoredTable()
+	start1, start2, start3 := c.stopAndKeepPorts("n1"), c.stopAndKeepPorts("n2"), c.stopAndKeepPorts("n3")
 	if err := os.RemoveAll(filepath.Join(c.folder, "n1")); err != nil {
 		t.Fatal(err)
 	}
-	c.join = nil
-	again := devListeners{}
-	if again.api, err = network.Listen(t.Context(), first.api.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	if again.peers, err = network.Listen(t.Context(), first.peers.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	c.startOn("n1", again)
-	c.replicasOn("n1", 2)
+	start1()
 	c.connect("n1")
-	if item, err := c.client.Get(t.Context(), "k"); err != nil || string(item.Value) != "v" {
+	if _, err := c.client.Put(t.Context(), "lock", []byte("second")); !errors.Is(err, client.ErrNotApplied) || !strings.Contains(err.Error(), "kvorum cluster init") {
+		t.Fatalf("a write at the wiped node: %v", err)
+	}
+	start2()
+	start3()
+	c.replicasOn("n1", 2)
+	if item, err := c.client.Get(t.Context(), "lock"); err != nil || string(item.Value) != "first" {
 		t.Errorf("the first node has %q, %v", item.Value, err)
 	}
 }

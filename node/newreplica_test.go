@@ -27,7 +27,7 @@ func openAloneWith(t *testing.T, logger *slog.Logger) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: t.TempDir(), Tuning: devTuning(), CreateAfter: 1, Logger: logger}, l.api, l.peers)
+	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: t.TempDir(), Tuning: devTuning(), Logger: logger}, l.api, l.peers)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,7 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 	n.unlock = unlock
 	n.port = peer.Serve(peers, n.identity, n.security, cfg.Logger)
 	n.router = shardrouter.New(shardrouter.Config{
-		Self: n.identity(), Local: &n.replicas, Waiting: n.waiting, Has: n.has, Invite: n.invite, Seeds: cfg.Join, Addresses: cfg.Addresses, ShardCount: cfg.ShardCount, SlotFunction: cfg.SlotFunction,
+		Self: n.identity(), Local: &n.replicas, Waiting: n.waiting, Has: n.has, Init: n.member.Init, Invite: n.invite, Seeds: cfg.Join, Addresses: cfg.Addresses, ShardCount: cfg.ShardCount, SlotFunction: cfg.SlotFunction,
 		Version: cfg.Version, ReplaceAfter: cfg.ReplaceAfter, StaleJoin: n.staleJoin, Storage: n.storage,
 		MaxValueBytes: cfg.MaxValueBytes, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget, RequestTimeout: cfg.RequestTimeout,
 		LeaderWait: cfg.Timing.LeaderWait, ReadAttempt: cfg.Timing.ReadAttempt, AllowedHosts: cfg.AllowedHosts, OwnHosts: cfg.ownHosts(),

@@ -21,7 +21,6 @@ func openSingle(t *testing.T, cfg Config) *Node {
 		t.Fatal(err)
 	}
 	cfg.Cluster, cfg.Node, cfg.ShardCount, cfg.DataDir, cfg.Tuning = "single", "a", 1, t.TempDir(), devTuning()
-	cfg.CreateAfter = 1
 	n, err := open(cfg, l.api, l.peers)
 	if err != nil {
 		t.Fatal(err)

@@ -41,6 +41,7 @@ func newVirtualCluster(t *testing.T, security Security, hosts ...string) *virtua
 	for i := range hosts {
 		c.start(i, security)
 	}
+	c.nodes[0].initCluster(t.Context())
 	for i := range hosts {
 		c.awaitJoined(i)
 	}
@@ -56,7 +57,7 @@ func (c *virtualCluster) start(i int, security Security) {
 	c.must(security.check(api, peers))
 	name := fmt.Sprintf("n%d", i+1)
 	cfg := Config{
-		Cluster: "virtual", Node: name, ShardCount: 2, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(), CreateAfter: 1,
+		Cluster: "virtual", Node: name, ShardCount: 2, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(),
 		Security: security, Logger: slog.New(slog.NewTextHandler(&c.errors, &slog.HandlerOptions{Level: slog.LevelError})), dial: c.dialFrom(c.hosts[i]),
 	}
 	for _, host := range c.hosts {

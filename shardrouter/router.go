@@ -31,6 +31,8 @@ type Config struct {
 	StaleJoin func() []string
 	// Storage gives wire.NodeReport.Quota and DiskState of the local node; nil: none.
 	Storage func() (quota uint64, diskState string)
+	// Init creates the cluster of the local node unless there is one; nil: see Local.
+	Init func(context.Context) (wire.InitReply, error)
 	// Invite tells a node that has lost its data which cluster it belongs to; nil: see Local.
 	Invite func(ctx context.Context, lost wire.Node) error
 	Seeds  []string // peer addresses, host:port, of any nodes of the cluster

@@ -20,6 +20,7 @@ const (
 	pathBackup     = "/v1/backup"
 	pathRestore    = "/v1/restore"
 	pathCluster    = "/v1/cluster"
+	pathInit       = "/v1/cluster/init"
 	pathFindings   = "/v1/cluster/findings"
 	pathPlan       = "/v1/cluster/plan"
 	pathTable      = "/v1/cluster/table"
@@ -48,6 +49,7 @@ func (r *Router) routes() http.Handler {
 	m.Path(pathBackup).Handler(r.serve("backup", http.MethodGet, r.serveBackup))
 	m.Path(pathRestore).Handler(r.administer("restore", http.MethodPost, r.servePrepareRestore))
 	m.Path(pathCluster).Handler(r.administer("cluster", http.MethodGet, r.serveCluster))
+	m.Path(pathInit).Handler(r.administer("init", http.MethodPost, r.serveInit))
 	m.Path(pathPlan).Handler(r.administer("plan", http.MethodGet, r.servePlan))
 	m.Path(pathFindings).Handler(r.administer("findings", http.MethodGet, r.serveFindings))
 	m.Path(pathTable).Handler(r.serve("table", http.MethodGet, r.serveTable))

@@ -110,7 +110,7 @@ func (n *Node) args() []string {
 	w := n.simulation
 	args := []string{"kvorum", "serve", "--data=/data", "--name=" + n.Name, "--join=" + w.peerAddresses(), fmt.Sprintf("--shards=%d", w.Shards), "--cluster=sim",
 		fmt.Sprintf("--listen=0.0.0.0:%d", apiPort), fmt.Sprintf("--peer-listen=0.0.0.0:%d", peerPort),
-		fmt.Sprintf("--advertise-api=%s:%d", n.Name, apiPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, peerPort), "--memory-quota=64MiB", "--create-after=50ms", "--log-format=json", "--log-level=debug"}
+		fmt.Sprintf("--advertise-api=%s:%d", n.Name, apiPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, peerPort), "--memory-quota=64MiB", "--log-format=json", "--log-level=debug"}
 	if w.isSecured() {
 		// The keys are for the monitor.
 		args = append(args, "--log-peer-keys")

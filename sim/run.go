@@ -152,6 +152,7 @@ func (w *Simulation) runFaults() {
 	for _, n := range w.founders() {
 		w.timeline.After(time.Duration(1+draw.IntN(100))*time.Millisecond, func() { w.nemesis.switchOn(n) })
 	}
+	w.timeline.After(100*time.Millisecond, w.initCluster)
 	w.nemesis.arm()
 	w.watchStepDown()
 	w.watchDigests()

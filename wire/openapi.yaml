@@ -828,6 +828,28 @@ paths:
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Unknown'}
+  /v1/cluster/init:
+    post:
+      operationId: initCluster
+      tags: [cluster]
+      summary: Create the cluster of nodes that were started with --join
+      description: Creates one only if all nodes of --join answer and none belongs to a cluster. It is safe to repeat.
+      parameters:
+        - $ref: '#/components/parameters/RequestID'
+      responses:
+        '200':
+          description: The cluster exists
+          headers: *plain
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/InitReply'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/TokenNeeded'}
+        '403': {$ref: '#/components/responses/Foreign'}
+        '429': {$ref: '#/components/responses/Overloaded'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
   /v1/cluster/nodes/{node}/drain:
     post:
       operationId: drainNode
@@ -1660,6 +1682,13 @@ components:
         shard: {type: integer}
         new_shard: {type: integer}
         slots: {type: integer, description: How many slots the new shard gets}
+    InitReply:
+      type: object
+      required: [cluster, id, created]
+      properties:
+        cluster: {type: string, description: Its name}
+        id: {type: string}
+        created: {type: boolean, description: False if it was there before this request}
     DrainRequest:
       type: object
       additionalProperties: false

@@ -23,7 +23,7 @@ func Kvorum(program string, shards int, flags []string) System {
 			name := fmt.Sprint("n", i)
 			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.folder, name),
 				"--listen", address, "--peer-listen", peers[i], "--join", strings.Join(peers, ","),
-				"--shards", strconv.Itoa(shards), "--create-after", "100ms"}, flags...)...)
+				"--shards", strconv.Itoa(shards)}, flags...)...)
 			n.profiler = freeAddresses(1)[0]
 			admin, err := driver.NewKvorumClient(c.AnyOf(n))
 			if err != nil {
@@ -32,9 +32,19 @@ func Kvorum(program string, shards int, flags []string) System {
 			c.admins = append(c.admins, admin)
 		}
 		c.Direct, c.Library = driver.HTTP, driver.KvorumLibrary
-		c.ready, c.leaders = c.healthCheck("/v1/health/ready"), c.kvorumLeaders
+		c.ready, c.leaders = c.kvorumReady, c.kvorumLeaders
 		return nil
 	}
+}
+
+// kvorumReady creates the cluster if there is none, and returns nil if all nodes are ready.
+func (c *Cluster) kvorumReady(ctx context.Context) error {
+	err := c.healthCheck("/v1/health/ready")(ctx)
+	if err != nil {
+		_, initErr := c.fetch(ctx, http.MethodPost, "http://"+c.Nodes[0].Address+"/v1/cluster/init", "")
+		return errors.Join(err, initErr)
+	}
+	return nil
 }
 
 // kvorumLeaders returns the leader of each slot, once each shard has three voters and no node leads

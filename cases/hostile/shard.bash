@@ -30,7 +30,7 @@ secure() { # before shard: the settings of docker-compose.yml. Sets admin, a tok
 
 start() { # start NUMBER [FLAGS...]: one node
 	local i=$1; shift
-	"$K" serve --cluster case --shards $shards --join "$join" --create-after 100ms --name ${n[i]} --data "$T/${n[i]}" \
+	"$K" serve --cluster case --shards $shards --join "$join" --name ${n[i]} --data "$T/${n[i]}" \
 		--listen 127.0.0.1:${api[i]} --peer-listen 127.0.0.1:${peer[i]} "${security[@]}" "$@" $FLAGS >>"$T/${n[i]}.log" 2>&1 &
 	pids[i]=$!; disown $!
 }
@@ -58,6 +58,7 @@ shard() {
 	local i; join=
 	for i in 0 1 2; do peer[i]=$(free); api[i]=$(free); join+="${join:+,}127.0.0.1:${peer[i]}"; done
 	for i in 0 1 2; do start $i "$@"; done
+	KVORUM_TOKEN=$admin "$K" cluster init --endpoint 127.0.0.1:${api[0]} --timeout 30s >/dev/null || cannot "no cluster"
 	within 30 works && within 10 leader || cannot "the cluster does not work"
 }
 

@@ -7,6 +7,7 @@ import (
 )
 
 type clusterCmd struct {
+	Init           initCmd         `cmd:"" help:"Create the cluster of new nodes that have --join. Safe to repeat."`
 	Status         statusCmd       `cmd:"" help:"Show shards, leaders and replicas, and what to do."`
 	Split          splitCmd        `cmd:"" help:"Split shards in two, while the cluster is in use."`
 	Rebalance      rebalanceCmd    `cmd:"" help:"Watch how replicas and leaders move between nodes, or see what is planned."`

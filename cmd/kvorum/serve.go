@@ -12,7 +12,7 @@ import (
 
 type serveCmd struct {
 	Data    string   `required:"" placeholder:"DIR" help:"Folder of the node's data. No other node may use it."`
-	Join    []string `group:"cluster" placeholder:"HOST:PORT,..." help:"Peer addresses of the cluster's first nodes, this one included: the same list, in the same order, on every machine, also on one that comes later. Without it the node is a cluster of its own."`
+	Join    []string `group:"cluster" placeholder:"HOST:PORT,..." help:"Peer addresses of the cluster's first nodes, this one included: the same list, in the same order, on every machine, also on one that comes later. 'kvorum cluster init' then creates the cluster. Without --join the node is a cluster of its own."`
 	Name    string   `group:"cluster" placeholder:"NAME" help:"Name of this node, unique in the cluster. Default: the machine's name."`
 	Cluster string   `default:"kvorum" group:"cluster" placeholder:"NAME" help:"Name of the cluster, the same for all nodes (default ${default})."`
 
@@ -24,7 +24,6 @@ type serveCmd struct {
 	AdvertisePeer string `name:"advertise-peer" placeholder:"HOST:PORT" help:"Where other nodes reach this node, if not at its address in --join or at --peer-listen."`
 
 	Zone         string        `group:"cluster" placeholder:"NAME" help:"Failure domain of this node, such as a rack. The replicas of a shard are spread over zones."`
-	CreateAfter  time.Duration `default:"2s" group:"cluster" help:"How long a new node listens before it creates a cluster (default ${default}). If an existing cluster calls it in this time, the node has lost its data, and joins that cluster again."`
 	ReplaceAfter time.Duration `default:"5m" group:"cluster" help:"How long a node may be silent before its replicas are created again on others (default ${default})."`
 
 	security `embed:""`
@@ -100,7 +99,7 @@ func (c *serveCmd) config() (node.Config, error) {
 	config := c.limits.config()
 	config.Timing = c.Timing
 	config.Cluster, config.Node, config.ShardCount, config.SlotFunction = c.Cluster, c.Name, c.Shards, slotFunction
-	config.Join, config.Zone, config.ReplaceAfter, config.CreateAfter = c.Join, c.Zone, c.ReplaceAfter, c.CreateAfter
+	config.Join, config.Zone, config.ReplaceAfter = c.Join, c.Zone, c.ReplaceAfter
 	config.Listen, config.PeerListen, config.AdvertiseAPI, config.AdvertisePeer = c.Listen, c.PeerListen, c.AdvertiseAPI, c.AdvertisePeer
 	config.DataDir, config.Tuning, config.Version = c.Data, c.Tuning, version()
 	if config.Security, err = c.security.config(); err != nil {

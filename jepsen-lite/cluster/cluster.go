@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,6 +59,8 @@ type Cluster struct {
 	secret string // the file of --secret-file
 	token  string // for administration
 	tls    *tls.Config
+
+	isCreated bool
 }
 
 // New chooses ports and folders. It starts no node.
@@ -145,7 +148,7 @@ func Names(nodes int) (names []string) {
 func (c *Cluster) flags(n *Node) []string {
 	flags := []string{
 		"--cluster=" + c.opt.Name, "--name=" + n.Name, "--join=" + c.Peers(), "--shards=" + strconv.Itoa(c.opt.Shards),
-		"--listen=" + n.API, "--peer-listen=" + n.Peer, "--data=" + n.Data, "--create-after=1ms",
+		"--listen=" + n.API, "--peer-listen=" + n.Peer, "--data=" + n.Data,
 	}
 	return append(append(flags, c.securityFlags(n)...), c.opt.Flags...)
 }
@@ -226,8 +229,8 @@ func (c *Cluster) Endpoints() []string {
 	return urls
 }
 
-// Start starts every node that does not run, and waits until all are ready and each shard has a
-// leader.
+// Start starts every node that does not run, creates the cluster if there is none, and waits until
+// all are ready and each shard has a leader.
 func (c *Cluster) Start(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		if n.Running() {
@@ -237,7 +240,26 @@ func (c *Cluster) Start(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := c.init(ctx); err != nil {
+		return err
+	}
 	return c.WaitReady(ctx)
+}
+
+// init does what 'kvorum cluster init' does. The program that an upgrade begins with may lack the
+// path, and then needs no init.
+func (c *Cluster) init(ctx context.Context) error {
+	if c.isCreated {
+		return nil
+	}
+	return c.Nodes[0].waitFor(ctx, "the cluster to be created", func(ctx context.Context) error {
+		reply, err := c.Nodes[0].Do(ctx, http.MethodPost, "/v1/cluster/init", nil)
+		if err == nil && reply.Status != http.StatusOK && reply.Status != http.StatusNotFound {
+			err = errors.New(reply.String())
+		}
+		c.isCreated = err == nil
+		return err
+	})
 }
 
 // WaitReady waits until every running, unpaused node is ready and each shard has a leader.

@@ -64,7 +64,7 @@ func withoutSettings(env []string) []string {
 	})
 }
 
-// Services returns the services of docker-compose.yml that Up starts.
+// Services returns the services of docker-compose.yml that Up starts, and that keep running.
 func (c *Compose) Services() []string {
 	services := []string{"haproxy", "router"}
 	return append(services, c.Nodes()...)
@@ -99,7 +99,7 @@ func (c *Compose) Up(ctx context.Context) (err error) {
 	if c.nodes == ComposeNodes {
 		_, err = c.Do(ctx, "up", "-d")
 	} else {
-		_, err = c.Grow(ctx, append([]string{"up", "-d"}, c.Services()...)...)
+		_, err = c.Grow(ctx, append([]string{"up", "-d", "init"}, c.Services()...)...)
 	}
 	return err
 }

@@ -141,9 +141,14 @@ func (n *Node) Health(ctx context.Context, which string) error {
 
 // WaitReady waits until the node is ready. It returns early if the process has ended.
 func (n *Node) WaitReady(ctx context.Context) error {
+	return n.waitFor(ctx, n.Name+" to be ready", func(ctx context.Context) error { return n.Health(ctx, "ready") })
+}
+
+// waitFor is WaitFor, but returns early if the process has ended.
+func (n *Node) waitFor(ctx context.Context, what string, condition func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	return WaitFor(ctx, n.Name+" to be ready", func(ctx context.Context) error {
+	return WaitFor(ctx, what, func(ctx context.Context) error {
 		n.mu.Lock()
 		_, err := n.alive()
 		n.mu.Unlock()
@@ -151,7 +156,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 			cancel(err)
 			return err
 		}
-		return n.Health(ctx, "ready")
+		return condition(ctx)
 	})
 }
 

@@ -40,7 +40,7 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&life, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: applications, read-all, write-all, transfer SHARD, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications, read-all, write-all, transfer SHARD, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -66,6 +66,8 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 	case "applications":
 		report, err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25, CatchUp: catchUp}.Run(ctx)
 		return errors.Join(err, r.wrong, r.print(map[string]any{"action": name, "reply": report}))
+	case "init":
+		return initCluster(ctx, c)
 	case "read-all":
 		return workload.ReadAll(ctx, c, r)
 	case "write-all":
@@ -81,6 +83,22 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 		return err
 	}
 	return r.print(map[string]any{"action": name, "reply": reply})
+}
+
+// initCluster asks one node after the other to create the cluster, until there is one. It does not
+// wait for Retry-After, so that runs begin soon.
+func initCluster(ctx context.Context, c workload.Config) error {
+	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Token: c.Token, TLS: c.TLS, Timeout: 3 * time.Second, Retry: client.RetryPolicy{MaxAttempts: 1}})
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+		if _, err := cl.InitCluster(ctx); err == nil || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(pause)
+	}
 }
 
 // administer carries out a command about a shard, a node or the cluster.

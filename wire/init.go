@@ -1,0 +1,8 @@
+package wire
+
+// InitReply is the reply of POST /v1/cluster/init.
+type InitReply struct {
+	Cluster string `json:"cluster"` // name
+	ID      string `json:"id"`
+	Created bool   `json:"created"` // false: it was there before this request
+}
