@@ -74,6 +74,10 @@ func (r *Router) followTable(ctx context.Context) {
 // the seeds may all have moved while this node was away.
 func (r *Router) tableSources(round int) []target {
 	sources := r.readOrder(0, true)
+	if local := r.local(0); local != nil && local.Controller().IsMember() && (len(sources) == 0 || sources[0].local == nil) {
+		// The stored table may be older than this replica, and name only replicas that are gone.
+		sources = append(sources, target{node: r.cfg.Self.Node, local: local})
+	}
 	for _, address := range r.cfg.Seeds {
 		sources = append(sources, target{address: address})
 	}
