@@ -70,6 +70,7 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 		(*application).transfer, (*application).transfer, (*application).audit, (*application).count, (*application).expire,
 		watched.write, watched.watchPatiently, watched.watchPatiently, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
 		(*application).deleteByPrefix, watched.watch, (*application).holdLeases, jobs.work, jobs.work, leaders.campaign, leaders.campaign,
+		(*application).waitInQueue,
 	} {
 		p, err := a.program(ctx, i)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -95,5 +96,31 @@ func (f *fencing) check(broken func(error)) {
 			broken(fmt.Errorf("the holder of a lock with token %d wrote revision %d, after a holder with token %d", token, revision, latest))
 		}
 		latest = max(latest, token)
+	}
+}
+
+// waitInQueue stores the ticket of a waiter that never takes its turn, and then asks for the free
+// lock. It must not get it before this ticket has expired.
+func (p *application) waitInQueue() {
+	// The ticket lives less than the 2 s after which a waiter ignores a queue that it cannot read.
+	const name, ttl = "lock-u", 1500 * time.Millisecond
+	for p.next() {
+		ticket, start := fmt.Sprintf("%s%s/queue/%012d-%c", applicationPrefix, name, 2+p.random.IntN(100), 'a'+p.random.IntN(26)), time.Now()
+		_, err := p.client.Put(p.ctx, ticket, nil, client.TTL(ttl))
+		p.check(err)
+		if err != nil {
+			continue
+		}
+		waiting, cancel := context.WithTimeout(p.ctx, 10*time.Second)
+		l, err := lock.Acquire(waiting, p.client, name, lock.Options{TTL: 2 * time.Second, Prefix: applicationPrefix})
+		cancel()
+		p.check(err)
+		if err != nil {
+			continue
+		}
+		if waited := time.Since(start); waited < p.leastLife(ttl) {
+			p.Broken(fmt.Errorf("a lock was taken %s after an earlier waiter had stored %s for %s", waited, ticket, ttl))
+		}
+		p.check(l.Release(context.Background()))
 	}
 }

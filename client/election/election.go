@@ -26,7 +26,7 @@ type Leadership struct{ lock *lock.Lock }
 
 // Campaign waits until this process is the leader, or until ctx ends. value tells others who leads,
 // such as an address. ttl is how long after the death of a leader the next one is chosen; 0 means
-// lock.DefaultTTL. Errors are those of lock.Acquire.
+// lock.DefaultTTL. Candidates lead in order of arrival. Errors are those of lock.Acquire.
 func Campaign(ctx context.Context, c *client.Client, name, value string, ttl time.Duration) (*Leadership, error) {
 	if value == "" {
 		return nil, fmt.Errorf("election %q: a candidate needs a value that tells who it is", name)

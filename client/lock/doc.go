@@ -2,8 +2,7 @@
 //
 // A lock is a key with a time to live (TTL). It is created only if it is absent, and its holder
 // renews it every third of the TTL. If the holder dies or cannot reach the cluster, the key expires
-// and another one gets the lock. Those who wait watch the key. All of them are told at the same
-// moment that it is free, and any of them may be the next.
+// and another one gets the lock.
 //
 // The rules:
 //
@@ -17,6 +16,21 @@
 //     same id it was a renewal of its own whose reply was lost. Otherwise the lock is lost for
 //     good.
 //   - A creation without a reply is recognized by the same id.
+//
+// Waiters get the lock in order of arrival. Their queue follows Lamport's bakery algorithm (A New
+// Solution of Dijkstra's Concurrent Programming Problem, 1974):
+//
+//   - A ticket is a key KEY/queue/NUMBER-ID that expires. KEY is that of the lock, NUMBER has 12
+//     digits, and ID is random. The order of the keys is the order of the waiters.
+//   - A caller lists the tickets before each creation of the lock. It tries only if there is no
+//     ticket before its own. Without a ticket it is behind all others.
+//   - To wait, it stores a ticket with the next number after those that it has listed. It has
+//     arrived when this is done. The write has no condition, so faster callers cannot make it fail.
+//   - It stores the same ticket again every third of the ticket's TTL, which is 5 s at most. It
+//     deletes the ticket when it has the lock or gives up.
+//   - It watches the ticket before its own. Only the first waiter watches the lock.
+//   - If the tickets cannot be listed for 2 s, it tries as if it were the first. That there is only
+//     one holder never depends on the queue.
 //
 // A process can stop at any moment, for example for garbage collection, or because its virtual
 // machine is paused. When it goes on, another one may have the lock, and Lost may close only after

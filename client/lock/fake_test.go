@@ -20,7 +20,8 @@ import (
 )
 
 // fakeCluster answers the calls that locks need, for one key, with the virtual time of synctest. It
-// loses and delays requests and replies.
+// loses and delays requests and replies. The queue of waiters is unavailable, as if another shard
+// had failed, so all waiters compete for the key.
 type fakeCluster struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -120,6 +121,10 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer f.calls.Done()
 	if r.URL.Path == "/v1/watch" {
 		f.watch(w, r)
+		return
+	}
+	if r.URL.Path == "/v1/kv" {
+		wire.NewProblem(wire.CodeNoLeader, "said the fake cluster").Write(w)
 		return
 	}
 	body, _ := io.ReadAll(r.Body)

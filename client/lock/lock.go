@@ -19,7 +19,7 @@ const (
 	MinTTL = 100 * time.Millisecond
 )
 
-// ErrHeld: another one has the lock.
+// ErrHeld: another one has the lock, or is the next to get it.
 var ErrHeld = errors.New("another one has the lock")
 
 // Options change a lock. All who use the same lock must use the same Prefix.
@@ -30,6 +30,8 @@ type Options struct {
 	Value string
 	// Prefix and the name of the lock are its key. Default "lock:".
 	Prefix string
+	// Unordered ignores the queue of waiters. It saves a listing, for locks that nobody waits for.
+	Unordered bool
 }
 
 func (o *Options) complete() error {
@@ -68,12 +70,16 @@ type Lock struct {
 // that of ctx. An error of the cluster is a *client.Error. If its outcome is unknown, the lock may
 // stay taken for the TTL although nobody has it.
 //
+// Waiters get the lock in order of arrival. Leaving their queue takes a request after ctx has
+// ended, for 2 s at most.
+//
 // The lock is renewed until Release is called, also after ctx has ended.
 func Acquire(ctx context.Context, c *client.Client, name string, o Options) (*Lock, error) {
 	return acquire(ctx, c, name, o, true)
 }
 
-// TryAcquire is Acquire, but if another one has the lock it returns ErrHeld at once.
+// TryAcquire is Acquire, but if another one has the lock or waits for it, it returns
+// ErrHeld at once.
 func TryAcquire(ctx context.Context, c *client.Client, name string, o Options) (*Lock, error) {
 	return acquire(ctx, c, name, o, false)
 }
@@ -83,8 +89,13 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
 	a := &attempt{Lock: &Lock{client: c, key: o.Prefix + name, ttl: o.TTL, lost: make(chan struct{})}, holder: o.Value, wait: wait}
+	a.waiter = newWaiter(ctx, c, a.key, o)
+	defer a.waiter.leave(ctx)
 	err := a.create(ctx)
 	for ctx.Err() == nil && (errors.Is(err, errLookAgain) || wait && errors.Is(err, ErrHeld)) {
+		if errors.Is(err, ErrHeld) {
+			a.waiter.awaitTurn(ctx)
+		}
 		err = a.follow(ctx)
 	}
 	if errors.Is(err, ErrHeld) && ctx.Err() == nil {
@@ -112,12 +123,17 @@ type attempt struct {
 	*Lock
 	holder  string
 	wait    bool
+	waiter  *waiter
 	held    error    // nil, or an ErrHeld that says who has the lock
 	unknown []string // values of creations whose outcome is not known: they may come later
 }
 
-// create takes the lock if nobody has it, or returns ErrHeld.
+// create takes the lock if nobody has it and nobody is ahead in its queue, or returns ErrHeld.
 func (a *attempt) create(ctx context.Context) error {
+	if !a.waiter.isFirst(ctx) {
+		a.held = ErrHeld
+		return ErrHeld
+	}
 	a.value = newHolder(a.holder)
 	begun := time.Now()
 	written, err := a.client.Create(ctx, a.key, []byte(a.value), client.TTL(a.ttl))
@@ -150,7 +166,7 @@ func (a *attempt) adopt(ctx context.Context, revision uint64) error {
 }
 
 // follow watches the key, and takes the lock when it is free. It returns ErrHeld if it shall not
-// wait, or errLookAgain.
+// wait or another one comes first, or errLookAgain.
 func (a *attempt) follow(ctx context.Context) error {
 	free := true
 	for event, err := range a.client.Watch(ctx, client.WatchOptions{Key: a.key}) {
@@ -167,12 +183,11 @@ func (a *attempt) follow(ctx context.Context) error {
 			free, a.held = false, fmt.Errorf("%w: %s", ErrHeld, describe(event.Item.Value))
 			continue
 		case event.Kind != wire.EventReady:
-			free, a.held = true, nil
+			free = true
 		}
 		if free {
-			if err := a.create(ctx); !errors.Is(err, ErrHeld) {
-				return err
-			}
+			a.held = nil
+			return a.create(ctx)
 		}
 		if !a.wait {
 			return ErrHeld

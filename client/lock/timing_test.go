@@ -218,3 +218,14 @@ func TestBadOptionsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestLockWorksWithoutItsQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		l, err := Acquire(ctx, startFake(t, 1).connect(t, "a"), "k", Options{})
+		if err != nil || l.Release(ctx) != nil {
+			t.Error(err)
+		}
+	})
+}

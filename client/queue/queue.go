@@ -137,7 +137,7 @@ func (q *Queue) takeAfter(ctx context.Context, event client.Event) (*Job, error)
 
 // take takes a job, or returns nil if another worker has it or it is done.
 func (q *Queue) take(ctx context.Context, id string) (*Job, error) {
-	claim, err := lock.TryAcquire(ctx, q.client, id, lock.Options{TTL: q.visibility, Prefix: q.claims})
+	claim, err := lock.TryAcquire(ctx, q.client, id, lock.Options{TTL: q.visibility, Prefix: q.claims, Unordered: true})
 	if errors.Is(err, lock.ErrHeld) {
 		return nil, nil
 	}

@@ -1,0 +1,165 @@
+package lock
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	// The key of a ticket is the lock's key, queueInfix, a number of ticketDigits, "-" and an id.
+	queueInfix   = "/queue/"
+	ticketDigits = 12
+
+	// A ticket has the TTL of its lock, within these limits. It can be short, because a waiter whose
+	// ticket has expired stores the same one again.
+	minTicketTTL = time.Second
+	maxTicketTTL = 5 * time.Second
+
+	// queueTimeout limits each use of the queue. A listing needs all shards, but a lock must work
+	// as long as its own shard does.
+	queueTimeout = 2 * time.Second
+	// recheckInterval limits the wait for one ticket, whose shard may have failed.
+	recheckInterval = 10 * time.Second
+	retryPause      = 100 * time.Millisecond
+)
+
+// waiter is one caller's part in the queue of a lock. The package comment has the rules. The queue
+// decides only who tries next, so its errors are not reported. A nil waiter ignores the queue.
+type waiter struct {
+	client  *client.Client
+	prefix  string // of the keys of all tickets
+	value   []byte
+	ttl     time.Duration
+	timeout time.Duration
+
+	// These are from the last listing.
+	ahead      string // key of the last ticket before this waiter; "": none
+	nextNumber uint64 // higher than those of the tickets before this waiter; 0: the listing failed
+
+	ticket   string // its key; "" before join
+	stop     context.CancelFunc
+	renewing sync.WaitGroup
+}
+
+func newWaiter(ctx context.Context, c *client.Client, lockKey string, o Options) *waiter {
+	if o.Unordered {
+		return nil
+	}
+	w := &waiter{client: c, prefix: lockKey + queueInfix, value: []byte(o.Value), ttl: min(max(o.TTL, minTicketTTL), maxTicketTTL), timeout: queueTimeout}
+	if deadline, ok := ctx.Deadline(); ok { // leave time for the lock itself
+		w.timeout = min(w.timeout, time.Until(deadline)/2)
+	}
+	return w
+}
+
+// isFirst reads the queue. It reports true if nobody is ahead, or if the queue cannot be read.
+func (w *waiter) isFirst(ctx context.Context) bool {
+	if w == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	defer cancel()
+	for {
+		var err error
+		w.ahead, w.nextNumber, err = w.list(ctx)
+		if err == nil || isRefusal(err) || pause(ctx, retryPause) != nil {
+			return w.ahead == ""
+		}
+	}
+}
+
+// isRefusal reports whether the same request would fail again.
+func isRefusal(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && e.Status/100 == 4 && e.Status != http.StatusTooManyRequests
+}
+
+func (w *waiter) list(ctx context.Context) (ahead string, nextNumber uint64, err error) {
+	nextNumber = 1
+	for item, err := range w.client.List(ctx, client.ListOptions{Prefix: w.prefix, Consistency: wire.Linearizable}) {
+		if err != nil {
+			return "", 0, err
+		}
+		digits, _, _ := strings.Cut(strings.TrimPrefix(item.Key, w.prefix), "-")
+		number, err := strconv.ParseUint(digits, 10, 64)
+		isTicket := err == nil && len(digits) == ticketDigits && item.ExpiresIn > 0
+		if isTicket && (w.ticket == "" || item.Key < w.ticket) {
+			ahead, nextNumber = item.Key, number+1
+		}
+	}
+	return ahead, nextNumber, nil
+}
+
+// awaitTurn joins the queue, and returns when isFirst holds or ctx ends. Call isFirst before it,
+// and leave at the end.
+func (w *waiter) awaitTurn(ctx context.Context) {
+	if w == nil {
+		return
+	}
+	if w.nextNumber == 0 {
+		w.isFirst(ctx) // an election may have ended meanwhile
+	}
+	if w.ticket == "" && w.nextNumber > 0 {
+		w.join(ctx)
+	}
+	for w.ahead != "" && ctx.Err() == nil {
+		w.awaitRemoval(ctx, w.ahead)
+		w.isFirst(ctx)
+	}
+}
+
+// join stores a ticket, and renews it until leave is called.
+func (w *waiter) join(ctx context.Context) {
+	w.ticket = fmt.Sprintf("%s%0*d-%s", w.prefix, ticketDigits, w.nextNumber, rand.Text())
+	ctx, w.stop = context.WithCancel(ctx)
+	w.renewing.Go(func() {
+		for ctx.Err() == nil {
+			begun := time.Now()
+			// A request that was cancelled could store the ticket after leave has deleted it.
+			storing, cancel := context.WithTimeout(context.WithoutCancel(ctx), queueTimeout)
+			_, _ = w.client.Put(storing, w.ticket, w.value, client.TTL(w.ttl)) // it is repeated
+			cancel()
+			_ = pause(ctx, w.ttl/3-time.Since(begun))
+		}
+	})
+}
+
+// awaitRemoval returns when a key is absent, or earlier.
+func (w *waiter) awaitRemoval(ctx context.Context, key string) {
+	ctx, cancel := context.WithTimeout(ctx, recheckInterval)
+	defer cancel()
+	present := false
+	for event, err := range w.client.Watch(ctx, client.WatchOptions{Key: key}) {
+		switch {
+		case err != nil:
+			_ = pause(ctx, retryPause)
+			return
+		case event.Kind == wire.EventPut:
+			present = true
+		case event.Kind != wire.EventReady || !present:
+			return
+		}
+	}
+}
+
+// leave deletes the ticket, also if ctx has ended.
+func (w *waiter) leave(ctx context.Context) {
+	if w == nil || w.ticket == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queueTimeout)
+	defer cancel()
+	w.stop()
+	w.renewing.Wait()
+	_, _ = w.client.Delete(ctx, w.ticket) // after an error it expires
+}
