@@ -28,6 +28,7 @@ const actAsProgram = "TEST_IS_KVORUM"
 
 // TestMain removes environment variables that would act as flags.
 func TestMain(m *testing.M) {
+	execIfGroupLeader()
 	if os.Getenv(actAsProgram) != "" {
 		main()
 	}

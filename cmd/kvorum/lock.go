@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"syscall"
 	"time"
 
@@ -36,7 +35,8 @@ be reached, the command gets SIGTERM and soon after SIGKILL, and the exit code i
 is higher than those of all earlier holders. KVORUM_LOCK_CONDITION is a comparison for transactions
 ('kvorum txn') that holds as long as this command has the lock.
 
-On Linux, and not in a terminal, the lock is held until the child processes of the command have ended, too.
+Waiters get the lock in order of arrival. On Linux it is held until the child processes of the command have ended, too,
+and they are killed if this program is killed.
 
     kvorum lock backup -- tar -cf /backup/home.tar /home
     kvorum lock backup --wait 0s -- tar -cf /backup/home.tar /home`
@@ -103,7 +103,7 @@ var errLockLost = errors.New("the lock was lost, so the command was ended")
 func (c *lockCmd) execute(p *program, held *lock.Lock) error {
 	signals := make(chan os.Signal, 16)
 	terminal := isTerminal(p.stdin) || onTerminal([]io.Writer{p.stdout, p.stderr})
-	signal.Notify(signals, passedSignals(terminal)...)
+	signal.Notify(signals, passedSignals(terminal && !hasOwnGroup)...)
 	defer signal.Stop(signals)
 	if err := p.ctx.Err(); err != nil {
 		return fmt.Errorf("interrupted before the command began: %w", err)
@@ -115,17 +115,12 @@ func (c *lockCmd) execute(p *program, held *lock.Lock) error {
 		return err
 	}
 	cmd.Env = append(os.Environ(), fmt.Sprint("KVORUM_LOCK_TOKEN=", held.Token()), fmt.Sprintf("KVORUM_LOCK_CONDITION=%s", condition))
-	killWithParent(cmd)
-	if !terminal { // a terminal gives its input and signals to one group only
-		ownGroup(cmd)
-		defer refuseSuspension()()
-	}
-	runtime.LockOSThread() // killWithParent means the thread that starts the command
-	defer runtime.UnlockOSThread()
-	if err := cmd.Start(); err != nil {
+	group, err := startGroup(cmd)
+	if err != nil {
 		return err
 	}
-	return c.supervise(cmd, signals, held.Lost())
+	defer group.close()
+	return c.supervise(group, signals, held.Lost())
 }
 
 // groupInterval is the time between two checks for child processes that have outlived the command.
@@ -134,12 +129,12 @@ const groupInterval = 50 * time.Millisecond
 
 // supervise returns when the command and all processes in its group have ended. It passes signals
 // on, and ends these processes if the lock is lost.
-func (c *lockCmd) supervise(cmd *exec.Cmd, signals <-chan os.Signal, lost <-chan struct{}) error {
+func (c *lockCmd) supervise(group *processGroup, signals <-chan os.Signal, lost <-chan struct{}) error {
 	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	go func() { ended <- group.wait() }()
 	var result error
 	var kill, check <-chan time.Time
-	for running, killed := true, false; running || !killed && groupRuns(cmd); {
+	for running := true; running || group.runs(); {
 		if !running {
 			check = time.After(groupInterval)
 		}
@@ -149,17 +144,16 @@ func (c *lockCmd) supervise(cmd *exec.Cmd, signals <-chan os.Signal, lost <-chan
 		case <-check:
 		case received := <-signals:
 			if running && !asksToEnd(received) {
-				_ = cmd.Process.Signal(received) // an error: it has just ended
+				_ = group.cmd.Process.Signal(received) // an error: it has just ended
 			} else {
-				signalGroup(cmd, received.(syscall.Signal))
+				group.signal(received.(syscall.Signal))
 			}
 		case <-lost:
 			lost, result = nil, errLockLost
-			signalGroup(cmd, syscall.SIGTERM)
+			group.signal(syscall.SIGTERM)
 			kill = time.After(c.TTL / 20) // another one can have the lock after a tenth of the TTL
 		case <-kill:
-			killed = true
-			signalGroup(cmd, syscall.SIGKILL)
+			group.signal(syscall.SIGKILL)
 		}
 	}
 	return result

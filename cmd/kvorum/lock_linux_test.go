@@ -191,12 +191,12 @@ func superviseScript(t *testing.T, script string) *supervised {
 	stdin, in, err1 := os.Pipe()
 	out, stdout, err2 := os.Pipe()
 	s.in, s.out, s.cmd.Stdin, s.cmd.Stdout = in, out, stdin, stdout
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := errors.Join(err1, err2, s.cmd.Start(), stdin.Close(), stdout.Close()); err != nil {
+	group, err3 := startGroup(s.cmd)
+	if err := errors.Join(err1, err2, err3, stdin.Close(), stdout.Close()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { in.Close(); out.Close() })
-	go func() { s.result <- (&lockCmd{TTL: time.Second}).supervise(s.cmd, s.signals, s.lost) }()
+	t.Cleanup(func() { group.close(); in.Close(); out.Close() })
+	go func() { s.result <- (&lockCmd{TTL: time.Second}).supervise(group, s.signals, s.lost) }()
 	_ = out.SetReadDeadline(time.Now().Add(10 * time.Second))
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatal(err)

@@ -9,5 +9,6 @@ import (
 )
 
 func main() {
+	execIfGroupLeader()
 	os.Exit(run(cli.UntilInterrupted(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -10,43 +11,119 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
-// killWithParent has the kernel kill a command when the thread that starts it ends, also by kill
-// -9.
-func killWithParent(cmd *exec.Cmd) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+// hasOwnGroup is true: signals that a terminal sends to this program do not reach the command.
+const hasOwnGroup = true
+
+// processGroup is a command with its child processes. The kernel kills them all when this program
+// ends, also by kill -9.
+//
+// For this, the program holds both ends of a pipe. When one end is closed, the kernel signals the
+// owner of the other: see O_ASYNC, F_SETOWN and F_SETSIG in fcntl(2). The owner of both is the
+// group, and the signal is SIGKILL. A helper process could be killed together with this one.
+type processGroup struct {
+	cmd      *exec.Cmd
+	pipe     [2]int
+	terminal controllingTerminal
+	dropped  chan os.Signal
 }
 
-// ownGroup has a command and its children run in a process group of their own. Call it after
-// killWithParent.
-func ownGroup(cmd *exec.Cmd) { cmd.SysProcAttr.Setpgid = true }
+// groupLeaderName is os.Args[0] of a process that execIfGroupLeader turns into the command.
+const groupLeaderName = "kvorum-lock-command"
 
-// refuseSuspension keeps job control, such as Ctrl-Z, from suspending this program until allow is
-// called. A command in a group of its own would go on while nobody renews its lock. The signals are
-// caught and dropped, because the command would inherit ignored ones.
-func refuseSuspension() (allow func()) {
-	dropped := make(chan os.Signal, 1)
-	signal.Notify(dropped, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
-	return func() { signal.Stop(dropped) }
+// startGroup starts a command in a new process group. The caller must close the group.
+func startGroup(cmd *exec.Cmd) (*processGroup, error) {
+	g := &processGroup{cmd: cmd, dropped: make(chan os.Signal, 1)}
+	// The pipe is inherited. cmd.ExtraFiles would replace files that the user passes to the command.
+	if err := syscall.Pipe(g.pipe[:]); err != nil {
+		return nil, fmt.Errorf("create a pipe: %w", err)
+	}
+	// If job control suspended this program, the command would go on while nobody renews its lock.
+	// The signals are caught and dropped, because the command would inherit ignored ones.
+	signal.Notify(g.dropped, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
+	cmd.Args = append([]string{groupLeaderName, strconv.Itoa(g.pipe[0]), strconv.Itoa(g.pipe[1]), cmd.Path}, cmd.Args...)
+	cmd.Path, cmd.SysProcAttr = "/proc/self/exe", &syscall.SysProcAttr{Setpgid: true}
+	g.terminal = openControllingTerminal()
+	g.terminal.giveAtStart(cmd)
+	if err := cmd.Start(); err != nil {
+		g.close()
+		return nil, err
+	}
+	syscall.CloseOnExec(g.pipe[0])
+	syscall.CloseOnExec(g.pipe[1])
+	return g, nil
 }
 
-// signalGroup sends a signal to a command, and to its children if they are in a group of their own.
-// Errors are ignored: the processes have just ended, or belong to another user.
-func signalGroup(cmd *exec.Cmd, s syscall.Signal) {
-	if cmd.SysProcAttr.Setpgid {
-		_ = syscall.Kill(-cmd.Process.Pid, s)
-	} else {
-		_ = cmd.Process.Signal(s)
+// execIfGroupLeader returns only if this process was not started by startGroup. Otherwise it makes
+// the new group the owner of the pipe, and then executes the command. The parent could set the
+// owner only when the command already runs, and might be killed before that.
+func execIfGroupLeader() {
+	if len(os.Args) < 5 || os.Args[0] != groupLeaderName {
+		return
+	}
+	path, args := os.Args[3], os.Args[4:]
+	err := errors.Join(killGroupOnClose(os.Args[1]), killGroupOnClose(os.Args[2]))
+	if err == nil {
+		err = syscall.Exec(path, args, os.Environ())
+	}
+	fmt.Fprintf(os.Stderr, "kvorum: start %s: %s\n", path, oneLine(err))
+	os.Exit(exitFailed)
+}
+
+func killGroupOnClose(descriptor string) error {
+	fd, err := strconv.Atoi(descriptor)
+	if err != nil {
+		return err
+	}
+	for _, setting := range [][2]int{
+		{unix.F_SETOWN, -os.Getpid()}, {unix.F_SETSIG, int(unix.SIGKILL)}, {unix.F_SETFL, unix.O_ASYNC}, {unix.F_SETFD, unix.FD_CLOEXEC},
+	} {
+		if _, err := unix.FcntlInt(uintptr(fd), setting[0], setting[1]); err != nil {
+			return os.NewSyscallError("fcntl", err)
+		}
+	}
+	return nil
+}
+
+// wait waits for the command itself, and lets it use the terminal meanwhile.
+func (g *processGroup) wait() error {
+	var sharing sync.WaitGroup
+	defer sharing.Wait()
+	ended := make(chan struct{})
+	defer close(ended)
+	if g.terminal != noTerminal {
+		sharing.Go(func() { g.terminal.share(g.cmd.Process.Pid, ended) })
+	}
+	return g.cmd.Wait()
+}
+
+// close kills the processes that are left.
+func (g *processGroup) close() {
+	signal.Stop(g.dropped)
+	for _, fd := range []int{g.pipe[0], g.pipe[1], int(g.terminal)} {
+		_ = syscall.Close(fd) // an error: there is no terminal
 	}
 }
 
-// groupRuns reports whether a process still runs in the own group of a command that has ended.
-// Zombies do not count: in a container there may be no process that ever removes them.
-func groupRuns(cmd *exec.Cmd) bool {
-	group := cmd.Process.Pid
-	if !cmd.SysProcAttr.Setpgid || errors.Is(syscall.Kill(-group, 0), syscall.ESRCH) {
+// signal sends a signal to all processes. Errors are ignored: the processes have just ended, or
+// belong to another user.
+func (g *processGroup) signal(s syscall.Signal) {
+	_ = syscall.Kill(-g.cmd.Process.Pid, s)
+	if asksToEnd(s) { // a stopped process would not handle it
+		_ = syscall.Kill(-g.cmd.Process.Pid, syscall.SIGCONT)
+	}
+}
+
+// runs reports whether a process still runs after the command has ended. Zombies do not count: in a
+// container there may be no process that ever removes them.
+func (g *processGroup) runs() bool {
+	group := g.cmd.Process.Pid
+	if errors.Is(syscall.Kill(-group, 0), syscall.ESRCH) {
 		return false
 	}
 	// The second look finds a process that was started during the first one.
@@ -56,18 +133,29 @@ func groupRuns(cmd *exec.Cmd) bool {
 
 // onlyZombies returns the visible processes of a group if all of them are zombies, or else nil.
 func onlyZombies(group int) (zombies []string) {
-	const state, processGroup, threads = 0, 2, 17  // fields after the name, see proc_pid_stat(5)
 	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
 	for _, file := range files {
-		text, _ := os.ReadFile(file) // an error: the process has just been removed
-		fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-		if len(fields) <= threads || fields[processGroup] != strconv.Itoa(group) {
+		p := readProcess(file)
+		if p.group != strconv.Itoa(group) {
 			continue
 		}
-		if fields[state] != "Z" || fields[threads] != "1" { // the state is that of the first thread
+		if p.state != "Z" || p.threads != "1" { // the state is that of the first thread
 			return nil
 		}
 		zombies = append(zombies, file)
 	}
 	return zombies
+}
+
+type processStatus struct{ state, group, threads string }
+
+// readProcess reads a file of proc_pid_stat(5). The result is empty if the process is gone.
+func readProcess(file string) processStatus {
+	const state, group, threads = 0, 2, 17 // fields after the name
+	text, _ := os.ReadFile(file)
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	if len(fields) <= threads {
+		return processStatus{}
+	}
+	return processStatus{fields[state], fields[group], fields[threads]}
 }

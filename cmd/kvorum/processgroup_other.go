@@ -7,17 +7,19 @@ import (
 	"syscall"
 )
 
-// killWithParent does nothing: only Linux can do it.
-func killWithParent(*exec.Cmd) {}
+// hasOwnGroup is false: the command stays in the process group of this program.
+const hasOwnGroup = false
 
-// ownGroup does nothing: signalGroup reaches only the command itself.
-func ownGroup(*exec.Cmd) {}
+// processGroup reaches only the command itself.
+type processGroup struct{ cmd *exec.Cmd }
 
-// refuseSuspension does nothing: job control suspends the command, too.
-func refuseSuspension() (allow func()) { return func() {} }
+func startGroup(cmd *exec.Cmd) (*processGroup, error) { return &processGroup{cmd}, cmd.Start() }
 
-// signalGroup sends a signal to a command. An error is ignored: the command has just ended.
-func signalGroup(cmd *exec.Cmd, s syscall.Signal) { _ = cmd.Process.Signal(s) }
+func execIfGroupLeader() {}
 
-// groupRuns returns false: the command has no group of its own.
-func groupRuns(*exec.Cmd) bool { return false }
+// signal ignores an error: the command has just ended.
+func (g *processGroup) signal(s syscall.Signal) { _ = g.cmd.Process.Signal(s) }
+
+func (g *processGroup) wait() error { return g.cmd.Wait() }
+func (g *processGroup) runs() bool  { return false }
+func (g *processGroup) close()      {}

@@ -15,13 +15,13 @@ func terminalSignals() []os.Signal { return []os.Signal{syscall.SIGTTOU} }
 func hangupIgnored() bool { return signal.Ignored(syscall.SIGHUP) }
 
 // passedSignals returns the signals that 'kvorum lock' passes on to its command. A terminal sends
-// some to both.
-func passedSignals(terminal bool) []os.Signal {
+// some to both if they share its process group.
+func passedSignals(shareTerminal bool) []os.Signal {
 	signals := []os.Signal{syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2}
 	if !hangupIgnored() { // the command ignores it only if this program still does
 		signals = append(signals, syscall.SIGHUP)
 	}
-	if !terminal {
+	if !shareTerminal {
 		signals = append(signals, syscall.SIGINT, syscall.SIGQUIT)
 	}
 	return signals
