@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -22,11 +21,11 @@ type WatchQuery struct {
 	NoPrevious bool `json:"-"`
 }
 
-func (q *WatchQuery) matches(key []byte) bool {
+func (q *WatchQuery) keys() store.Keys {
 	if len(q.Key) > 0 {
-		return bytes.Equal(key, q.Key)
+		return store.Keys{Start: q.Key}
 	}
-	return bytes.HasPrefix(key, q.Prefix)
+	return store.Keys{Start: q.Prefix, IsPrefix: true}
 }
 
 // needsMoreThan reports whether the watch asks for a value that a change does not have any more.
@@ -105,7 +104,14 @@ func (r *Replica) Watch(ctx context.Context, query WatchQuery, push func(WatchNe
 	if _, known := view.Identity(); !known {
 		return nil, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	return r.watches.begin(query, push)
+	watching, err := r.watches.begin(query, push)
+	if err != nil && wire.AsError(err).Code == wire.CodeWatchGap {
+		// The missing changes may be of other keys only. This reads all watched rows, so it is done
+		// only now, and outside of the mutex.
+		query.After = view.SkipUnchanged(query.After, query.keys())
+		return r.watches.begin(query, push)
+	}
+	return watching, err
 }
 
 func (w *watches) begin(query WatchQuery, push func(WatchNews)) (*Watching, error) {
@@ -124,11 +130,11 @@ func (w *watches) begin(query WatchQuery, push func(WatchNews)) (*Watching, erro
 	}
 	if query.After != nil {
 		changes, complete := view.ChangesSince(query.After, query.Slots)
-		if !complete || slices.ContainsFunc(changes, func(c *store.Change) bool { return query.needsMoreThan(c) && query.matches(c.Key()) }) {
+		if !complete || slices.ContainsFunc(changes, func(c *store.Change) bool { return query.needsMoreThan(c) && query.keys().Has(c.Key()) }) {
 			return nil, errWatchGap()
 		}
 		for _, c := range changes {
-			if query.matches(c.Key()) {
+			if query.keys().Has(c.Key()) {
 				push(WatchNews{Change: w.change(c, query.NoPrevious)})
 			}
 		}

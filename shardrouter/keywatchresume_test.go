@@ -1,6 +1,7 @@
 package shardrouter_test
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -112,5 +113,36 @@ func TestWatchGoesOnAfterEachEventOfARestore(t *testing.T) {
 		c.put(t, c.front(), "other-a", "y")
 		c.put(t, c.front(), "w2a", "y")
 		next("put w2a=y@104")
+	})
+}
+
+func TestWatchResumesWithoutHistoryIfItMissedNothing(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := clusterWithShortHistory(t, 1)
+		kv := connectInMemory(t, c.front())
+		c.put(t, c.front(), "quiet-b", "v")
+		c.put(t, c.front(), "deleted-b", "v")
+		quiet := []client.WatchOptions{{Key: "quiet-b"}, {Prefix: "quiet"}}
+		changed := []client.WatchOptions{{Key: "deleted-b"}, {Prefix: "deleted"}, {Prefix: "created"}}
+		for _, all := range [][]client.WatchOptions{quiet, changed} {
+			for i := range all {
+				all[i].FromNow = true
+				all[i].After = watch(t, kv, all[i]).want("ready").ID
+			}
+		}
+		c.batch(t, c.front(), []wire.BatchOperation{{Op: "delete", Key: []byte("deleted-b")}})
+		c.put(t, c.front(), "created-b", "v")
+		c.fillHistory(t)
+		for _, o := range changed {
+			if _, err, _ := watch(t, kv, o).next(); !errors.Is(err, client.ErrWatchGap) {
+				t.Errorf("%+v: got %v", o, err)
+			}
+		}
+		byKey, byPrefix := watch(t, kv, quiet[0]), watch(t, kv, quiet[1])
+		byKey.want("ready")
+		byPrefix.want("ready")
+		c.put(t, c.front(), "quiet-b", "w")
+		byKey.want("put quiet-b=w@35")
+		byPrefix.want("put quiet-b=w@35")
 	})
 }

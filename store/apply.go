@@ -182,6 +182,7 @@ func (m *Machine) remove(slot Slot, key []byte, why ChangeKind) {
 	}
 	old := s.rows.delete(key)
 	m.state.subtract(s, old)
+	s.removals.add(key, s.revision)
 	m.recordChange(Change{Kind: why, Slot: slot, Revision: s.revision, row: old, before: old})
 }
 

@@ -13,6 +13,7 @@ import (
 // present rows. It does the same with the changes since the older view's position.
 func checkChanges(t *rapid.T, before held, of *Machine, m *model) {
 	now := of.View()
+	checkSkipped(t, before, now, m)
 	if changes, ok := now.ChangesAfter(before.view); ok && before.of == of {
 		wantSameRows(t, "changes between views", rowsAfter(t, before, changes, m), m)
 	}

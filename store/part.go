@@ -85,6 +85,7 @@ func (s *slotContent) fork() slotContent {
 	forked := *s
 	forked.rows, forked.expiries, forked.idempotencyRows = s.rows.fork(), s.expiries.fork(), s.idempotencyRows.fork()
 	forked.locks, forked.decisions = s.locks.fork(), s.decisions.fork()
+	forked.removals.ranges = slices.Clone(s.removals.ranges)
 	return forked
 }
 

@@ -37,6 +37,7 @@ func (m *Machine) prepareRestore(at Revision) Result {
 		if m.state.slots[s].ownership.Owned {
 			slot := m.touch(Slot(s))
 			slot.restoring, slot.revision = at, max(slot.revision, at) // rows may have expired since
+			slot.forgetRemovals()
 		}
 	}
 	return r
@@ -68,6 +69,7 @@ func (m *Machine) restore(c *Command, r *Result) {
 		place := s.rows.locate(c.Key)
 		*place = newRow(c.Key, c.Value, c.Revision, c.Revision, m.clock, m.state.expiryFor(c))
 		m.state.add(s, *place)
+		s.forgetRemovals()
 		m.recordChange(Change{Kind: Stored, Slot: r.Slot, Revision: c.Revision, row: *place})
 	}
 }

@@ -140,6 +140,7 @@ type slotContent struct {
 	idempotencyRows idempotencyTree
 	locks           rowTree // see locks.go
 	decisions       rowTree
+	removals        removals
 }
 
 // unused reports whether the shard never owned the slot. Snapshots leave such slots out.

@@ -186,6 +186,7 @@ func (b *builder) slot(last int) (Slot, error) {
 	if err := b.fill(frameRows, rows, func(c *cursor) bool { return b.row(c, number, s) }); err != nil {
 		return 0, err
 	}
+	s.forgetRemovals()
 	if err := b.fill(frameIdempotencyRows, idempotencyRows, func(c *cursor) bool { return b.idempotencyRow(c, number, s) }); err != nil {
 		return 0, err
 	}

@@ -63,7 +63,7 @@ func freeze(s *slotContent) *slotContent {
 	return &slotContent{
 		ownership: s.ownership, revision: s.revision, restoring: s.restoring, dataBytes: s.dataBytes, digest: s.digest,
 		rows: s.rows.freeze(), expiries: s.expiries.freeze(), idempotencyRows: s.idempotencyRows.freeze(),
-		locks: s.locks.freeze(), decisions: s.decisions.freeze(),
+		locks: s.locks.freeze(), decisions: s.decisions.freeze(), removals: s.removals,
 	}
 }
 

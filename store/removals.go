@@ -1,0 +1,141 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Keys is one key, or all keys with a prefix.
+type Keys struct {
+	Start    []byte
+	IsPrefix bool
+}
+
+// Has reports whether key is one of them.
+func (k Keys) Has(key []byte) bool {
+	return bytes.HasPrefix(key, k.Start) && (k.IsPrefix || len(key) == len(k.Start))
+}
+
+// SkipUnchanged returns a copy of p that is at this view in each slot where certainly none of the
+// keys has changed since p. It does not need the changes that the machine keeps: a row that was
+// stored has a later revision, and one that was removed is in the slot's removals. It takes time in
+// proportion to the number of rows that are among the keys.
+func (v *View) SkipUnchanged(p *Position, keys Keys) *Position {
+	var unchanged SlotSet
+	for s := range p.Slots.All() {
+		slot, revision := v.slot(s), p.Revisions[s]
+		if slot.ownership.Owned && revision < slot.revision && slot.removals.covers(p, s) && !slot.mayHaveChanged(keys, revision) {
+			unchanged.Add(s)
+		}
+	}
+	later := new(Position)
+	later.Learn(p, p.Slots)
+	later.Learn(v.Position(unchanged), unchanged)
+	return later
+}
+
+func (s *slotContent) mayHaveChanged(keys Keys, after Revision) bool {
+	rows := s.rows.iter()
+	for more := rows.seek(keys.Start); more && keys.Has(rows.row().key()); more = rows.next() {
+		if rows.row().revision() > after {
+			return true
+		}
+		if !keys.IsPrefix {
+			return false // it has been there all the time
+		}
+	}
+	return s.removals.mayHave(keys, after)
+}
+
+// removals says in bounded memory which keys of a slot were removed, and when. It may name too many
+// keys, but never too few. Like changeLog it is no part of the state, and snapshots do not have it.
+type removals struct {
+	// It begins where the slot had this revision and so many rows.
+	sinceRevision Revision
+	sinceRows     uint64
+	// Views share the array, so its elements never change.
+	ranges []removedRange
+}
+
+// removedRange says that keys from first to last were removed, at revision or earlier.
+type removedRange struct {
+	first, last string // cut to removedKeyBytes
+	revision    Revision
+}
+
+// With these limits all 256 slots take 5.5 MB at most.
+const (
+	maxRemovedRanges = 128
+	removedKeyBytes  = 64
+)
+
+func cutKey(key []byte) string { return string(key[:min(len(key), removedKeyBytes)]) }
+
+// forgetRemovals makes SkipUnchanged refuse all earlier positions. A snapshot needs this because
+// it does not say what was removed, and a restore because its rows have old revisions.
+func (s *slotContent) forgetRemovals() {
+	s.removals = removals{sinceRevision: s.revision, sinceRows: uint64(s.rows.Len())}
+}
+
+// covers reports whether all removals since a position are known.
+func (r *removals) covers(p *Position, s Slot) bool {
+	if rows, restoring := p.Restored[s]; restoring && p.Revisions[s] == r.sinceRevision {
+		return rows == r.sinceRows
+	}
+	return p.Revisions[s] >= r.sinceRevision
+}
+
+func (r *removals) add(key []byte, revision Revision) {
+	if len(r.ranges) == maxRemovedRanges {
+		r.ranges = mergeRanges(r.ranges)
+	}
+	cut := cutKey(key)
+	r.ranges = append(r.ranges, removedRange{cut, cut, revision})
+}
+
+func (r *removals) mayHave(keys Keys, after Revision) bool {
+	start := cutKey(keys.Start)
+	return slices.ContainsFunc(r.ranges, func(removed removedRange) bool {
+		overlaps := removed.first <= start && start <= removed.last || keys.IsPrefix && strings.HasPrefix(removed.first, start)
+		return overlaps && removed.revision > after
+	})
+}
+
+// mergeRanges returns at most half of maxRemovedRanges that cover the given ones. It joins the
+// neighbours with the longest common prefix. So any number of removed keys "session:..." do not
+// concern a watch of "settings:".
+func mergeRanges(ranges []removedRange) []removedRange {
+	ranges = slices.Clone(ranges)
+	slices.SortFunc(ranges, func(a, b removedRange) int { return strings.Compare(a.first, b.first) })
+	type gap struct{ index, commonBytes int } // before ranges[index]
+	gaps, last := make([]gap, 0, maxRemovedRanges), ranges[0].last
+	for i, r := range ranges {
+		if r.first > last {
+			gaps = append(gaps, gap{i, commonPrefixBytes(last, r.first)})
+		}
+		last = max(last, r.last)
+	}
+	slices.SortFunc(gaps, func(a, b gap) int { return cmp.Compare(a.commonBytes, b.commonBytes) })
+	startsRange := [maxRemovedRanges]bool{0: true}
+	for _, kept := range gaps[:min(len(gaps), maxRemovedRanges/2-1)] {
+		startsRange[kept.index] = true
+	}
+	merged := ranges[:0]
+	for i, r := range ranges {
+		if startsRange[i] {
+			merged = append(merged, r)
+		}
+		joined := &merged[len(merged)-1]
+		joined.last, joined.revision = max(joined.last, r.last), max(joined.revision, r.revision)
+	}
+	return merged
+}
+
+func commonPrefixBytes(a, b string) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}

@@ -1,0 +1,105 @@
+package store
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func isSkipped(v *View, p *Position, slot Slot, keys Keys) bool {
+	return v.SkipUnchanged(p, keys).Revisions[slot] != p.Revisions[slot]
+}
+
+// checkSkipped fails if SkipUnchanged passes over a row that differs from an older view.
+func checkSkipped(t *rapid.T, before held, now *View, m *model) {
+	for _, rows := range []map[string]Row{before.model.rows, m.rows} {
+		for key := range rows {
+			if sameRow(before.model.rows[key], m.rows[key]) {
+				continue
+			}
+			slot := m.slot(key)
+			position := before.view.Position(SlotsOf(slot))
+			if isSkipped(now, position, slot, Keys{Start: []byte(key)}) || isSkipped(now, position, slot, Keys{IsPrefix: true}) {
+				t.Fatalf("a change of %q is skipped", key)
+			}
+		}
+	}
+}
+
+func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
+	m := started(t, identity(LastByte))
+	do(t, m, 1, put("quiet:1a", "x"), put("quiet:2a", "x"), del("quiet:2a"), put("stored:a", "x"), put("removed:a", "x"), put("session:5-a", "x"))
+	position := m.View().Position(SlotsOf('a'))
+	do(t, m, 1, put("stored:a", "y"), del("removed:a"), put("brief:a", "x"), del("brief:a"))
+	for i := range 2000 {
+		key := fmt.Sprint("session:", i, "a")
+		do(t, m, 1, put(key, "x"), del(key))
+	}
+	whole, fromSnapshot := m.View(), restored(t, snapshotOf(t, m.View())).View()
+	do(t, m, 1, splitting(7, 2, 'a'))
+	part := NewMachineFromPart(m.View().Parts()[0]).View()
+	for start, want := range map[string]bool{
+		"quiet:": true, "quiet:1a": true, "quiet:2a": true, "settings:": true, "session:5-a": true,
+		"stored:": false, "stored:a": false, "removed:": false, "removed:a": false, "brief:": false, "brief:a": false, "session:": false,
+	} {
+		keys := Keys{Start: []byte(start), IsPrefix: strings.HasSuffix(start, ":")}
+		if a, b := isSkipped(whole, position, 'a', keys), isSkipped(part, position, 'a', keys); a != want || b != want {
+			t.Errorf("%s: skipped %t, after a split %t, want %t", start, a, b, want)
+		}
+		if !want && isSkipped(fromSnapshot, position, 'a', keys) {
+			t.Errorf("%s is skipped after a snapshot", start)
+		}
+	}
+}
+
+func TestRestoredRowsAreNotSkipped(t *testing.T) {
+	m := started(t, identity(LastByte))
+	do(t, m, 1, put("a", "x"), del("a"))
+	var positions []*Position
+	for _, c := range []Command{
+		{Kind: CommandPrepareRestore, SlotRevision: 100},
+		{Kind: CommandRestore, Key: []byte("watched:a"), Revision: 1, SlotRevision: 100},
+		put("other:a", "x"),
+	} {
+		positions = append(positions, m.View().Position(SlotsOf('a')))
+		do(t, m, 1, c)
+	}
+	for i, want := range []bool{false, false, true} {
+		if isSkipped(m.View(), positions[i], 'a', Keys{Start: []byte("watched:a")}) != want {
+			t.Errorf("position %d: want skipped %t", i, want)
+		}
+	}
+}
+
+func TestMergedRemovalsLoseNoKey(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	var r removals
+	var keys [][]byte
+	for i := range 600 {
+		keys = append(keys, fmt.Append(nil, strings.Repeat("k", random.IntN(3)*31), random.IntN(5000)))
+		r.add(keys[i], Revision(i+1))
+		for before, key := range keys {
+			prefix := Keys{Start: key[:random.IntN(len(key)+1)], IsPrefix: true}
+			if !r.mayHave(Keys{Start: key}, Revision(before)) || !r.mayHave(prefix, Revision(before)) {
+				t.Fatalf("after %d removals, %q or its prefix %q is missing", i+1, key, prefix.Start)
+			}
+		}
+	}
+	if len(r.ranges) > maxRemovedRanges {
+		t.Errorf("%d ranges are kept", len(r.ranges))
+	}
+}
+
+func BenchmarkRemovalsAdd(b *testing.B) {
+	var r removals
+	keys := make([][]byte, 4096)
+	for i := range keys {
+		keys[i] = fmt.Append(nil, "session:", rand.Uint64())
+	}
+	for i := 0; b.Loop(); i++ {
+		r.add(keys[i%len(keys)], Revision(i))
+	}
+}
