@@ -138,6 +138,8 @@ func (a *attempt) create(ctx context.Context) error {
 	begun := time.Now()
 	written, err := a.client.Create(ctx, a.key, []byte(a.value), client.TTL(a.ttl))
 	switch {
+	case errors.Is(err, client.ErrPreconditionFailed) && a.wasCreatedLate(ctx):
+		return errLookAgain
 	case errors.Is(err, client.ErrPreconditionFailed):
 		a.held = ErrHeld
 		return ErrHeld
@@ -152,6 +154,15 @@ func (a *attempt) create(ctx context.Context) error {
 		return nil
 	}
 	return a.adopt(ctx, written.Revision) // the reply took long
+}
+
+// wasCreatedLate reports whether the key is from an earlier creation of this attempt.
+func (a *attempt) wasCreatedLate(ctx context.Context) bool {
+	if len(a.unknown) == 0 {
+		return false
+	}
+	item, err := a.client.Get(ctx, a.key, client.Consistency(wire.Linearizable))
+	return err == nil && slices.Contains(a.unknown, string(item.Value))
 }
 
 // adopt takes a key that this attempt has created some time ago. It returns errLookAgain if it has
