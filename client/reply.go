@@ -31,7 +31,7 @@ func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 	// what is there may still tell something
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxProblem))
 	var problem wire.Problem
-	if strings.HasPrefix(response.Header.Get("Content-Type"), wire.ContentTypeProblem) && json.Unmarshal(body, &problem) == nil {
+	if strings.HasPrefix(response.Header.Get("Content-Type"), wire.MediaTypeProblem) && json.Unmarshal(body, &problem) == nil {
 		e.Problem, e.Code, e.Detail = &problem, problem.Code, problem.Detail
 		if e.Detail == "" {
 			e.Detail = problem.Title

@@ -29,7 +29,7 @@ func File(name string) (content []byte, contentType string, found bool) {
 		".html": "text/html; charset=utf-8",
 		".css":  "text/css; charset=utf-8",
 		".js":   "text/javascript; charset=utf-8",
-		".svg":  "image/svg+xml",
+		".svg":  "image/svg+xml; charset=utf-8",
 	}[path.Ext(name)]
 	return content, contentType, err == nil
 }

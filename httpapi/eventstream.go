@@ -8,9 +8,6 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// ContentTypeEvents is the media type of server-sent events: WHATWG, HTML Living Standard, 9.2.
-const ContentTypeEvents = "text/event-stream"
-
 const eventBuffer = 4 << 10 // bytes
 
 // EventStream writes server-sent events. Nothing is sent before Flush.
@@ -22,7 +19,7 @@ type EventStream struct {
 // NewEventStream begins the reply, with status 200.
 func NewEventStream(w http.ResponseWriter) *EventStream {
 	h := w.Header()
-	h.Set("Content-Type", ContentTypeEvents)
+	h.Set("Content-Type", wire.MediaTypeEvents+wire.CharsetUTF8)
 	h.Set("X-Accel-Buffering", "no") // nginx would hold events back
 	h[wire.HeaderOutcome] = outcomes[wire.Applied]
 	s := &EventStream{sink: deadlineWriter{w, http.NewResponseController(w)}}

@@ -16,7 +16,7 @@ func WriteJSON(w http.ResponseWriter, body any) error {
 		return wire.Errorf(wire.CodeInternal, "the reply could not be written: %v", err)
 	}
 	h := w.Header()
-	h.Set("Content-Type", "application/json")
+	h.Set("Content-Type", "application/json"+wire.CharsetUTF8)
 	h[wire.HeaderOutcome] = outcomes[wire.Applied]
 	_ = WriteBody(w, append(text, '\n')) // an error means that the client has disconnected
 	return nil

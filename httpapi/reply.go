@@ -43,7 +43,7 @@ func (p *Reply) Problem() wire.Problem {
 // Values that many replies share. Nobody changes a header's value list in place.
 var (
 	octetStream = []string{"application/octet-stream"}
-	plainText   = []string{"text/plain"}
+	plainText   = []string{"text/plain" + wire.CharsetUTF8}
 	zeroLength  = []string{"0"}
 	trueValue   = []string{"true"}
 	bytesUnit   = []string{"bytes"}

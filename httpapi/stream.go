@@ -11,7 +11,7 @@ import (
 
 // ContentTypeNDJSON is the media type of listings and batches: one JSON value per line, the last
 // one a wire.End.
-const ContentTypeNDJSON = "application/x-ndjson"
+const ContentTypeNDJSON = "application/x-ndjson" + wire.CharsetUTF8
 
 const (
 	streamBuffer = 64 << 10 // bytes collected before they are sent

@@ -209,7 +209,7 @@ func (c *conn) readHead(got []byte) error {
 		return errTooManyLines
 	}
 	if !c.place.holdHead(&c.head) {
-		c.refuse(noMemory)
+		c.refuseForNow(noMemory, got)
 		return errNoMemory
 	}
 	since := int64(busy)

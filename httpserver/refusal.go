@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -94,4 +95,37 @@ func (c *conn) refuse(reason refusal) {
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(time.Second)) // fails only on a closed connection
 	// an error means that the client has disconnected
 	_, _ = c.Conn.Write(reason.reply())
+}
+
+// refuseForNow is refuse for a temporary reason. A browser's EventSource gets no reply, because it
+// connects again after a closed connection, but never after an error status.
+func (c *conn) refuseForNow(reason refusal, head []byte) {
+	if !bytes.HasPrefix(head, []byte("GET ")) || !bytes.Contains(head, []byte(wire.MediaTypeEvents)) {
+		c.refuse(reason)
+	}
+}
+
+// headPatience is how long a connection without a place may take to show what it asks for.
+const headPatience = time.Second
+
+// refuseWithoutPlace refuses and closes a new connection. It does not wait for the client.
+func (c *conn) refuseWithoutPlace() {
+	linger := &c.server.linger
+	switch {
+	case c.server.tls != nil: // a reply would have to wait for the handshake
+		_ = c.end()
+	case linger.count() >= c.server.limiter.Limit()/leavingShare || !linger.add(c):
+		c.refuse(noPlace)
+		_ = c.end()
+	default:
+		go func() {
+			defer linger.remove(c)
+			head := make([]byte, readAhead)
+			_ = linger.extend(c, time.Now().Add(headPatience)) // fails only on a closed connection
+			n, _ := c.Conn.Read(head)
+			c.refuseForNow(noPlace, head[:n])
+			c.drain() // lets the client read the refusal
+			_ = c.end()
+		}()
+	}
 }

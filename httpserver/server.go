@@ -146,13 +146,6 @@ func (l listener) Accept() (net.Conn, error) {
 		if l.server.limiter == nil || l.server.limiter.enter(c) {
 			return c, nil
 		}
-		if l.server.tls == nil { // else it would have to wait for the client's handshake
-			c.refuse(noPlace)
-		}
-		if l.server.linger.count() < l.server.limiter.Limit()/leavingShare {
-			_ = c.Close() // lets the client read the refusal
-		} else {
-			_ = inner.Close()
-		}
+		c.refuseWithoutPlace()
 	}
 }

@@ -60,6 +60,9 @@ func tooLongForPlace(w http.ResponseWriter, r *http.Request) bool {
 	if r.ContentLength <= shortBody && r.URL.Path != wire.PathWatch { // a watch has no end
 		return false
 	}
+	if wire.IsOfEventSource(r) {
+		panic(http.ErrAbortHandler) // no reply: see refuseForNow
+	}
 	p := wire.NewProblem(wire.CodeOverloaded, "all connections of this node for large requests and for watches are in use: try again later, or another node")
 	p.Status = http.StatusServiceUnavailable
 	p.Write(w)

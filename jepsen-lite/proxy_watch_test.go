@@ -5,10 +5,15 @@ package jepsenlite
 import (
 	"bufio"
 	"context"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/browsertest"
+	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 )
 
 // TestWatchesThroughHAProxy: a quiet watch stays open, and many watches leave room for reads.
@@ -62,4 +67,27 @@ func watchThrough(ctx context.Context, t *testing.T, url string) *bufio.Scanner 
 	}
 	t.Fatalf("status %d: the watch ended: %v", response.StatusCode, lines.Err())
 	return nil
+}
+
+// TestEventSourceSurvivesErrorsOfHAProxy: a page of another origin watches before any node runs.
+func TestEventSourceSurvivesErrorsOfHAProxy(t *testing.T) {
+	b := browsertest.Start(t)
+	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<!doctype html>") }))
+	defer page.Close()
+	c := newCluster(t, 1, 1, "--allowed-hosts="+page.Listener.Addr().String())
+	h, ctx := newHAProxy(t, c), within(t, 3*time.Minute)
+	check(t, h.Start())
+	check(t, cluster.WaitFor(ctx, "HAProxy", func(ctx context.Context) error { _, err := h.Pid(ctx); return err }))
+	watch := "http://" + h.Front.API + "/v1/watch?prefix="
+	b.Allow(watch)
+	b.Open(page.URL)
+	if browsertest.Eval[bool](b, `new Promise(resolve => {
+		const source = new EventSource('`+watch+`')
+		source.addEventListener('ready', () => { window.isReady = true })
+		source.onerror = () => resolve(source.readyState === EventSource.CLOSED)
+	})`) {
+		t.Fatal("the browser has given up")
+	}
+	check(t, c.Start(ctx))
+	b.Wait("window.isReady")
 }

@@ -65,6 +65,11 @@ func (d *description) check(t *testing.T, q request, r reply) {
 	if !outcome.Valid() || r.header.Get(wire.HeaderRequestID) == "" || r.status == http.StatusMisdirectedRequest || r.header.Get(wire.HeaderLeader) != "" {
 		t.Errorf("%s %s: reply %d with outcome %q, request id %q, leader %q", q.method, q.path, r.status, outcome, r.header.Get(wire.HeaderRequestID), r.header.Get(wire.HeaderLeader))
 	}
+	kind := r.header.Get("Content-Type")
+	isValue := kind == "application/octet-stream" || strings.HasPrefix(kind, "multipart/")
+	if kind != "" && !isValue && !strings.Contains(kind, "charset=utf-8") {
+		t.Errorf("%s %s: %s names no charset", q.method, q.path, kind)
+	}
 	escaped, _, _ := strings.Cut(q.path, "?")
 	path := d.find(q.method, escaped)
 	item := d.spec.Paths.Value(path)
@@ -111,7 +116,7 @@ func (d *description) conforms(q request, r reply, path string) error {
 			Options: &openapi3filter.Options{IncludeResponseStatus: true, MultiError: true},
 		})
 	}
-	if r.header.Get("Content-Type") != ndjson {
+	if r.header.Get("Content-Type") != ndjson+wire.CharsetUTF8 {
 		return validate(r.body, "")
 	}
 	lines := bytes.Split(bytes.TrimSuffix(r.body, []byte("\n")), []byte("\n"))

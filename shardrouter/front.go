@@ -23,9 +23,10 @@ func (r *Router) front(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		h := w.Header()
 		h["Cache-Control"], h["X-Content-Type-Options"] = noStore, noSniff
+		r.origins.shareReply(h, req)
 		err := r.checkRequest(w, req)
 		if err == nil {
-			req, err = r.authenticate(req)
+			req, err = r.authenticate(withTokenOfURL(req))
 		}
 		if err == nil {
 			next.ServeHTTP(w, req)

@@ -115,7 +115,10 @@ func (k *keyWatch) begin(w http.ResponseWriter, req *http.Request) error {
 
 // parse reads the request. withState: the client wants the present rows first.
 func (k *keyWatch) parse(req *http.Request) (withState bool, err error) {
-	values, err := httpapi.ParseQuery(req.URL.RawQuery, "a watch", "key", "prefix", "from", "previous")
+	values, err := httpapi.ParseQuery(req.URL.RawQuery, "a watch", "key", "prefix", "from", "previous", tokenParameter)
+	if err == nil && values.Get(tokenParameter) != "" {
+		err = callerOf(req.Context()).mayBeInURL()
+	}
 	if err != nil {
 		return false, err
 	}

@@ -12,12 +12,15 @@ import (
 // send requests to every address that their computer reaches, this server included. Browsers say so
 // in the headers Sec-Fetch-Site and Origin, which pages cannot change. Other programs send neither
 // header and are not affected.
-type originRule struct{ writes *http.CrossOriginProtection }
+type originRule struct {
+	writes *http.CrossOriginProtection
+	named  map[string]bool // the origins that the operator has allowed
+}
 
 // newOriginRule allows pages under the host names that the operator has given, with or without a
 // port. localhost without a port is not enough: any local program may serve pages there.
 func newOriginRule(names []string) (originRule, error) {
-	p := originRule{http.NewCrossOriginProtection()}
+	p := originRule{http.NewCrossOriginProtection(), map[string]bool{}}
 	for _, name := range names {
 		if name == "localhost" {
 			continue
@@ -26,9 +29,30 @@ func newOriginRule(names []string) (originRule, error) {
 			if err := p.writes.AddTrustedOrigin(scheme + name); err != nil {
 				return p, err
 			}
+			p.named[scheme+name] = true
 		}
 	}
 	return p, nil
+}
+
+// crossOriginHeaders are the request headers of the API. headerConsole must not be among them.
+const crossOriginHeaders = "Authorization, Cache-Control, Content-Type, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, " +
+	wire.HeaderIdempotencyKey + ", " + wire.HeaderSession + ", " + wire.HeaderRequestID
+
+// shareReply lets a page of a named origin read the reply (WHATWG, Fetch, "CORS protocol"). It
+// allows no cookies, so the page needs a token of its own.
+func (p originRule) shareReply(h http.Header, req *http.Request) {
+	from := req.Header["Origin"]
+	if len(from) != 1 || !p.named[from[0]] {
+		return
+	}
+	h.Set("Access-Control-Allow-Origin", from[0]) // no Vary is needed: caches may store no reply
+	h.Set("Access-Control-Expose-Headers", "*")
+	if req.Method == http.MethodOptions {
+		h.Set("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE")
+		h.Set("Access-Control-Allow-Headers", crossOriginHeaders)
+		h.Set("Access-Control-Max-Age", "600")
+	}
 }
 
 func (p originRule) check(req *http.Request) error {

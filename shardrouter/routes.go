@@ -111,6 +111,10 @@ func (r *Router) fail(w http.ResponseWriter, req *http.Request, operation string
 		// With "Basic" the browser would ask for a password, in front of the console's own form.
 		w.Header()["Www-Authenticate"] = []string{wire.BearerChallenge}
 	}
+	if eventSourceShouldRetry(req, failed) {
+		failAsEvent(w, failed)
+		return
+	}
 	httpapi.Fail(w, failed)
 }
 
@@ -130,7 +134,7 @@ func (r *Router) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
 }
 
 func (r *Router) serveOpenAPI(w http.ResponseWriter, _ *http.Request) error {
-	w.Header()["Content-Type"] = []string{"application/yaml"}
+	w.Header()["Content-Type"] = []string{"application/yaml" + wire.CharsetUTF8}
 	w.Header()[wire.HeaderOutcome] = []string{string(wire.Applied)}
 	// an error means that the client has disconnected
 	_ = httpapi.SendBody(w, -1, func(out io.Writer) error {

@@ -95,5 +95,5 @@ func acceptsCookie(req *http.Request) bool {
 
 // isFromScript reports whether the console has sent the request, or a browser's EventSource.
 func isFromScript(req *http.Request) bool {
-	return len(req.Header[headerConsole]) > 0 || req.Header.Get("Accept") == httpapi.ContentTypeEvents
+	return len(req.Header[headerConsole]) > 0 || wire.IsOfEventSource(req)
 }

@@ -471,12 +471,15 @@ paths:
 
         The data of `put`, `deleted` and `expired` is a `KeyEvent`. The data of `ready` is `{}`. `end` says why the stream ends,
         as a `Problem`: go on after the last id, or begin anew if its code is `watch-gap`.
+
+        With `Accept: text/event-stream`, as `EventSource` sends it, the errors 429 and 5xx come with status 200 as an `end` event.
       parameters:
         - $ref: '#/components/parameters/RequestID'
         - &watchedKey {name: key, in: query, description: Watch this key (percent-encoded), schema: {type: string, minLength: 1}}
         - &watchedPrefix {name: prefix, in: query, description: Watch all keys that begin so (percent-encoded); empty for all, schema: {type: string}}
         - {name: from, in: query, description: '`now`: without the present keys', schema: {type: string, enum: [state, now], default: state}}
         - {name: previous, in: query, description: '`true`: with the values before', schema: {type: string, enum: ['true']}}
+        - {name: access_token, in: query, description: 'A token that can only read, for clients that cannot set headers', schema: {type: string}}
         - {name: Last-Event-ID, in: header, description: The last id of a stream with the same key or prefix, schema: {type: string}}
       responses:
         '200':

@@ -144,8 +144,8 @@ func NewProblem(code Code, detail string) Problem {
 	return Problem{Type: "urn:kvorum:problem:" + string(code), Title: row.Title, Status: row.Status, Detail: detail, Code: code, Outcome: row.Outcome}
 }
 
-// ContentTypeProblem is the media type of Problem.
-const ContentTypeProblem = "application/problem+json"
+// ContentTypeProblem is the Content-Type of a reply with a Problem.
+const ContentTypeProblem = MediaTypeProblem + CharsetUTF8
 
 // BearerChallenge is the value of WWW-Authenticate that asks for a token (RFC 6750).
 const BearerChallenge = `Bearer realm="kvorum"`

@@ -15,7 +15,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// Browser is one Chromium with one tab. Its methods end the test if they fail, so only the
+// Browser is one tab of a Chromium. Its methods end the test if they fail, so only the
 // goroutine of the test may call them.
 type Browser struct {
 	// Timeout limits each call. It is long, because only a test that fails waits for it.
@@ -55,6 +55,22 @@ func (b *Browser) For(t testing.TB) *Browser {
 	t.Cleanup(sub.reportProblems)
 	return &sub
 }
+
+// NewTab opens another tab, which shares connections, cookies and shared workers with this one.
+func (b *Browser) NewTab() *Browser {
+	b.t.Helper()
+	tab, closeTab := chromedp.NewContext(b.tab, chromedp.WithListener(b.problems.observe))
+	b.t.Cleanup(closeTab)
+	if err := chromedp.Do(tab); err != nil {
+		b.t.Fatalf("open a tab: %v", err)
+	}
+	other := *b
+	other.tab = tab
+	return &other
+}
+
+// Allow lets pages send requests to the host and port of a URL.
+func (b *Browser) Allow(url string) { b.problems.allow(url) }
 
 func findChromium(t testing.TB) string {
 	t.Helper()
