@@ -50,7 +50,7 @@ func (s *slotContent) mayHaveChanged(keys Keys, after Revision) bool {
 }
 
 // removals says in bounded memory which keys of a slot were removed, and when. It may name too many
-// keys, but never too few. Like changeLog it is no part of the state, and snapshots do not have it.
+// keys, but never too few. It is in snapshots, but not in digests: no write depends on it.
 type removals struct {
 	// It begins where the slot had this revision and so many rows.
 	sinceRevision Revision
@@ -73,8 +73,8 @@ const (
 
 func cutKey(key []byte) string { return string(key[:min(len(key), removedKeyBytes)]) }
 
-// forgetRemovals makes SkipUnchanged refuse all earlier positions. A snapshot needs this because
-// it does not say what was removed, and a restore because its rows have old revisions.
+// forgetRemovals makes SkipUnchanged refuse all earlier positions. A restore needs this because
+// its rows have old revisions.
 func (s *slotContent) forgetRemovals() {
 	s.removals = removals{sinceRevision: s.revision, sinceRows: uint64(s.rows.Len())}
 }
@@ -117,7 +117,7 @@ func mergeRanges(ranges []removedRange) []removedRange {
 		}
 		last = max(last, r.last)
 	}
-	slices.SortFunc(gaps, func(a, b gap) int { return cmp.Compare(a.commonBytes, b.commonBytes) })
+	slices.SortFunc(gaps, func(a, b gap) int { return cmp.Or(a.commonBytes-b.commonBytes, a.index-b.index) })
 	startsRange := [maxRemovedRanges]bool{0: true}
 	for _, kept := range gaps[:min(len(gaps), maxRemovedRanges/2-1)] {
 		startsRange[kept.index] = true

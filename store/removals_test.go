@@ -39,6 +39,10 @@ func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 		do(t, m, 1, put(key, "x"), del(key))
 	}
 	whole, fromSnapshot := m.View(), restored(t, snapshotOf(t, m.View())).View()
+	old := restored(t, snapshotOf(t, whole))
+	old.touch('a').forgetRemovals() // its snapshot is then like one of an older program
+	old.publish()
+	fromOldSnapshot := restored(t, snapshotOf(t, old.View())).View()
 	do(t, m, 1, splitting(7, 2, 'a'))
 	part := NewMachineFromPart(m.View().Parts()[0]).View()
 	for start, want := range map[string]bool{
@@ -46,11 +50,13 @@ func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 		"stored:": false, "stored:a": false, "removed:": false, "removed:a": false, "brief:": false, "brief:a": false, "session:": false,
 	} {
 		keys := Keys{Start: []byte(start), IsPrefix: strings.HasSuffix(start, ":")}
-		if a, b := isSkipped(whole, position, 'a', keys), isSkipped(part, position, 'a', keys); a != want || b != want {
-			t.Errorf("%s: skipped %t, after a split %t, want %t", start, a, b, want)
+		for name, v := range map[string]*View{"at first": whole, "after a split": part, "after a snapshot": fromSnapshot} {
+			if isSkipped(v, position, 'a', keys) != want {
+				t.Errorf("%s %s: want skipped %t", start, name, want)
+			}
 		}
-		if !want && isSkipped(fromSnapshot, position, 'a', keys) {
-			t.Errorf("%s is skipped after a snapshot", start)
+		if isSkipped(fromOldSnapshot, position, 'a', keys) {
+			t.Errorf("%s is skipped after a snapshot without removals", start)
 		}
 	}
 }

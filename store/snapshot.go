@@ -13,7 +13,8 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 //	header      once: version, position, stopwatch, identity, epoch, inherited, configuration, totals, sum of all digests,
 //	            number of slots and of parts that follow; hiddenUpTo unless it is 0
 //	table       once, at shard 0 only
-//	slot        once for each slot in use, ascending: ownership, revision, restoring, digest, numbers of rows, idempotency rows, locks and decisions
+//	slot        once for each slot in use, ascending: ownership, revision, restoring, digest, numbers of rows, idempotency rows, locks and decisions;
+//	            its removals unless they say nothing
 //	  rows        its rows in key order
 //	  idempotency its idempotency rows in key order
 //	  locks       those of its keys, in key order

@@ -175,6 +175,7 @@ func (b *builder) slot(last int) (Slot, error) {
 	s, revision, restoring := &b.state.slots[number], Revision(c.uvarint()), Revision(c.uvarint())
 	rows, idempotencyRows, locks, decisions := c.uvarint(), c.uvarint(), c.uvarint(), c.uvarint()
 	digest := c.sum()
+	s.removals = readRemovals(&c, revision, rows)
 	if err := c.finish("slot"); err != nil {
 		return 0, err
 	}
@@ -186,7 +187,6 @@ func (b *builder) slot(last int) (Slot, error) {
 	if err := b.fill(frameRows, rows, func(c *cursor) bool { return b.row(c, number, s) }); err != nil {
 		return 0, err
 	}
-	s.forgetRemovals()
 	if err := b.fill(frameIdempotencyRows, idempotencyRows, func(c *cursor) bool { return b.idempotencyRow(c, number, s) }); err != nil {
 		return 0, err
 	}

@@ -142,6 +142,7 @@ func (f *frameWriter) slot(s Slot, c *slotContent) {
 	f.numbers(uint64(c.ownership.Epoch), uint64(c.ownership.MovedTo), uint64(c.revision), uint64(c.restoring), uint64(c.rows.Len()), uint64(c.idempotencyRows.Len()), uint64(c.locks.Len()), uint64(c.decisions.Len()))
 	d := c.digest.digest()
 	f.b = append(f.b, d[:]...)
+	f.removals(c)
 	f.end()
 	f.rows(frameRows, &c.rows)
 	f.idempotencyRows(c)
