@@ -21,7 +21,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// outageProxy passes requests to a cluster. During an outage, a router that reaches no node answers.
+// outageProxy passes requests to a cluster. During an outage, a router without nodes answers.
 type outageProxy struct {
 	*httptest.Server
 	down       atomic.Bool

@@ -20,7 +20,7 @@ const (
 	queueInfix   = "/queue/"
 	ticketDigits = 12
 
-	// A ticket has the TTL of its lock, within these limits. It can be short, because a waiter whose
+	// A ticket has the TTL of its lock, within these limits. It can be short, as a waiter whose
 	// ticket has expired stores the same one again.
 	minTicketTTL = time.Second
 	maxTicketTTL = 5 * time.Second

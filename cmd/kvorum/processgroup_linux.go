@@ -39,7 +39,7 @@ const groupLeaderName = "kvorum-lock-command"
 // startGroup starts a command in a new process group. The caller must close the group.
 func startGroup(cmd *exec.Cmd) (*processGroup, error) {
 	g := &processGroup{cmd: cmd, dropped: make(chan os.Signal, 1)}
-	// The pipe is inherited. cmd.ExtraFiles would replace files that the user passes to the command.
+	// The pipe is inherited. cmd.ExtraFiles would replace files that users pass to the command.
 	if err := syscall.Pipe(g.pipe[:]); err != nil {
 		return nil, fmt.Errorf("create a pipe: %w", err)
 	}
