@@ -23,12 +23,22 @@ type Header struct {
 	Keys         uint64    `json:"keys"` // in all shards
 	// HighestRevision is the highest that any slot had given out.
 	HighestRevision uint64 `json:"highest_revision"`
+	// Tokens are the access tokens, with their hashes. TokensOmitted: the cluster had some, but the
+	// backup was taken without one.
+	Tokens        []wire.Token `json:"tokens,omitempty"`
+	TokensOmitted bool         `json:"tokens_omitted,omitempty"`
+	Loss          Loss         `json:"loss,omitzero"`
 }
 
 // Shard says which state of a shard the backup holds.
 type Shard struct {
 	Shard uint32 `json:"shard"`
 	Index uint64 `json:"index"` // of the last log entry in it
+	// The others are set by a recovery from data directories, which may use two states of a shard
+	// that has split.
+	Term        uint64 `json:"term,omitempty"`         // of that entry
+	CommitIndex uint64 `json:"commit_index,omitempty"` // as far as the log shows it
+	Slots       string `json:"slots,omitempty"`        // taken from this state: 32 bytes in hexadecimal, a bit for each slot
 }
 
 // End is the last line of a backup.

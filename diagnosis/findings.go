@@ -82,7 +82,7 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Fin
 			for _, reason := range n.reasons.texts {
 				where := ""
 				if shards := n.reasons.shards[reason]; len(shards) < n.Replicas {
-					where = " with " + shardList(shards)
+					where = " with " + ShardList(shards)
 				}
 				all = append(all, Finding{ID: IDNotReady(n.Name), Severity: Failure, Text: fmt.Sprintf("node %s is not ready%s: %s%s", n.Name, where, reason, adviceFor(reason))})
 			}
@@ -94,7 +94,7 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Fin
 func ofLostData(n *Node, hasLeaders bool) Finding {
 	advice := "it gets new replicas"
 	if !hasLeaders {
-		advice = "if a shard has no majority without it, bring its old data folder back, or restore a backup into a new cluster"
+		advice = "if a shard has no majority without it, bring its old data folder back, or restore a backup into a new cluster; 'kvorum recover' makes one from the other nodes"
 	}
 	return Finding{ID: "lost-data/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s runs without its data: %s", n.Name, advice)}
 }
@@ -152,14 +152,14 @@ func ofLeaders(shards []wire.ShardStatus) (all []Finding) {
 		case len(shard.Replicas) == 0:
 			without.add("start the nodes with its replicas", shard.Shard)
 		case shard.Leader == "" && 2*len(missing) >= len(shard.Replicas):
-			without.add("a majority of the replicas must be up, and those on "+strings.Join(missing, ", ")+" are not", shard.Shard)
+			without.add("a majority of the replicas must be up, and those on "+strings.Join(missing, ", ")+" are not; if they are lost for good, see 'kvorum recover --help'", shard.Shard)
 		case shard.Leader == "":
 			without.add("an election takes some seconds", shard.Shard)
 		}
 	}
 	for _, reason := range without.texts {
 		shards := without.shards[reason]
-		all = append(all, Finding{ID: IDNoLeader(shards[0]), Severity: Failure, Text: fmt.Sprintf("no leader of %s: %s", shardList(shards), reason)})
+		all = append(all, Finding{ID: IDNoLeader(shards[0]), Severity: Failure, Text: fmt.Sprintf("no leader of %s: %s", ShardList(shards), reason)})
 	}
 	return all
 }
@@ -272,7 +272,8 @@ func withoutFirstSnapshot(status wire.ClusterStatus, shard uint32) (nodes []stri
 	return nodes
 }
 
-func shardList(shards []uint32) string {
+// ShardList names shards in a sentence: "shard 1" or "shards 1, 2".
+func ShardList(shards []uint32) string {
 	name := "shards "
 	if len(shards) == 1 {
 		name = "shard "

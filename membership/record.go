@@ -101,9 +101,8 @@ func openRecord(folder, cluster, name string) (record, error) {
 	if err != nil {
 		return record{}, fmt.Errorf("data folder %s cannot be read: %w; check its owner and mode", folder, err)
 	}
-	var r record
-	err = json.Unmarshal(raw, &r)
-	if sum, bad := r.sum(); err != nil || bad != nil || r.Version != recordVersion || r.Checksum != sum {
+	r, ok := decodeRecord(raw)
+	if !ok {
 		return record{}, fmt.Errorf("data folder %s: %s is corrupt or of another version: %s", folder, recordFile, raftstore.DamageAdvice)
 	}
 	if r.Cluster != cluster {
@@ -131,4 +130,11 @@ func newRecord(folder, cluster, name string) (record, error) {
 	}
 	r := record{Version: recordVersion, Cluster: cluster, Name: name, Disk: raftstore.NewID()}
 	return r, r.save(folder)
+}
+
+// decodeRecord reports false if the record is damaged or of another version.
+func decodeRecord(raw []byte) (r record, ok bool) {
+	err := json.Unmarshal(raw, &r)
+	sum, bad := r.sum()
+	return r, err == nil && bad == nil && r.Version == recordVersion && r.Checksum == sum
 }

@@ -12,21 +12,20 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
 
-const replicaFolderPrefix = "shard-"
-
 // replicaFolder is the data folder of the replica of a shard.
 func (n *Node) replicaFolder(shard uint32) string {
-	return filepath.Join(n.cfg.DataDir, fmt.Sprintf("%s%d", replicaFolderPrefix, shard))
+	return filepath.Join(n.cfg.DataDir, fmt.Sprintf("%s%d", membership.ReplicaFolderPrefix, shard))
 }
 
 // shardOfFolder returns the shard that the name of a replica's folder stands for.
 func shardOfFolder(name string) (shard uint32, ok bool) {
-	number, ok := strings.CutPrefix(name, replicaFolderPrefix)
+	number, ok := strings.CutPrefix(name, membership.ReplicaFolderPrefix)
 	parsed, err := strconv.ParseUint(number, 10, 32)
 	return uint32(parsed), ok && err == nil
 }

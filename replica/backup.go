@@ -22,6 +22,9 @@ const (
 	PathPrepareRestore = "/v1/shard/prepare-restore"
 )
 
+// QueryAcceptLocks is the query of PathBackup for a partial backup.
+const QueryAcceptLocks = "locks=true"
+
 func (r *Replica) backupRoutes(m *mux.Router) {
 	m.Path(PathBackup).Handler(r.serve("backup", http.MethodGet, r.serveBackup))
 	m.Path(PathIndex).Handler(r.serve("index", http.MethodGet, r.serveIndex))
@@ -33,24 +36,28 @@ func (r *Replica) backupRoutes(m *mux.Router) {
 // ShardState says which state of a shard its part of a backup is. Between nodes it is the first
 // line of that part.
 type ShardState struct {
-	Index           uint64 `json:"index"` // of the last log entry in it
-	Keys            uint64 `json:"keys"`
-	HighestRevision uint64 `json:"highest_revision"`
+	Index           uint64       `json:"index"` // of the last log entry in it
+	Keys            uint64       `json:"keys"`
+	HighestRevision uint64       `json:"highest_revision"`
+	Tokens          []wire.Token `json:"tokens,omitempty"` // shard 0 only
+	Locks           []store.Lock `json:"locks,omitempty"`
 }
 
-// Backup opens all rows of this shard, from one linearizable view. They must be closed.
-func (r *Replica) Backup(ctx context.Context) (*Rows, ShardState, error) {
-	view, _, err := r.readUnlocked(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func([]byte) bool { return true })
+// Backup opens all rows of this shard, from one linearizable view. They must be closed. Only with
+// acceptLocks may transactions hold keys in that view.
+func (r *Replica) Backup(ctx context.Context, acceptLocks bool) (*Rows, ShardState, error) {
+	view, _, err := r.readUnlocked(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func([]byte) bool { return !acceptLocks })
 	if err != nil {
 		return nil, ShardState{}, err
 	}
-	if view.HasLocks() { // another shard may have executed its part already
+	if view.HasLocks() && !acceptLocks { // another shard may have executed its part already
 		return nil, ShardState{}, wire.Errorf(wire.CodeBackupDisturbed, "transactions were under way at each attempt to read all shards at one moment: try again")
 	}
 	if _, known := view.Identity(); !known {
 		return nil, ShardState{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	state := ShardState{Index: view.Index(), Keys: view.VisibleKeys(), HighestRevision: uint64(view.HighestRevision())}
+	table, _ := TableOf(view)
+	state := ShardState{Index: view.Index(), Keys: view.VisibleKeys(), HighestRevision: uint64(view.HighestRevision()), Tokens: table.Tokens, Locks: view.Locks()}
 	return r.rowsOf(view, RowsQuery{Limit: math.MaxInt}), state, nil
 }
 
@@ -62,7 +69,7 @@ func (r *Replica) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	}
 	ctx, cancel := r.bounded(req)
 	defer cancel()
-	rows, state, err := r.Backup(ctx)
+	rows, state, err := r.Backup(ctx, req.URL.RawQuery == QueryAcceptLocks)
 	if err != nil {
 		return err
 	}
@@ -82,6 +89,7 @@ type IndexReply struct {
 	Slots           *store.SlotSet `json:"slots,omitempty"`
 	HighestRevision uint64         `json:"highest_revision,omitempty"`
 	HasLocks        bool           `json:"has_locks,omitempty"`
+	Restoring       store.Revision `json:"restoring,omitempty"` // see store.View.RestoreRevision
 }
 
 // Index is the index of the last log entry that this replica has applied, no earlier than any write
@@ -91,7 +99,7 @@ func (r *Replica) Index(ctx context.Context) (IndexReply, error) {
 	if err != nil {
 		return IndexReply{}, err
 	}
-	return IndexReply{Index: view.Index(), Slots: new(view.Slots()), HighestRevision: uint64(view.HighestRevision()), HasLocks: view.HasLocks()}, nil
+	return IndexReply{Index: view.Index(), Slots: new(view.Slots()), HighestRevision: uint64(view.HighestRevision()), HasLocks: view.HasLocks(), Restoring: view.RestoreRevision()}, nil
 }
 
 func (r *Replica) serveIndex(w http.ResponseWriter, req *http.Request) error {

@@ -58,16 +58,25 @@ func (r *Replica) ConfirmedTable(ctx context.Context) (wire.Table, error) {
 }
 
 func (r *Replica) tableOf(view *store.View) (wire.Table, error) {
-	table, known := view.Table()
+	body, known := TableOf(view)
 	if !known {
 		return wire.Table{}, wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}
-	identity, _ := view.Identity()
-	body := tableBody(identity, table)
 	if body.ID = r.opt.ClusterID; body.ID == "" {
 		body.ID = r.controller.ShardID()
 	}
 	return body, nil
+}
+
+// TableOf returns the slot table in a view of shard 0, without the id of the cluster. It reports
+// false if the view has none.
+func TableOf(view *store.View) (wire.Table, bool) {
+	table, known := view.Table()
+	if !known {
+		return wire.Table{}, false
+	}
+	identity, _ := view.Identity()
+	return tableBody(identity, table), true
 }
 
 func tableBody(identity store.Identity, table store.Table) wire.Table {

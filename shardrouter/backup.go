@@ -8,7 +8,6 @@ import (
 
 	"github.com/kvorum/kvorum/archive"
 	"github.com/kvorum/kvorum/httpapi"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -31,14 +30,18 @@ const (
 )
 
 func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a backup"); err != nil {
+	query, err := httpapi.ParseQuery(req.URL.RawQuery, "a backup", "partial")
+	if err != nil {
 		return err
+	}
+	partial := query.Get("partial") == "true"
+	if query.Has("partial") && !partial && query.Get("partial") != "false" {
+		return wire.Invalid("partial must be true or false")
 	}
 	if err := callerOf(req.Context()).mayRead(nil); err != nil {
 		return err
 	}
-	h := r.routing()
-	if len(h.table.Slots) == 0 {
+	if len(r.routing().table.Slots) == 0 {
 		return errNoTable
 	}
 	held := r.cfg.Budget.Holder()
@@ -48,7 +51,7 @@ func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
 	defer cancel()
-	parts, err := r.openBackup(ctx)
+	parts, err := r.openBackup(ctx, partial)
 	if err != nil {
 		return listingError(err)
 	}
@@ -59,16 +62,25 @@ func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	if req.Method == http.MethodHead {
 		return nil
 	}
+	who := callerOf(req.Context())
+	first := backupHeader(r.routing().table, parts, who.mayAdminister() == nil || who.name != "")
 	// an error: the client has gone away, and nobody is left to tell
-	_ = httpapi.SendBody(w, -1, func(out io.Writer) error { return writeBackup(out, h.table, parts) })
+	_ = httpapi.SendBody(w, -1, func(out io.Writer) error { return writeBackup(out, first, parts) })
 	return nil
 }
 
-// openBackup opens views of all shards that are of one moment.
-func (r *Router) openBackup(ctx context.Context) ([]backupPart, error) {
+// openBackup opens views of all shards that are of one moment; with partial, of those that answer.
+func (r *Router) openBackup(ctx context.Context, partial bool) (_ []backupPart, err error) {
+	var scope backupScope
+	if partial {
+		if scope.leftOut, err = r.unavailableShards(ctx); err != nil {
+			return nil, err
+		}
+	}
 	pause := firstBackupPause
 	for attempt := 1; ; attempt++ {
-		parts, err := r.tryBackup(ctx, r.routing().shards())
+		scope.table, scope.acceptsUnfinished = r.routing(), scope.isPartial() && attempt > backupAttempts/2
+		parts, err := r.tryBackup(ctx, scope)
 		if err == nil {
 			return parts, nil
 		}
@@ -87,11 +99,11 @@ func errWritten() error {
 }
 
 // tryBackup makes one attempt: the steps 1 to 3 above.
-func (r *Router) tryBackup(ctx context.Context, shards []uint32) ([]backupPart, error) {
-	held := r.holdWrites(ctx, shards)
+func (r *Router) tryBackup(ctx context.Context, scope backupScope) ([]backupPart, error) {
+	held := r.holdWrites(ctx, scope.shards())
 	defer held.release()
 	for collects, begun := 1, time.Now(); ; collects++ {
-		parts, err := r.collectParts(ctx, shards)
+		parts, err := r.collectParts(ctx, scope)
 		isDisturbed := err != nil && wire.AsError(err).Code == wire.CodeBackupDisturbed
 		if !isDisturbed || collects == collectsInOneHold || time.Since(begun) > holdTimeout/4 {
 			return parts, err
@@ -100,14 +112,17 @@ func (r *Router) tryBackup(ctx context.Context, shards []uint32) ([]backupPart, 
 }
 
 // collectParts does the steps 2 and 3.
-func (r *Router) collectParts(ctx context.Context, shards []uint32) ([]backupPart, error) {
+func (r *Router) collectParts(ctx context.Context, scope backupScope) ([]backupPart, error) {
+	shards := scope.shards()
 	parts := make([]backupPart, len(shards))
 	err := forAll(shards, func(i int, shard uint32) (err error) {
-		parts[i], err = r.openPart(ctx, shard)
+		parts[i], err = r.openPart(ctx, shard, scope.isPartial())
 		return err
 	})
 	if err == nil {
-		err = r.checkSlots(parts)
+		if err = scope.check(parts); err != nil {
+			r.requestRefresh()
+		}
 	}
 	if err == nil {
 		err = r.checkUnchanged(ctx, shards, parts)
@@ -117,19 +132,6 @@ func (r *Router) collectParts(ctx context.Context, shards []uint32) ([]backupPar
 		return nil, err
 	}
 	return parts, nil
-}
-
-// checkSlots returns an error if the views do not have each slot exactly once: a shard has split.
-func (r *Router) checkSlots(parts []backupPart) error {
-	var sets []store.SlotSet
-	for _, p := range parts {
-		sets = append(sets, p.rows.slots())
-	}
-	if coversAllSlots(sets) {
-		return nil
-	}
-	r.requestRefresh()
-	return wire.Errorf(wire.CodeBackupDisturbed, "a shard was splitting at each attempt to read all shards at one moment: try again")
 }
 
 // checkUnchanged returns an error if a shard was written to after its view was opened.
@@ -143,15 +145,27 @@ func (r *Router) checkUnchanged(ctx context.Context, shards []uint32, parts []ba
 	})
 }
 
-// writeBackup writes the header and the rows of all parts. It takes a row of each part in turn: a
-// node that sends rows gives up if none is read for a long time.
-func writeBackup(to io.Writer, table wire.Table, parts []backupPart) error {
+// backupHeader describes the parts. Without shard 0, the tokens are those that this node knows.
+func backupHeader(table wire.Table, parts []backupPart, withTokens bool) archive.Header {
 	header := archive.Header{Cluster: table.Cluster, ClusterID: table.ID, Time: time.Now().UTC().Truncate(time.Millisecond), SlotFunction: table.SlotFunction}
 	for _, p := range parts {
 		header.Shards = append(header.Shards, archive.Shard{Shard: p.shard, Index: p.state.Index})
 		header.Keys += p.state.Keys
 		header.HighestRevision = max(header.HighestRevision, p.state.HighestRevision)
 	}
+	header.Loss, header.Tokens = lossOf(table, parts), table.Tokens
+	if parts[0].shard == 0 {
+		header.Tokens = parts[0].state.Tokens
+	}
+	if !withTokens {
+		header.Tokens, header.TokensOmitted = nil, len(header.Tokens) > 0
+	}
+	return header
+}
+
+// writeBackup writes the header and the rows of all parts. It takes a row of each part in turn: a
+// node that sends rows gives up if none is read for a long time.
+func writeBackup(to io.Writer, header archive.Header, parts []backupPart) error {
 	out, err := archive.NewWriter(to, header)
 	if err != nil {
 		return err

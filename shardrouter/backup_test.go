@@ -314,3 +314,29 @@ func TestRefusedRestoreIsUnknownIfAShardWasPrepared(t *testing.T) {
 		})
 	}
 }
+
+// An interrupted restore goes on later with a higher number, but only for the same backup.
+func TestRestoreGoesOnWithHigherRevisions(t *testing.T) {
+	c := ownCluster(t, 2, 1)
+	const first, later = 1000, 1000 + 3*wire.RestoreStep
+	prepare := func(at uint64) reply {
+		return c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: fmt.Appendf(nil, `{"slot_revision":%d}`, at)})
+	}
+	restore := func(key string, at uint64, want wire.Outcome) {
+		t.Helper()
+		if r := c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("v"), Revision: 1, SlotRevision: at}}); r[0].Outcome != want {
+			t.Fatalf("%s at %d: %+v", key, at, r[0])
+		}
+	}
+	wantStatus(t, prepare(first), http.StatusOK, wire.Applied)
+	restore("a", first, wire.Applied)
+	wantStatus(t, prepare(later+1), http.StatusConflict, wire.NotApplied)
+	wantStatus(t, prepare(later), http.StatusOK, wire.Applied)
+	wantStatus(t, prepare(first), http.StatusConflict, wire.NotApplied)
+	restore("b", first, wire.NotApplied)
+	restore("b", later, wire.Applied)
+	if got, want := c.put(t, c.front(), "a", "new").header.Get("Etag"), fmt.Sprintf(`"%d"`, later+2); got != want {
+		t.Errorf("the first write has revision %s, want %s", got, want)
+	}
+	wantStatus(t, prepare(later+wire.RestoreStep), http.StatusConflict, wire.NotApplied)
+}

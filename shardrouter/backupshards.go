@@ -93,15 +93,15 @@ func closeParts(parts []backupPart) {
 }
 
 // openPart opens the rows of a shard at any of its replicas.
-func (r *Router) openPart(ctx context.Context, shard uint32) (backupPart, error) {
+func (r *Router) openPart(ctx context.Context, shard uint32, acceptLocks bool) (backupPart, error) {
 	part := backupPart{shard: shard}
 	err := r.read(ctx, shard, false, func(ctx context.Context, to target) error {
 		ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 		defer cancel()
 		if to.local == nil {
-			return part.openRemote(ctx, r, to)
+			return part.openRemote(ctx, r, to, acceptLocks)
 		}
-		rows, state, err := to.local.Backup(ctx)
+		rows, state, err := to.local.Backup(ctx, acceptLocks)
 		if err == nil {
 			part.rows, part.state = localRows{rows}, state
 		}
@@ -110,8 +110,12 @@ func (r *Router) openPart(ctx context.Context, shard uint32) (backupPart, error)
 	return part, err
 }
 
-func (p *backupPart) openRemote(ctx context.Context, r *Router, to target) error {
-	stream, _, err := r.openLines(ctx, to, call{pool: poolOfRows, method: http.MethodGet, header: http.Header{}, url: url.URL{Path: replica.PathBackup}})
+func (p *backupPart) openRemote(ctx context.Context, r *Router, to target, acceptLocks bool) error {
+	address := url.URL{Path: replica.PathBackup}
+	if acceptLocks {
+		address.RawQuery = replica.QueryAcceptLocks
+	}
+	stream, _, err := r.openLines(ctx, to, call{pool: poolOfRows, method: http.MethodGet, header: http.Header{}, url: address})
 	if err != nil {
 		return err
 	}

@@ -58,10 +58,10 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 
 // shardSurvey is what a restore needs to know about shards.
 type shardSurvey struct {
-	raised      []uint32 // with a revision as high as that of the restore: prepared before, or refuse
+	raised      []uint32 // with a revision as high as that of the restore: they refuse
 	used        []uint32 // others with keys or locks: they refuse, unless those go meanwhile
-	empty       []uint32
-	hasAllSlots bool // no other shard has slots; assumed if an older node does not tell
+	empty       []uint32 // or with rows of this backup only
+	hasAllSlots bool     // no other shard has slots; assumed if an older node does not tell
 }
 
 // surveyShards asks shards for their state after all acknowledged writes.
@@ -84,6 +84,8 @@ func (r *Router) surveyShards(ctx context.Context, shards []uint32, request wire
 	var slots []store.SlotSet
 	for i, reply := range replies {
 		switch {
+		case store.Revision(request.SlotRevision).Continues(reply.Restoring):
+			survey.empty = append(survey.empty, shards[i])
 		case reply.HighestRevision >= request.SlotRevision:
 			survey.raised = append(survey.raised, shards[i])
 		case keys[i] > 0 || reply.HasLocks:

@@ -67,14 +67,31 @@ func (r *Router) serveCreateToken(w http.ResponseWriter, req *http.Request) erro
 		}
 	}
 	noteChange(req, body.Name)
-	id, secret := access.NewToken()
-	created := wire.Token{Name: body.Name, ID: id, Rights: body.Rights, Created: uint64(time.Now().Unix()), Hash: access.HashToken(secret)}
+	created, secret, err := tokenFor(body, r.routing())
+	if err != nil {
+		return err
+	}
 	if err := r.changeToken(req.Context(), replica.TokenChange{Token: created}); err != nil {
 		return err
 	}
-	r.awaitEverywhere(req.Context(), func(t *routingTable) bool { return t.callers[id] != nil })
+	r.awaitEverywhere(req.Context(), func(t *routingTable) bool { return t.callers[created.ID] != nil })
 	created.Hash = ""
 	return httpapi.WriteJSON(w, wire.CreatedToken{Token: created, Secret: secret})
+}
+
+// tokenFor returns the token of a backup that a request names, or else a new one and its secret.
+func tokenFor(body wire.CreateToken, table *routingTable) (token wire.Token, secret string, err error) {
+	token = wire.Token{Name: body.Name, Rights: body.Rights, ID: body.ID, Hash: body.Hash, Created: body.Created}
+	switch other := table.callers[body.ID]; {
+	case body.ID == "" && body.Hash == "" && body.Created == 0:
+		token.ID, secret = access.NewToken()
+		token.Hash, token.Created = access.HashToken(secret), uint64(time.Now().Unix())
+	case !access.IsStoredToken(body.ID, body.Hash):
+		err = wire.Invalid("id, hash and created restore a token: give them as they are in the backup, or leave them out")
+	case other != nil && (other.name != body.Name || other.hash != body.Hash):
+		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", httpapi.Quote(other.name))
+	}
+	return token, secret, err
 }
 
 func (r *Router) serveRevokeToken(w http.ResponseWriter, req *http.Request) error {

@@ -32,6 +32,7 @@ func Oracles() []Oracle {
 		{"slot-owned", "each command that took effect, and each reply to a client, is about keys whose slots the shard owned at that log index"},
 		{"elapsed time", "the clock in a shard's replicated state, and the timer of its leader, count no more time than has passed by the fastest clock of a node"},
 		{"digest", "each node's state equals the state that a correct store outside the simulation has after the same log entries. Checked every ten seconds, at the end, and for snapshots that were sent or were on a disk that lost its power"},
+		{"recovery", "kvorum recover, run on copies of some disks from four moments of the run, changes none of them and refuses no intact replica. Each slot has all committed entries, or is reported as stale or missing. Each key has its committed value, or is reported as uncertain"},
 		{"stale reads", "a stale or bounded read returns the value at the log index that the replica reports for it"},
 		{"bounded reads", "a bounded read returns no value that was overwritten earlier than its limit of staleness allows"},
 		{"applied index", "the applied index that a replica reports to readers never goes down while the process runs (I3)"},

@@ -140,6 +140,7 @@ func Run(ctx context.Context, s *schedule.Schedule, o Options) *Result {
 	w.runFaults()
 	if !w.stopped {
 		w.recover()
+		w.checkDisasters()
 	}
 	r := w.checkAll(ctx)
 	r.Wall = time.Since(began).Seconds()
@@ -156,6 +157,7 @@ func (w *Simulation) runFaults() {
 	w.nemesis.arm()
 	w.watchStepDown()
 	w.watchDigests()
+	w.planDisasters()
 	c, end := w.Workload, w.timeline.Now().Add(time.Duration(w.Duration))
 	if c.Begin > 0 {
 		w.advance(w.timeline.Now().Add(time.Duration(c.Begin)), nil)

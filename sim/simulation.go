@@ -30,6 +30,7 @@ type Simulation struct {
 	network         *vnet.Network
 	trace           *machine.Trace
 	nodes           []*Node
+	disasters       []*disaster
 	clientHost      *vnet.Host // host of all clients
 	history         *history
 	nemesis         *nemesis

@@ -19,9 +19,18 @@ func (s *slotContent) countWrite() {
 	}
 }
 
+// RestoreStep divides the difference between two Command.SlotRevision for the same backup.
+const RestoreStep = 1 << 20
+
+// Continues reports whether a restore that counts from r may go on with the rows of one that
+// counted from earlier. r may be higher, as another cluster may have been in use in between.
+func (r Revision) Continues(earlier Revision) bool {
+	return earlier > 0 && r >= earlier && (r-earlier)%RestoreStep == 0
+}
+
 // mayPrepare reports whether a restore that counts from at on may begin in the slot, or go on.
 func (s *slotContent) mayPrepare(at Revision) bool {
-	return at > 0 && s.restoring == at || s.revision < at && s.rows.Len() == 0 && s.locks.Len() == 0
+	return at.Continues(s.restoring) || s.revision < at && s.rows.Len() == 0 && s.locks.Len() == 0
 }
 
 // prepareRestore prepares all slots of this shard, or none.
@@ -108,4 +117,15 @@ func (v *View) HighestRevision() (highest Revision) {
 		highest = max(highest, v.slot(Slot(s)).revision)
 	}
 	return highest
+}
+
+// RestoreRevision is the Command.SlotRevision for which all slots of this shard take rows; 0 if one
+// takes none.
+func (v *View) RestoreRevision() (at Revision) {
+	for s := range v.Slots().All() {
+		if at = v.slot(s).restoring; at == 0 {
+			break
+		}
+	}
+	return at
 }

@@ -68,6 +68,10 @@ type RestoreRequest struct {
 // exactly.
 const MaxSlotRevision = 1 << 52
 
+// RestoreStep: an interrupted restore can go on with the same RestoreRequest.SlotRevision, or with
+// one that is higher by a multiple of this number.
+const RestoreStep = 1 << 20
+
 // BatchResult is one line of the reply to POST /v1/batch, in the order of the operations.
 type BatchResult struct {
 	Index    int // position in the request, from 0

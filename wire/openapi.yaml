@@ -613,6 +613,10 @@ paths:
         for some milliseconds, at most a second, when it begins. Where it is read slowly while much is written, the nodes may have
         no memory for the old values any more: then `BackupEnd` says `complete: false` and why.
       parameters:
+        - name: partial
+          in: query
+          description: Leave out shards that do not answer. `BackupHeader.loss` says what is missing
+          schema: {type: boolean, default: false}
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
@@ -643,7 +647,8 @@ paths:
       summary: Make an empty cluster ready for the keys of a backup
       description: |
         Afterwards `POST /v1/batch` takes operations `restore` with the same `slot_revision`, until the first other write to the
-        slot of the key. Later writes get revisions above `slot_revision`. It can be repeated.
+        slot of the key. Later writes get revisions above `slot_revision`. It can be repeated, also with a number that is higher
+        by a multiple of 2^20. Restore the access tokens last, with `POST /v1/tokens`.
       parameters:
         - $ref: '#/components/parameters/RequestID'
       requestBody:
@@ -1842,6 +1847,9 @@ components:
       properties:
         <<: *rights
         name: {type: string, maxLength: 100, description: Whom the token is for}
+        id: {type: string, description: 'With hash and created: restores this token of a backup. The reply has an empty `token`'}
+        hash: {type: string}
+        created: {type: integer}
     CreatedToken:
       type: object
       additionalProperties: false
@@ -1879,8 +1887,24 @@ components:
             properties:
               shard: {type: integer, minimum: 0}
               index: {type: integer, minimum: 1, description: Of the last log entry in the backup}
+              term: {type: integer, description: 'From kvorum recover: of that entry'}
+              commit_index: {type: integer, description: 'From kvorum recover: as far as the log shows it'}
+              slots: {type: string, description: 'From kvorum recover: those taken from this state, a bit for each, in hexadecimal'}
         keys: {type: integer, minimum: 0}
         highest_revision: {type: integer, minimum: 0, description: The highest that the cluster had given out}
+        tokens:
+          type: array
+          items: {$ref: '#/components/schemas/CreateToken'}
+        tokens_omitted: {type: boolean, description: 'There were tokens, but the request had none'}
+        loss:
+          type: object
+          description: What the backup lacks or may lack; see docs/majority-lost.md
+          properties:
+            missing_shards: {type: array, items: {type: integer}}
+            missing_slots: {type: array, items: {type: integer}}
+            stale_shards: {type: array, items: {type: integer}}
+            uncertain_keys_base64: {type: array, items: {type: string, format: byte}}
+            uncertain_transactions_base64: {type: array, items: {type: array, items: {type: string, format: byte}}}
     BackupEnd:
       type: object
       additionalProperties: false
@@ -1899,7 +1923,7 @@ components:
           type: integer
           minimum: 1
           maximum: 4503599627370496
-          description: Far above all revisions in the backup, and another one for each backup
+          description: Above all revisions of earlier clusters, such as the time in microseconds. Its lowest 20 bits identify the backup
     Health:
       type: object
       additionalProperties: false

@@ -47,10 +47,14 @@ type Tokens struct {
 type CreateToken struct {
 	Name string `json:"name"`
 	Rights
+	// ID, Hash and Created restore a token of a backup, instead of making a new one.
+	ID      string `json:"id,omitempty"`
+	Hash    string `json:"hash,omitempty"`
+	Created uint64 `json:"created,omitempty"`
 }
 
 // CreatedToken is the reply of POST /v1/tokens. Nobody can ask for Secret again.
 type CreatedToken struct {
 	Token
-	Secret string `json:"token"`
+	Secret string `json:"token"` // empty for a restored token
 }

@@ -24,6 +24,7 @@ func (*backupCmd) Help() string {
 	return `A backup holds all keys as they were at one moment.
 
     kvorum backup FILE             # write all keys to FILE, while the cluster is in use
+    kvorum backup --partial FILE   # the same without the shards that do not answer
     kvorum backup verify FILE      # check that FILE is complete and undamaged
     kvorum restore FILE            # restore it into an empty cluster`
 }
@@ -31,12 +32,14 @@ func (*backupCmd) Help() string {
 type backupCreateCmd struct {
 	File       string `arg:"" help:"The file to write; - is standard output."`
 	Force      bool   `help:"Replace FILE if it exists."`
+	Partial    bool   `help:"Leave out shards that do not answer. The file says what it lacks."`
 	connection `embed:""`
 }
 
 // Run takes a backup.
 func (c *backupCreateCmd) Run(p *program) error {
-	if err := c.checkFile(); err != nil {
+	file := backupFile{c.File, c.Force}
+	if err := file.check(); err != nil {
 		return err
 	}
 	kv, err := c.open(nil)
@@ -44,51 +47,73 @@ func (c *backupCreateCmd) Run(p *program) error {
 		return err
 	}
 	defer kv.Close()
+	take := kv.Backup
+	if c.Partial {
+		take = kv.PartialBackup
+	}
 	var taken *archive.Reader
-	take := func(to io.Writer) error {
-		return kv.Backup(p.ctx, func(in io.Reader) (err error) {
+	if err := file.write(p, func(to io.Writer) error {
+		return take(p.ctx, func(in io.Reader) (err error) {
 			taken, err = readBackup(p, io.TeeReader(in, to), "backing up", "keys written", -1)
 			return err
 		})
-	}
-	if c.File == "-" {
-		if err := take(p.stdout); err != nil {
-			return err
-		}
-		return describeBackup(p.stderr, taken)
-	}
-	if err := atomicfile.WriteFrom(c.File, 0o600, func(to io.Writer) error {
-		if err := take(to); err != nil {
-			return err
-		}
-		return c.checkFile() // another backup may have written it meanwhile
 	}); err != nil {
-		if errors.Is(err, atomicfile.ErrNotDurable) {
-			return fmt.Errorf("%s: %w", c.File, err)
-		}
-		if p.ctx.Err() != nil {
-			return errors.New("interrupted; no backup was written")
-		}
-		return fmt.Errorf("no backup was written: %w", err)
+		return err
 	}
-	return describeBackup(p.stdout, taken)
+	return describeBackup(file.report(p), taken)
 }
 
-// checkFile refuses to replace a file that --force does not allow to replace.
-func (c *backupCreateCmd) checkFile() error {
-	if c.File == "-" {
+// backupFile is where a backup is written.
+type backupFile struct {
+	path       string // - is standard output
+	mayReplace bool
+}
+
+// write makes the file only if content succeeds.
+func (f backupFile) write(p *program, content func(io.Writer) error) error {
+	if f.path == "-" {
+		return content(p.stdout)
+	}
+	err := atomicfile.WriteFrom(f.path, 0o600, func(to io.Writer) error {
+		if err := content(to); err != nil {
+			return err
+		}
+		return f.check() // another backup may have written it meanwhile
+	})
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, atomicfile.ErrNotDurable):
+		return fmt.Errorf("%s: %w", f.path, err)
+	case p.ctx.Err() != nil:
+		return errors.New("interrupted; no backup was written")
+	}
+	return fmt.Errorf("no backup was written: %w", err)
+}
+
+// report returns the output for a description of the backup.
+func (f backupFile) report(p *program) io.Writer {
+	if f.path == "-" {
+		return p.stderr
+	}
+	return p.stdout
+}
+
+// check refuses to replace a file that --force does not allow to replace.
+func (f backupFile) check() error {
+	if f.path == "-" {
 		return nil
 	}
-	info, err := os.Stat(c.File)
+	info, err := os.Stat(f.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return cli.Usagef("%s is not a regular file; - writes to standard output", c.File)
-	case !c.Force:
-		return fmt.Errorf("%s exists: give another name, or --force to replace it", c.File)
+		return cli.Usagef("%s is not a regular file; - writes to standard output", f.path)
+	case !f.mayReplace:
+		return fmt.Errorf("%s exists: give another name, or --force to replace it", f.path)
 	}
 	return nil
 }
@@ -129,6 +154,7 @@ const meterPause = 200 * time.Millisecond
 
 func describeBackup(out io.Writer, r *archive.Reader) error {
 	_, err := fmt.Fprintf(out, "%s of cluster %s as of %s, %s\n", counted(r.Count(), "key"), r.Header.Cluster, r.Header.Time.Format(time.RFC3339), byteSize(r.Bytes()))
+	describeLoss(out, &r.Header)
 	return err
 }
 
@@ -147,8 +173,11 @@ func (c *backupVerifyCmd) Run(p *program) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
-	if _, err := slotRevisionFor(r); err != nil {
-		return fmt.Errorf("%s is complete, but cannot be restored: %w", c.File, err)
+	if r.Header.HighestRevision > wire.MaxSlotRevision-wire.RestoreStep {
+		return fmt.Errorf("%s is undamaged, but cannot be restored: %w", c.File, errRevisionsTooHigh)
+	}
+	if r.Header.Loss.IsPartial() {
+		return errors.Join(describeBackup(p.stdout, r), fmt.Errorf("%s is undamaged, but partial: only 'kvorum restore --partial' takes it", c.File))
 	}
 	fmt.Fprint(p.stdout, "the backup is complete and undamaged: ")
 	return describeBackup(p.stdout, r)

@@ -32,6 +32,7 @@ func decoders() []kong.Option {
 		kong.KindMapper(reflect.String, decoder(readString)),
 		kong.KindMapper(reflect.Slice, decoder(readList)),
 		kong.NamedMapper("words", kong.MapperFunc(readWords)),
+		kong.NamedMapper("arguments", kong.MapperFunc(readArguments)),
 		kong.KindMapper(reflect.Bool, boolDecoder{}),
 		kong.KindMapper(reflect.Int, decoder(readSigned)),
 		kong.KindMapper(reflect.Int64, decoder(readSigned)),
@@ -133,6 +134,14 @@ func readList(v *kong.Value, text string, target reflect.Value) error {
 }
 
 func keepsCommas(v *kong.Value) bool { return v.Tag.Get("sep") == "none" }
+
+// readArguments reads arguments unchanged, up to the next flag.
+func readArguments(ctx *kong.DecodeContext, target reflect.Value) error {
+	for _, token := range ctx.Scan.PopWhile(kong.Token.IsValue) {
+		target.Set(reflect.Append(target, reflect.ValueOf(token.String())))
+	}
+	return nil
+}
 
 // readWords reads all remaining arguments unchanged.
 func readWords(ctx *kong.DecodeContext, target reflect.Value) error {

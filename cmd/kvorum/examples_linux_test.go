@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -207,9 +206,7 @@ func TestGrowingExampleWorks(t *testing.T) { runPage(t, "../../docs/grow.md") }
 func runPage(t *testing.T, name string) {
 	t.Helper()
 	needTools(t, "bash")
-	// A loopback address of its own, so that the ports of the page are free.
-	address := fmt.Sprintf("127.%d.%d.1", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff)
-	page := strings.ReplaceAll(readPage(t, name), "127.0.0.1", address)
+	page := withOwnAddress(readPage(t, name))
 	folder := t.TempDir()
 	blocks := examplesOf(page)
 	if len(blocks) != 1 {

@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strconv"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,16 +19,19 @@ import (
 )
 
 type restoreCmd struct {
-	File       string        `arg:"" help:"The backup; - is standard input."`
-	Parallel   int           `default:"8" help:"Requests at a time (default ${default})."`
-	RetryFor   time.Duration `default:"2m" help:"Give up when nothing could be stored for this long (default ${default})."`
-	connection `embed:""`
+	File           string        `arg:"" help:"The backup; - is standard input."`
+	Parallel       int           `default:"8" help:"Requests at a time (default ${default})."`
+	RetryFor       time.Duration `default:"2m" help:"Give up when nothing could be stored for this long (default ${default})."`
+	Partial        bool          `help:"Accept a backup that lacks shards."`
+	RevisionsAbove uint64        `placeholder:"N" help:"Make new revisions and fencing tokens higher than N. Needed only if a clock is or was wrong."`
+	connection     `embed:""`
 }
 
 // Help is shown by 'kvorum restore --help'.
 func (*restoreCmd) Help() string {
 	return `The cluster must be empty, and nobody else may write to it until the command has ended. It may have any number of
-shards. Keys get the revisions that they had. If the command is interrupted or gives up, run it again to resume.`
+shards. Keys get the revisions that they had, and access tokens are valid again.
+If the command is interrupted or gives up, run it again to resume.`
 }
 
 // Run restores a backup. It reads the file twice, so that it writes nothing before the whole backup
@@ -58,10 +61,7 @@ func (c *restoreCmd) Run(p *program) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	if job.slotRevision, err = slotRevisionFor(checked); err != nil {
-		return err
-	}
-	if err := kv.PrepareRestore(p.ctx, job.slotRevision); err != nil {
+	if err := job.prepare(p, checked); err != nil {
 		return err
 	}
 	started := time.Now()
@@ -74,6 +74,12 @@ func (c *restoreCmd) Run(p *program) error {
 	}
 	if err := job.checkUndisturbed(p); err != nil {
 		return err
+	}
+	// Last, so that applications cannot use a cluster that has only some of the keys.
+	for _, token := range checked.Header.Tokens {
+		if err := kv.RestoreToken(p.ctx, token); err != nil {
+			return fmt.Errorf("all keys are stored, but not all access tokens; run the same command again: %w", err)
+		}
 	}
 	return p.confirm("%s restored in %s\n", counted(checked.Count(), "key"), time.Since(started).Round(10*time.Millisecond))
 }
@@ -108,26 +114,6 @@ type temporaryFile struct{ *os.File }
 // Close removes the file.
 func (f temporaryFile) Close() error { return errors.Join(f.File.Close(), os.Remove(f.Name())) }
 
-// restoreGap is the distance between the highest revision in a backup and the first new revision of
-// the restored cluster. The old cluster may have issued revisions after the backup. The gap ensures
-// that a condition on such a revision cannot match by accident.
-const restoreGap = 1 << 40
-
-// slotRevisionFor returns the revision from which the restored cluster continues to count. It
-// contains 40 bits of the backup's checksum, so that an interrupted restore cannot be continued
-// with a different backup.
-func slotRevisionFor(r *archive.Reader) (uint64, error) {
-	sum, err := strconv.ParseUint(r.SHA256()[:10], 16, 64)
-	if err != nil {
-		return 0, err
-	}
-	revision := r.Header.HighestRevision + restoreGap + sum
-	if revision > wire.MaxSlotRevision {
-		return 0, fmt.Errorf("revisions would get too high: this data was restored thousands of times; move it with 'kvorum list --json' and 'kvorum import', which give new revisions")
-	}
-	return revision, nil
-}
-
 // restoreJob stores the keys of a backup. Their order does not matter, and a key may be sent again:
 // the servers recognize it.
 type restoreJob struct {
@@ -136,6 +122,36 @@ type restoreJob struct {
 	slotRevision uint64
 	keys         keyCount // of the backup
 	stored       atomic.Int64
+}
+
+// prepare makes the cluster ready for the keys, unless the backup must not be restored there.
+func (j *restoreJob) prepare(p *program, backup *archive.Reader) (err error) {
+	describeLoss(p.stderr, &backup.Header)
+	if backup.Header.Loss.IsPartial() && !j.cmd.Partial {
+		return errors.New("the backup is partial: give --partial to restore it without the missing keys; nothing was restored")
+	}
+	if err := j.checkTokenNames(p.ctx, backup.Header.Tokens); err != nil {
+		return err
+	}
+	if j.slotRevision, err = slotRevisionFor(&backup.Header, backup.SHA256(), time.Now(), j.cmd.RevisionsAbove); err != nil {
+		return err
+	}
+	awaitClock(p.ctx, j.slotRevision)
+	return j.kv.PrepareRestore(p.ctx, j.slotRevision)
+}
+
+// checkTokenNames returns an error if the cluster has other tokens with the same names.
+func (j *restoreJob) checkTokenNames(ctx context.Context, tokens []wire.Token) error {
+	if len(tokens) == 0 {
+		return nil
+	}
+	present, err := j.kv.Tokens(ctx)
+	for _, other := range present {
+		if slices.ContainsFunc(tokens, func(t wire.Token) bool { return t.Name == other.Name && t.ID != other.ID }) {
+			return fmt.Errorf("the cluster and the backup have different tokens named %q: revoke the cluster's with 'kvorum token revoke'; nothing was restored", other.Name)
+		}
+	}
+	return err
 }
 
 func (j *restoreJob) run(p *program, in io.Reader, size int64, sha256 string) error {

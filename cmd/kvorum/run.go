@@ -71,6 +71,7 @@ type commands struct {
 
 	Backup  backupCmd  `cmd:"" group:"operation" help:"Back up all keys, or check a backup."`
 	Restore restoreCmd `cmd:"" group:"operation" help:"Restore a backup into an empty cluster."`
+	Recover recoverCmd `cmd:"" group:"operation" help:"Make a backup from the data directories of stopped nodes."`
 	Cluster clusterCmd `cmd:"" group:"operation" help:"Inspect and change the cluster."`
 	Secret  secretCmd  `cmd:"" group:"operation" help:"Make the secret by which the nodes of a cluster know each other."`
 	Token   tokenCmd   `cmd:"" group:"operation" help:"Manage the tokens of clients."`

@@ -45,7 +45,7 @@ func importRules() map[string]importRule {
 		"client/election": {[]string{"client", "client/lock", "wire"}, none},
 		"client/queue":    {[]string{"client", "client/lock", "wire"}, none},
 		"examples":        {[]string{"client", "client/lease", "client/lock", "client/queue", "wire"}, none},
-		"cmd/kvorum":      {[]string{"access", "archive", "diagnosis", "internal/atomicfile", "internal/cli", "node", "node/nodelog", "client", "client/lock", "wire", "network"}, nil},
+		"cmd/kvorum":      {[]string{"access", "archive", "diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "node", "node/nodelog", "client", "client/lock", "wire", "network"}, nil},
 		"cmd/lincheck":    {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, nil},
 		"linearizability": {none, []string{"github.com/anishathalye/porcupine"}},
 		// it shares the file formats
@@ -60,7 +60,7 @@ func importRules() map[string]importRule {
 		"jepsen-lite/netns":     {[]string{"network"}, []string{"golang.org/x/sys"}},
 		"jepsen-lite/dockernet": {[]string{"jepsen-lite/netns"}, none},
 		"workload":              {[]string{"archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
-		"sim":                   {[]string{"access", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
+		"sim":                   {[]string{"access", "archive", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
 		"sim/protocol":          {none, none},
 		"cmd/kvsim":             {[]string{"sim/kvsim"}, none},
 		"cmd/jepsen-lite":       {[]string{"film", "jepsen-lite/cluster", "jepsen-lite/faultfs", "jepsen-lite/growth", "jepsen-lite/nemesis", "jepsen-lite/trial", "internal/cli", "internal/testrun"}, nil},
@@ -78,6 +78,7 @@ func importRules() map[string]importRule {
 		"internal/longtest":    {none, none},
 		"internal/testcluster": {[]string{"client", "internal/memnet", "node", "replica/controller"}, none},
 		"internal/memnet":      {none, none},
+		"replica/recovery":     {[]string{"archive", "membership", "replica", "replica/raftstore", "store", "wire"}, []string{"github.com/hashicorp/raft"}},
 		"internal/memlimit":    {none, none},
 	}
 }

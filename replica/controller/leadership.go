@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -29,7 +30,7 @@ func (c *Controller) startTerm(r *raft.Raft) {
 	commands = append(commands, store.Command{Kind: store.CommandTermStart, Node: c.cfg.Node})
 	isFirst := c.fromPart && c.View().Index() == 1 // nothing but the first state is applied
 	entry := c.appendEntry(nil, store.Entry{Commands: commands})
-	future := r.ApplyLog(raft.Log{Data: entry}, c.cfg.Tuning.ElectionTimeout)
+	future := r.ApplyLog(raftstore.WithCommitIndex(entry, c.View().Index()), c.cfg.Tuning.ElectionTimeout)
 	err := c.await(future, c.cfg.Tuning.ProposalTimeout)
 	c.noteApply(err)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -219,7 +220,7 @@ func (b *proposer) propose(batch []*Proposal) {
 	clear(b.commands) // don't keep the callers' values alive
 	b.c.metrics.batchOperations.Observe(float64(len(batch)))
 	b.c.metrics.batchBytes.Observe(float64(len(entry)))
-	future := r.ApplyLog(raft.Log{Data: entry}, b.c.cfg.Tuning.ProposalTimeout)
+	future := r.ApplyLog(raftstore.WithCommitIndex(entry, b.c.View().Index()), b.c.cfg.Tuning.ProposalTimeout)
 	go b.await(future, batch)
 }
 

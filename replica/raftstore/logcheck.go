@@ -13,8 +13,9 @@ import (
 
 // checkedLog is what checkLog has learned.
 type checkedLog struct {
-	snapshot uint64 // the last index of the newest snapshot; 0: there is none
-	gapEnd   uint64 // the highest index that is missing between two entries; 0: there is no gap
+	snapshot     uint64 // the last index of the newest snapshot; 0: there is none
+	snapshotTerm uint64 // of that entry; 0: there is no snapshot on this disk
+	gapEnd       uint64 // the highest index that is missing between two entries; 0: there is no gap
 }
 
 // checkLog looks for damage that raft would only find while it serves: an entry with a wrong
@@ -29,7 +30,7 @@ func checkLog(folder *Folder, wal *walLog, first *FirstState, size *LogSize) (ch
 	if snapshot == 0 && first != nil {
 		snapshot = first.Index
 	}
-	checked.snapshot = snapshot
+	checked.snapshot, checked.snapshotTerm = snapshot, term
 	if !folder.Identity().Formed {
 		return checked, nil // raft never ran; the log file may be missing or unfinished
 	}

@@ -12,7 +12,7 @@ import (
 // raft-boltdb stores an entry under its index (8 bytes, big endian) in the bucket "logs", and
 // encodes all its fields with MessagePack. kvorum adds a checksum to the last field, Extensions:
 //
-//	extensions of raft   usually empty
+//	extensions of raft   the commit index (see WithCommitIndex), or empty
 //	checksum             4 bytes, big endian: CRC-32C of index, term, type, data and extensions
 const checksumBytes = 4
 

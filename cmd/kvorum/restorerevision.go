@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// A restored cluster counts its revisions from the time of the restore, in microseconds since 1970.
+// No slot takes a million writes a second, so the revisions of all earlier clusters are behind the
+// clock, whatever they did after the backup. The time reaches wire.MaxSlotRevision in 2112.
+
+// toleratedClockSkew is how far the time of a backup may be ahead of this machine's clock.
+const toleratedClockSkew = time.Minute
+
+var errRevisionsTooHigh = errors.New("revisions would get too high for JavaScript: give a lower --revisions-above, or move the keys with 'kvorum import', which gives new revisions")
+
+// slotRevisionFor returns the revision from which the restored cluster counts. above is the
+// operator's lower bound; 0: none. The lowest bits come from the backup's checksum, so that an
+// interrupted restore cannot be continued with a different backup.
+func slotRevisionFor(header *archive.Header, sha256 string, now time.Time, above uint64) (uint64, error) {
+	sum, err := strconv.ParseUint(sha256[:10], 16, 64)
+	if err != nil {
+		return 0, err
+	}
+	const limit = wire.MaxSlotRevision - wire.RestoreStep
+	clock := uint64(now.UnixMicro())
+	if clock > limit {
+		clock = 0
+	}
+	lowest := max(clock, above, header.HighestRevision)
+	if lowest > limit {
+		return 0, errRevisionsTooHigh
+	}
+	if above == 0 && (clock <= header.HighestRevision || now.Add(toleratedClockSkew).Before(header.Time)) {
+		return 0, fmt.Errorf("this machine's clock (%s) does not fit the backup (%s, revisions up to %d), so fencing tokens could repeat: correct the clock, or give --revisions-above; nothing was restored",
+			now.UTC().Format(time.RFC3339), header.Time.Format(time.RFC3339), header.HighestRevision)
+	}
+	return lowest + (sum-lowest)%wire.RestoreStep, nil
+}
+
+// awaitClock waits about a second at most, until the clock has passed a revision that was taken
+// from it. Otherwise the next restore could get a lower one.
+func awaitClock(ctx context.Context, revision uint64) {
+	if ahead := time.Until(time.UnixMicro(int64(revision))); ahead <= wire.RestoreStep*time.Microsecond {
+		select {
+		case <-time.After(ahead):
+		case <-ctx.Done():
+		}
+	}
+}

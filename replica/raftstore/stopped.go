@@ -1,0 +1,100 @@
+package raftstore
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	bolt "go.etcd.io/bbolt"
+)
+
+// Stopped is the directory of a replica that does not run. Its methods only read.
+type Stopped struct {
+	Identity Identity
+	// SnapshotIndex and SnapshotTerm belong to the last entry of the newest snapshot, which
+	// OpenNewestState opens; 0: there is no snapshot.
+	SnapshotIndex, SnapshotTerm uint64
+
+	folder *Folder
+	wal    *walLog
+}
+
+// CheckStopped checks the directory of a replica for damage, as Open does. first is as in Options;
+// only its Index is used.
+func CheckStopped(path string, first *FirstState) (*Stopped, error) {
+	raw, err := os.ReadFile(filepath.Join(path, IdentityFile))
+	if err != nil {
+		return nil, err
+	}
+	identity, ok := decodeIdentity(raw)
+	if !ok {
+		return nil, fmt.Errorf("%s is corrupt or of another version", IdentityFile)
+	}
+	s := &Stopped{Identity: identity, folder: &Folder{path: path}}
+	s.folder.mu.identity = identity
+	if !identity.Formed {
+		return s, nil
+	}
+	if err := checkLogFile(filepath.Join(path, logFile), true); err != nil {
+		return nil, err
+	}
+	if s.wal, err = checkWAL(s.folder); err != nil {
+		return nil, err
+	}
+	checked, err := checkLog(s.folder, s.wal, first, &LogSize{step: 1 << 30})
+	if checked.snapshotTerm > 0 {
+		s.SnapshotIndex, s.SnapshotTerm = checked.snapshot, checked.snapshotTerm
+	}
+	return s, err
+}
+
+// Entries calls each for the log entries from SnapshotIndex on, in order, until it returns false.
+func (s *Stopped) Entries(each func(*raft.Log) bool) error {
+	if !s.Identity.Formed {
+		return nil
+	}
+	path := filepath.Join(s.folder.path, logFile)
+	file, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bolt.Options{Timeout: time.Second, ReadOnly: true}})
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	defer file.Close()
+	var log raft.LogStore = file
+	if s.wal != nil {
+		log = s.wal
+		defer s.wal.closeIdle()
+	}
+	last, err := log.LastIndex()
+	for index := max(s.SnapshotIndex, 1); err == nil && index <= last; index++ {
+		var entry raft.Log
+		if err = log.GetLog(index, &entry); err == raft.ErrLogNotFound && index == max(s.SnapshotIndex, 1) {
+			err = nil // the log begins after the snapshot or the first state
+			continue
+		}
+		if err == nil {
+			err = unseal(&entry)
+		}
+		if err == nil && !each(&entry) {
+			break
+		}
+	}
+	return err
+}
+
+// CheckNothingAfter returns an error if the name of a snapshot has a higher index. Its description
+// cannot be read then, and the replica had more than it seems to have.
+func (s *Stopped) CheckNothingAfter(index uint64) error {
+	snapshots, _ := os.ReadDir(filepath.Join(s.folder.path, snapshotFolder)) // CheckStopped has read it, if it exists
+	for _, snapshot := range snapshots {
+		var term, last uint64
+		_, err := fmt.Sscanf(snapshot.Name(), "%d-%d-", &term, &last)
+		if err == nil && last > index && !strings.HasSuffix(snapshot.Name(), ".tmp") {
+			return fmt.Errorf("snapshot %s cannot be read", snapshot.Name())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
+)
+
+// sources has the copy from which each slot is taken; nil: the slot is missing.
+type sources [store.SlotCount]*shardCopy
+
+// offer takes from a copy the slots of which it is the newest owner so far (rule 2).
+func (s *sources) offer(c *shardCopy) {
+	view := c.machine.View()
+	for slot := range view.Slots().All() {
+		old := s[slot]
+		if old == nil || cmp.Or(cmp.Compare(view.Ownership(slot).Epoch, old.machine.View().Ownership(slot).Epoch), c.end.compare(old.end)) > 0 {
+			s[slot] = c
+		}
+	}
+}
+
+// copies returns the copies that are used, by shard.
+func (s *sources) copies() (used []*shardCopy) {
+	for _, c := range s {
+		if c != nil && !slices.Contains(used, c) {
+			used = append(used, c)
+		}
+	}
+	slices.SortStableFunc(used, func(a, b *shardCopy) int { return cmp.Compare(a.shard, b.shard) })
+	return used
+}
+
+// slotsOf returns the slots that are taken from a copy; for nil, the missing ones.
+func (s *sources) slotsOf(c *shardCopy) (slots store.SlotSet) {
+	for slot, source := range s {
+		if source == c {
+			slots.Add(store.Slot(slot))
+		}
+	}
+	return slots
+}
+
+// chooser reads all replicas, and keeps the best copies.
+type chooser struct {
+	nodes    []*stoppedNode
+	observer Observer
+	sources  sources
+	splits   map[uint32]*split // by new shard, until that is read
+}
+
+// split is what the replicas of a parent know about a new shard.
+type split struct {
+	// byNode: a replica of the new shard that has log entries has begun with the part of its node.
+	byNode    map[*stoppedNode]*store.Part
+	committed *store.Part // nil: none is known to be
+	first     *shardCopy  // nil: the split was only in logs that are behind
+}
+
+// readAll reads the shards in ascending order, so a parent comes before its new shards.
+func (ch *chooser) readAll(ctx context.Context) error {
+	left := map[uint32]bool{}
+	for _, node := range ch.nodes {
+		for _, made := range node.Replicas {
+			left[made.Shard] = true
+		}
+	}
+	for len(left) > 0 && ctx.Err() == nil {
+		shard := slices.Min(slices.Collect(maps.Keys(left)))
+		ch.readShard(ctx, shard)
+		delete(left, shard)
+		delete(ch.splits, shard)
+		for child := range ch.splits {
+			left[child] = true
+		}
+	}
+	return ctx.Err()
+}
+
+func (ch *chooser) readShard(ctx context.Context, shard uint32) {
+	origin := ch.splitOf(shard)
+	var best *shardCopy
+	offer := func(c *shardCopy) {
+		ch.sources.offer(c)
+		if best == nil || c.end.compare(best.end) > 0 {
+			best = c
+		}
+	}
+	var intact []string // ids in Raft
+	for _, node := range ch.nodes {
+		if id, c := ch.readReplica(ctx, node, shard, cmp.Or(origin.byNode[node], origin.committed)); c != nil {
+			intact = append(intact, id)
+			offer(c)
+			ch.noteParts(node, c)
+		}
+	}
+	if origin.first != nil {
+		offer(origin.first)
+	}
+	if best == nil {
+		return
+	}
+	exists := best != origin.first || best.commitIndex > 0
+	best.isCurrent = exists && isMajority(intact, best.machine.View().Configuration().Voters)
+	for child, part := range best.parts {
+		if s := ch.splitOf(child); s.committed == nil {
+			if s.first = best.copyOfPart(part); best.isCurrent {
+				s.committed = part
+			}
+		}
+	}
+}
+
+// readReplica returns the Raft id and the state of a node's replica; nil if it has no intact one.
+func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard uint32, part *store.Part) (string, *shardCopy) {
+	for _, made := range node.Replicas {
+		if made.Shard != shard || made.Removed {
+			continue
+		}
+		path := node.replicaDirectory(shard)
+		ch.observer.Reading(path)
+		c, err := replayReplica(ctx, node, made, part)
+		if err == nil {
+			return made.ID, c
+		}
+		if ctx.Err() == nil {
+			// That advice is for a cluster that still works.
+			reason, _, _ := strings.Cut(err.Error(), raftstore.DamageAdvice)
+			ch.observer.Damaged(fmt.Errorf("%s is not used: %s", path, strings.TrimSuffix(strings.TrimRight(reason, "; "), ", or")))
+		}
+	}
+	return "", nil
+}
+
+func (ch *chooser) noteParts(node *stoppedNode, parent *shardCopy) {
+	for child, part := range parent.parts {
+		s := ch.splitOf(child)
+		if s.committed == nil && part.Index <= parent.commitIndex {
+			s.committed, s.first = part, parent.copyOfPart(part)
+		}
+		if s.committed == nil { // otherwise one part is enough, which saves memory
+			s.byNode[node] = part
+		}
+	}
+}
+
+func (ch *chooser) splitOf(shard uint32) *split {
+	if ch.splits[shard] == nil {
+		ch.splits[shard] = &split{byNode: map[*stoppedNode]*store.Part{}}
+	}
+	return ch.splits[shard]
+}
+
+func isMajority(ids, voters []string) bool {
+	count := 0
+	for _, voter := range voters {
+		if slices.Contains(ids, voter) {
+			count++
+		}
+	}
+	return 2*count > len(voters)
+}

@@ -1,0 +1,142 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Observer is told how the reading goes.
+type Observer interface {
+	// Reading is called before the directory of a replica is read.
+	Reading(directory string)
+	// Damaged is called for each replica that cannot be used.
+	Damaged(err error)
+}
+
+// Backup is what was recovered. It holds all keys in memory.
+type Backup struct {
+	// Header says what the backup has, and what it may lack.
+	Header  archive.Header
+	sources *sources
+}
+
+// Read recovers the keys in the data directories of stopped nodes. It returns an error if a
+// directory is in use, is no data directory or belongs to another cluster than the others, or if no
+// replica has data.
+func Read(ctx context.Context, directories []string, observer Observer) (*Backup, error) {
+	nodes, err := lockNodes(directories)
+	for _, node := range nodes {
+		defer node.unlock()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return readNodes(ctx, nodes, observer)
+}
+
+func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ *Backup, err error) {
+	ch := &chooser{nodes: nodes, observer: observer, splits: map[uint32]*split{}}
+	if err := ch.readAll(ctx); err != nil {
+		return nil, err
+	}
+	copies := ch.sources.copies()
+	if len(copies) == 0 {
+		return nil, errors.New("these directories have no intact replica with data: name those of other nodes, or restore the last backup")
+	}
+	b := &Backup{sources: &ch.sources, Header: archive.Header{
+		Cluster: nodes[0].Cluster, ClusterID: nodes[0].Plan.ID, SlotFunction: nodes[0].Plan.SlotFunction, Time: time.Now().UTC().Truncate(time.Millisecond),
+	}}
+	if b.Header.Loss.UncertainTransactions, err = b.sources.settle(copies[0].machine.View().Slot); err != nil {
+		return nil, err
+	}
+	for _, c := range copies {
+		b.describeCopy(c)
+	}
+	table := newestTable(nodes, copies)
+	b.Header.Tokens = table.Tokens
+	b.describeMissing(table, nodes[0].Plan.ShardCount, copies)
+	return b, nil
+}
+
+func (b *Backup) describeCopy(c *shardCopy) {
+	h, view, slots := &b.Header, c.machine.View(), b.sources.slotsOf(c)
+	h.Shards = append(h.Shards, archive.Shard{Shard: c.shard, Index: c.end.index, Term: c.end.term, CommitIndex: c.commitIndex, Slots: slots.String()})
+	h.HighestRevision = max(h.HighestRevision, uint64(view.HighestRevision()))
+	view.Scan(nil, nil, func(key []byte, _ store.Row) bool {
+		if slots.Has(view.Slot(key)) {
+			h.Keys++
+		}
+		return true
+	})
+	if !c.isCurrent {
+		h.Loss.StaleShards = slices.Compact(append(h.Loss.StaleShards, c.shard))
+		h.Loss.UncertainKeys = append(h.Loss.UncertainKeys, c.uncertainKeys(slots)...)
+	}
+}
+
+// newestTable returns the slot table of shard 0, or a newer copy that a node has kept.
+func newestTable(nodes []*stoppedNode, copies []*shardCopy) (newest wire.Table) {
+	for _, c := range copies {
+		if table, known := replica.TableOf(c.machine.View()); known && table.Version > newest.Version {
+			newest = table
+		}
+	}
+	for _, node := range nodes {
+		if node.Table != nil && node.Table.Version > newest.Version {
+			newest = *node.Table
+		}
+	}
+	return newest
+}
+
+// describeMissing names the last known owner of each missing slot. A later owner has a higher
+// number.
+func (b *Backup) describeMissing(table wire.Table, firstShardCount uint32, copies []*shardCopy) {
+	for slot := range b.sources.slotsOf(nil).All() {
+		owner := uint32(slot) % firstShardCount
+		if len(table.Slots) == store.SlotCount {
+			owner = table.Slots[slot]
+		}
+		for _, c := range copies {
+			owner = max(owner, uint32(c.machine.View().Ownership(slot).MovedTo))
+		}
+		b.Header.Loss.AddMissing(int(slot), owner)
+	}
+}
+
+// Write writes the backup in the format of the package archive.
+func (b *Backup) Write(ctx context.Context, to io.Writer) error {
+	out, err := archive.NewWriter(to, b.Header)
+	if err != nil {
+		return err
+	}
+	for _, c := range b.sources.copies() {
+		view := c.machine.View()
+		view.Scan(nil, nil, func(key []byte, row store.Row) bool {
+			if err = ctx.Err(); err == nil && b.sources[view.Slot(key)] == c {
+				err = out.Row(entryOf(view, key, row))
+			}
+			return err == nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return out.End()
+}
+
+func entryOf(view *store.View, key []byte, row store.Row) wire.Entry {
+	entry := wire.Entry{Key: key, Value: row.Value, Revision: uint64(row.Revision), ExpiresAt: wire.DeadlineAt(row.Deadline)}
+	if row.Expires > 0 {
+		entry.TTL = max(row.Expires, view.Elapsed()+1) - view.Elapsed() // 0 would mean no expiry
+	}
+	return entry
+}

@@ -1,0 +1,180 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/membership"
+	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
+)
+
+// position is the end of a log.
+type position struct{ term, index uint64 }
+
+func (p position) compare(other position) int {
+	return cmp.Or(cmp.Compare(p.term, other.term), cmp.Compare(p.index, other.index))
+}
+
+// shardCopy is the state of a shard at the end of one log.
+type shardCopy struct {
+	shard   uint32
+	machine *store.Machine
+	end     position
+	// committed is the state at commitIndex. If even the split that made the shard is not known to
+	// be committed, it is a state of the parent, and commitIndex is 0.
+	committed   *store.View
+	commitIndex uint64
+	parts       map[uint32]*store.Part // all that the replay has seen, by new shard
+	isCurrent   bool                   // rule 3
+}
+
+// copyOfPart returns the first state of a shard that was split off from c.
+func (c *shardCopy) copyOfPart(part *store.Part) *shardCopy {
+	machine := store.NewMachineFromPart(part)
+	child := &shardCopy{shard: uint32(part.NewShard), machine: machine, end: position{1, 1}, committed: c.committed}
+	if c.isCurrent || part.Index <= c.commitIndex {
+		child.committed, child.commitIndex = machine.View(), 1
+	}
+	return child
+}
+
+// checkReplica checks a replica's directory, and that it is the one that its node has made.
+func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raftstore.Stopped, error) {
+	var first *raftstore.FirstState
+	if made.Parent != nil {
+		first = &raftstore.FirstState{Index: 1}
+	}
+	files, err := raftstore.CheckStopped(path, first)
+	if err != nil {
+		return nil, err
+	}
+	switch id := files.Identity; {
+	case id.Cluster != node.Cluster || id.Shard != made.Shard || id.Node != made.ID || id.Disk != node.Disk:
+		return nil, fmt.Errorf("it belongs to another data directory (cluster %s, shard %d, replica %s)", id.Cluster, id.Shard, id.Node)
+	case made.Independent && files.SnapshotIndex == 0:
+		return nil, errors.New("its snapshot is missing")
+	}
+	return files, nil
+}
+
+// replayReplica applies the snapshot and the whole log of a replica. part is the first state of a
+// shard that a split has made, or nil. A replica that has stored nothing gives an empty copy.
+func replayReplica(ctx context.Context, node *stoppedNode, made membership.Replica, part *store.Part) (*shardCopy, error) {
+	path := node.replicaDirectory(made.Shard)
+	files, err := checkReplica(path, node, made)
+	if err != nil {
+		return nil, err
+	}
+	c := &shardCopy{shard: made.Shard, machine: store.New(), parts: map[uint32]*store.Part{}}
+	if files.SnapshotIndex > 0 {
+		if err := c.loadSnapshot(path, files); err != nil {
+			return nil, err
+		}
+	}
+	last, commitIndex, err := usableLog(files, c.machine.View())
+	if err != nil {
+		return nil, err
+	}
+	if made.Parent != nil && files.SnapshotIndex == 0 && last > 0 {
+		if part == nil {
+			return nil, fmt.Errorf("it has no snapshot yet, and needs an intact replica of shard %d", *made.Parent)
+		}
+		c.machine = store.NewMachineFromPart(part)
+	}
+	c.commitIndex = max(commitIndex, c.machine.View().Index())
+	c.publish()
+	var failed error
+	err = files.Entries(func(entry *raft.Log) bool {
+		if entry.Index <= last {
+			failed = cmp.Or(ctx.Err(), c.apply(entry))
+		}
+		return failed == nil
+	})
+	return c, cmp.Or(failed, err, files.CheckNothingAfter(c.end.index))
+}
+
+func (c *shardCopy) loadSnapshot(path string, files *raftstore.Stopped) error {
+	state, err := raftstore.OpenNewestState(path)
+	if err != nil {
+		return err
+	}
+	defer state.Close()
+	if err := c.machine.Restore(state); err != nil {
+		return err
+	}
+	c.machine.Advance(files.SnapshotIndex, files.SnapshotTerm)
+	c.machine.Publish()
+	return nil
+}
+
+// usableLog returns the last index of the log, and the highest commit index that it names. Both are
+// 0 if the log contradicts the snapshot: then no entry after the snapshot was committed (guard G8).
+// The data of a snapshot may be ahead of its description, so the log is compared with both.
+func usableLog(files *raftstore.Stopped, snapshot *store.View) (last, commitIndex uint64, err error) {
+	err = files.Entries(func(entry *raft.Log) bool {
+		if entry.Index == files.SnapshotIndex && entry.Term != files.SnapshotTerm ||
+			entry.Index == snapshot.Index() && entry.Term != snapshot.Term() ||
+			entry.Index > snapshot.Index() && entry.Term < snapshot.Term() {
+			last, commitIndex = 0, 0
+			return false
+		}
+		last, commitIndex = entry.Index, max(commitIndex, raftstore.CommitIndexOf(entry))
+		return true
+	})
+	return last, commitIndex, err
+}
+
+func (c *shardCopy) apply(entry *raft.Log) error {
+	switch entry.Type {
+	case raft.LogCommand:
+		if _, err := c.machine.Step(entry.Index, entry.Term, entry.Data); err != nil {
+			return fmt.Errorf("log entry %d: %w", entry.Index, err)
+		}
+	case raft.LogConfiguration:
+		members := map[raft.ServerSuffrage][]string{}
+		for _, server := range raft.DecodeConfiguration(entry.Data).Servers {
+			members[server.Suffrage] = append(members[server.Suffrage], string(server.ID))
+		}
+		c.machine.Configure(entry.Index, entry.Term, members[raft.Voter], members[raft.Nonvoter])
+	default:
+		c.machine.Advance(entry.Index, entry.Term)
+	}
+	c.publish()
+	return nil
+}
+
+// publish keeps what is needed of the present state.
+func (c *shardCopy) publish() {
+	c.machine.Publish()
+	view := c.machine.View()
+	c.end = position{view.Term(), view.Index()}
+	if view.Index() <= c.commitIndex {
+		c.committed = view
+	}
+	for _, part := range view.Parts() {
+		c.parts[uint32(part.NewShard)] = part
+	}
+}
+
+// uncertainKeys returns the keys in some slots that have changed after the commit index (rule 4).
+func (c *shardCopy) uncertainKeys(slots store.SlotSet) (keys [][]byte) {
+	last := c.machine.View()
+	last.Scan(nil, nil, func(key []byte, row store.Row) bool {
+		if before, _ := c.committed.Get(key); before.Revision != row.Revision && slots.Has(last.Slot(key)) {
+			keys = append(keys, key)
+		}
+		return true
+	})
+	c.committed.Scan(nil, nil, func(key []byte, _ store.Row) bool {
+		if _, present := last.Get(key); !present && slots.Has(last.Slot(key)) {
+			keys = append(keys, key)
+		}
+		return true
+	})
+	return keys
+}

@@ -1,0 +1,91 @@
+package shardrouter
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// backupScope says what one attempt at a backup must have.
+type backupScope struct {
+	table *routingTable
+	// leftOut are the shards that did not answer a partial backup.
+	leftOut []uint32
+	// acceptsUnfinished: splits and transactions may wait for a lost shard for ever. So the last
+	// attempts at a partial backup report them instead of failing.
+	acceptsUnfinished bool
+}
+
+// unavailableShards returns the shards that do not answer a linearizable read. It waits long enough
+// for an election, or for one replica that hangs. It returns an error if none answers.
+func (r *Router) unavailableShards(ctx context.Context) (unavailable []uint32, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt*3/2)
+	defer cancel()
+	shards := r.routing().shards()
+	errs := make([]error, len(shards))
+	err = forAll(shards, func(i int, shard uint32) error {
+		_, errs[i] = r.shardIndex(ctx, shard)
+		return errs[i]
+	})
+	for i, shard := range shards {
+		if errs[i] != nil {
+			unavailable = append(unavailable, shard)
+		}
+	}
+	if len(unavailable) == len(shards) {
+		return nil, wire.Errorf(wire.CodeUnreachable, "no shard answers (%v): if their majorities are lost, stop the nodes and use 'kvorum recover'", err)
+	}
+	return unavailable, nil
+}
+
+func (s backupScope) isPartial() bool { return len(s.leftOut) > 0 }
+
+func (s backupScope) shards() []uint32 {
+	return slices.DeleteFunc(slices.Clone(s.table.shards()), func(shard uint32) bool { return slices.Contains(s.leftOut, shard) })
+}
+
+// check returns an error if the views were opened during a split or a transaction that can end.
+func (s backupScope) check(parts []backupPart) error {
+	mayLack := func(shard uint32) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
+	loss := lossOf(s.table.table, parts)
+	slots := len(loss.MissingSlots)
+	for _, p := range parts {
+		slots += p.rows.slots().Len()
+		for _, lock := range p.state.Locks {
+			if home, err := s.table.shardOf(lock.Home); err != nil || !mayLack(home) {
+				return errWritten()
+			}
+		}
+	}
+	if slots != store.SlotCount || slices.ContainsFunc(loss.MissingShards, func(shard uint32) bool { return !mayLack(shard) }) {
+		return wire.Errorf(wire.CodeBackupDisturbed, "a shard was splitting at each attempt to read all shards at one moment: try again")
+	}
+	return nil
+}
+
+// lossOf says what these views lack.
+func lossOf(table wire.Table, parts []backupPart) (loss archive.Loss) {
+	missing := store.AllSlots()
+	positions := map[store.TransactionID]int{}
+	for _, p := range parts {
+		missing = missing.Without(p.rows.slots())
+		for _, lock := range p.state.Locks {
+			at, known := positions[lock.ID]
+			if !known {
+				at = len(positions)
+				positions[lock.ID] = at
+				loss.UncertainTransactions = append(loss.UncertainTransactions, [][]byte{lock.Home})
+			}
+			if string(lock.Key) != string(lock.Home) {
+				loss.UncertainTransactions[at] = append(loss.UncertainTransactions[at], lock.Key)
+			}
+		}
+	}
+	for slot := range missing.All() {
+		loss.AddMissing(int(slot), table.Slots[slot])
+	}
+	return loss
+}
