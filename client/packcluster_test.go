@@ -23,9 +23,9 @@ func describeCalls(t *testing.T, c *client.Client, key string) (told []string) {
 		told = append(told, fmt.Sprintln(result, ttl.Round(time.Hour), r.Node, r.Shard, r.Epoch, r.Term > 0, r.Index > 0, r.Consistency))
 	}
 	write := func(w client.Written, err error) {
-		note(fmt.Sprint(w.Revision, w.Created, w.Replayed), w.ExpiresIn, w.Receipt, err)
+		note(fmt.Sprint(w.Revision, w.Created, w.Replayed, w.ExpiresAt), w.ExpiresIn, w.Receipt, err)
 		item, err := c.Get(ctx, key)
-		note(fmt.Sprintf("%.20q %d %t %d", item.Value, len(item.Value), item.Value == nil, item.Revision), item.ExpiresIn, item.Receipt, err)
+		note(fmt.Sprintf("%.20q %d %t %d %v", item.Value, len(item.Value), item.Value == nil, item.Revision, item.ExpiresAt), item.ExpiresIn, item.Receipt, err)
 	}
 	increment := func(by int64) {
 		sum, w, err := c.Increment(ctx, key, by)
@@ -48,8 +48,12 @@ func describeCalls(t *testing.T, c *client.Client, key string) (told []string) {
 	write(c.Delete(ctx, key))
 	increment(-5)
 	increment(0)
+	write(c.Put(ctx, key, nil, client.ExpiresAt(deadline)))
 	return told
 }
+
+// deadline is the same for packed and single calls.
+var deadline = time.Now().Add(5 * time.Hour)
 
 func TestPackedCallsTellWhatSingleOnesDo(t *testing.T) {
 	config := client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true}

@@ -180,11 +180,15 @@ func (b *batchRun) isWrittenAgain(i int) bool {
 // runGets answers all gets of the round from one view. A new view is needed only after a write that
 // seemed to have no effect has one, because another client has written in the meantime.
 func (b *batchRun) runGets(ctx context.Context) {
+	keys := make([][]byte, len(b.gets))
+	for i, at := range b.gets {
+		keys[i] = b.requests[at].Key
+	}
 	for rest := b.gets; len(rest) > 0; {
-		view, read, err := b.replica.readUnlocked(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func(key []byte) bool {
+		view, read, err := b.replica.readUnexpired(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func(key []byte) bool {
 			_, reads := b.read[string(key)]
 			return reads
-		})
+		}, keys...)
 		if err != nil && wire.AsError(err).Code == wire.CodeNoLeader {
 			err = b.replica.notLeading() // so the router asks the next leader, as it does for writes
 		}

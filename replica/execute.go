@@ -24,9 +24,9 @@ func (r *Replica) Execute(ctx context.Context, req *httpapi.Request) (httpapi.Re
 }
 
 func (r *Replica) read(ctx context.Context, req *httpapi.Request) (httpapi.Reply, error) {
-	view, read, err := r.readUnlocked(ctx, controller.ReadOptions{
+	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
 		Consistency: req.Consistency, MaxStale: req.MaxStale, MinIndex: req.Session.Index(r.shard), Patience: req.AttemptTimeout,
-	}, func(key []byte) bool { return bytes.Equal(key, req.Key) })
+	}, func(key []byte) bool { return bytes.Equal(key, req.Key) }, req.Key)
 	if err != nil {
 		return httpapi.Reply{}, err
 	}

@@ -100,6 +100,10 @@ func (p *packRun) answerGet(i int, view *store.View, read controller.ReadReceipt
 		p.results[i] = httpapi.FailedResult(i, err)
 		return
 	}
+	if view.ShowsDueRow(controller.WallClock(), req.Key) {
+		p.sendAlone(i, "the key has just reached its deadline")
+		return
+	}
 	row, found := view.Get(req.Key)
 	if len(row.Value) > wire.MaxPackedValueBytes {
 		p.sendAlone(i, "the value is large")

@@ -19,7 +19,7 @@ func (r *Replica) writeChecked(ctx context.Context, req *httpapi.Request) (httpa
 	if !r.Leads() {
 		return httpapi.Reply{}, r.notLeading()
 	}
-	view, read, err := r.readUnlocked(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func(key []byte) bool { return bytes.Equal(key, req.Key) })
+	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func(key []byte) bool { return bytes.Equal(key, req.Key) }, req.Key)
 	if err != nil {
 		return httpapi.Reply{}, err
 	}

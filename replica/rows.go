@@ -52,7 +52,7 @@ const (
 
 // Rows opens the rows of this shard, all from one view. They must be closed.
 func (r *Replica) Rows(ctx context.Context, query RowsQuery) (*Rows, httpapi.Receipt, error) {
-	view, read, err := r.readUnlocked(ctx, controller.ReadOptions{
+	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
 		Consistency: query.Consistency, MaxStale: query.MaxStale, MinIndex: query.Session.Index(r.shard),
 	}, func(key []byte) bool {
 		return bytes.HasPrefix(key, query.Prefix) && bytes.Compare(key, query.After) > 0

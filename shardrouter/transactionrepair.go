@@ -12,8 +12,8 @@ import (
 const (
 	// transactionAge is the age at which a shard's leader takes over a lock or decision.
 	transactionAge = time.Second
-	// inheritedLockAge is that age for a lock from before the leader's term. The time of the
-	// election is missing in it, and the failed node may be that of the transaction.
+	// inheritedLockAge is that age for a lock from before the leader's term. The failed node
+	// may be that of the transaction.
 	inheritedLockAge    = 100 * time.Millisecond
 	transactionInterval = 250 * time.Millisecond
 	// repairTimeout bounds one attempt to end a transaction. The next one may find another leader.

@@ -18,6 +18,7 @@ func applicationProbes() []Probe {
 		probe(workload.Audited, "a transaction read all accounts, and their total was checked"),
 		probe(workload.Incremented, "an increment was answered with its sum"),
 		probe(workload.Expired, "a key with a time to live was read until it was gone"),
+		probe(workload.DeadlinePassed, "a key with a deadline was found absent"),
 		probe(workload.Watched, "a watcher got a change after the present state"),
 		probe(workload.Serialized, "a transaction took effect and was part of the checked history"),
 		probe(workload.Locked, "a program got a lock with a fencing token"),
@@ -42,6 +43,7 @@ func (w *Simulation) takeApplicationsReport(replies []json.RawMessage) {
 		for success, n := range report.Successes {
 			w.reached[string(success)] += n
 		}
+		w.checkDeadlines(report.DeadlineReads)
 		if report.Undecided != "" {
 			w.undecided = "the check of the transactions: " + report.Undecided
 		}

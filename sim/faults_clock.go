@@ -105,6 +105,7 @@ func clockFaults() map[string]class {
 func (x *nemesis) jump(inj *injection, amount float64) {
 	for _, n := range inj.nodes {
 		n.clock.Jump(seconds(amount))
+		n.noteClock()
 		if n.up && amount == inj.fault.Amount {
 			x.countEffect(inj)
 		}
@@ -181,6 +182,7 @@ func (x *nemesis) freezeNodes(nodes []*Node) (goOn func()) {
 		for _, n := range nodes {
 			if n.freezeCount--; n.freezeCount == 0 {
 				n.clock.Jump(now.Sub(n.frozenAt))
+				n.noteClock()
 			}
 			x.simulation.clockStops = append(x.simulation.clockStops, clockStop{n.Name, int64(began), int64(now)})
 		}

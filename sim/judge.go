@@ -185,9 +185,12 @@ func maxCounted(passed time.Duration) uint64 {
 // the fault clock-coarse), rounded up.
 const coarseClock = 20
 
+// inheritedTime is how much of the time before its election a leader may count, in ms.
+const inheritedTime = 5000
+
 // fastStopwatch finds the first entry in which the timer of the leader shows too much time. It
-// returns when this entry was sent, and an error text. A leader starts the timer when it has
-// applied an entry of its term, and it has sent that entry before.
+// returns when this entry was sent, and an error text. A leader counts at most inheritedTime from
+// before its term, which begins with an entry of Raft.
 func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 	began := map[uint64]timeline.Time{} // by term
 	for i := range entries {
@@ -205,7 +208,7 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 		if err != nil || decoded.Stopwatch.Term != e.Term { // the machine counts nothing
 			continue
 		}
-		if passed := e.Sent.Sub(began[e.Term]); decoded.Stopwatch.Elapsed > maxCounted(passed)+coarseClock {
+		if passed := e.Sent.Sub(began[e.Term]); decoded.Stopwatch.Elapsed > maxCounted(passed)+inheritedTime+coarseClock {
 			return e.Sent, fmt.Sprintf("entry %d was sent %s after the first of its term %d, and the leader's stopwatch showed %d ms", e.Index, passed, e.Term, decoded.Stopwatch.Elapsed)
 		}
 	}

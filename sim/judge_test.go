@@ -92,10 +92,10 @@ func TestStopwatchThatRunsTooFastIsReported(t *testing.T) {
 		wrong bool
 	}{
 		"as much as has passed":       {entry(2, 2, 1000, 6*second), false},
-		"by a fast clock":             {entry(2, 2, 1200, 6*second), false},
-		"more than has passed":        {entry(2, 2, 1300, 6*second), true},
-		"time of an earlier term":     {entry(2, 2, 6000, 6*second), true},
-		"another term's, not counted": {entry(2, 1, 6000, 6*second), false},
+		"by a fast clock":             {entry(2, 2, 6200, 6*second), false},
+		"more than has passed":        {entry(2, 2, 6300, 6*second), true},
+		"time before the election":    {entry(2, 2, 6000, 6*second), false},
+		"another term's, not counted": {entry(2, 1, 9000, 6*second), false},
 	} {
 		at, reason := fastStopwatch([]tap.Entry{entry(1, 1, 0, second), first, c.entry})
 		if (reason != "") != c.wrong || c.wrong && at != c.entry.Sent {

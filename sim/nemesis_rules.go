@@ -153,6 +153,7 @@ func (x *nemesis) applyClockRules(n *Node) {
 	}
 	n.clock.SetGrain(grain)
 	n.clock.SetRate(x.simulation.timeline.Now(), rate)
+	n.noteClock()
 	if n.up {
 		n.machine.ClockChanged()
 	}

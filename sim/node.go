@@ -43,7 +43,9 @@ type Node struct {
 	pauseCount  int           // number of faults that pause the program
 	freezeCount int           // number of faults that stop its clock
 	frozenAt    timeline.Time // when its clock stopped
-	refuseCount int           // number of faults that make it refuse connections
+
+	clockPeriods []clockPeriod // since the start of the run
+	refuseCount  int           // number of faults that make it refuse connections
 	// Until this time, a failed access to the disk is a valid reason for the program to exit or to
 	// stop late.
 	disturbedUntil timeline.Time

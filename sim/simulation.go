@@ -113,6 +113,7 @@ func (w *Simulation) skew() {
 		}
 		n.rate = 1 + w.Drift*(2*draw.Float64()-1)
 		n.clock.SetRate(0, n.rate)
+		n.noteClock()
 	}
 }
 

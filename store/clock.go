@@ -1,8 +1,7 @@
 package store
 
 // Reading is the elapsed time that a leader writes into each entry. A leader starts its stopwatch
-// at 0 when it has applied an entry of its own term. By then it has applied all time that earlier
-// leaders counted.
+// at 0, not before the last entry of earlier leaders was made.
 type Reading struct {
 	Term    uint64 // in which the stopwatch was started; 0: none runs
 	Elapsed uint64 // ms
@@ -10,8 +9,8 @@ type Reading struct {
 
 // advance adds the time that passed since the last entry. The time of the machine is elapsed time,
 // in ms. It grows only by the difference between two readings of the same term. So no time is
-// counted twice, no time passes without a leader, and wall clocks have no influence. A reading of
-// another term than that of the entry is ignored: it belongs to a leadership that has ended.
+// counted twice, and wall clocks have no influence. A reading of another term than that of the
+// entry is ignored: it belongs to a leadership that has ended.
 func (p *position) advance(term uint64, now Reading) {
 	if p.stopwatch.Term != term {
 		p.stopwatch = Reading{Term: term}

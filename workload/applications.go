@@ -28,7 +28,10 @@ type Applications struct {
 	Broken func(error)
 	// ClockError is how much faster than real time the clock of a node may be; 0.2 is 20 %.
 	ClockError float64
-	Pause      time.Duration // mean time between two operations of each program; default 300 ms
+	// WrongWallClocks: nodes and clients do not share a wall clock. Then the caller must check
+	// ApplicationsReport.DeadlineReads.
+	WrongWallClocks bool
+	Pause           time.Duration // mean time between two operations of each program; default 300 ms
 	// CatchUp is how long watchers may take to see the last writes, which are made after the
 	// context has ended. Set it only if all faults end with the context. 0: this is not checked.
 	CatchUp time.Duration
@@ -64,13 +67,14 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	jobs, leaders := &jobs{byID: map[string]*job{}}, &fencing{tokens: map[uint64]bool{}}
 	fencing := &fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
 	var counted successes
+	var deadlines deadlines
 	var running sync.WaitGroup
 	defer running.Wait()
 	for i, program := range []func(*application){
 		(*application).transfer, (*application).transfer, (*application).audit, (*application).count, (*application).expire,
 		watched.write, watched.watchPatiently, watched.watchPatiently, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
 		(*application).deleteByPrefix, watched.watch, (*application).holdLeases, jobs.work, jobs.work, leaders.campaign, leaders.campaign,
-		(*application).waitInQueue,
+		(*application).waitInQueue, deadlines.run,
 	} {
 		p, err := a.program(ctx, i)
 		if err != nil {
@@ -87,7 +91,7 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	fencing.check(a.Broken)
 	judged, undecided := registers.check(a.Broken)
 	counted.add(Serialized, judged)
-	return ApplicationsReport{Successes: counted.all(), Undecided: undecided}, nil
+	return ApplicationsReport{Successes: counted.all(), Undecided: undecided, DeadlineReads: deadlines.unchecked}, nil
 }
 
 // application is one of the programs.

@@ -10,18 +10,19 @@ type Success string
 
 // Each program has one of these. If it never had it, its check proves nothing.
 const (
-	Transferred   Success = "transfer applied"
-	Audited       Success = "accounts read together"
-	Incremented   Success = "counter incremented"
-	Expired       Success = "key expired"
-	Watched       Success = "change seen by a watcher"
-	Serialized    Success = "transaction checked for serializability"
-	Locked        Success = "lock taken"
-	Compared      Success = "transaction with comparisons answered"
-	PrefixDeleted Success = "prefix deleted"
-	Leased        Success = "lease granted"
-	JobTaken      Success = "job taken"
-	Elected       Success = "election won"
+	Transferred    Success = "transfer applied"
+	Audited        Success = "accounts read together"
+	Incremented    Success = "counter incremented"
+	Expired        Success = "key expired"
+	DeadlinePassed Success = "deadline passed"
+	Watched        Success = "change seen by a watcher"
+	Serialized     Success = "transaction checked for serializability"
+	Locked         Success = "lock taken"
+	Compared       Success = "transaction with comparisons answered"
+	PrefixDeleted  Success = "prefix deleted"
+	Leased         Success = "lease granted"
+	JobTaken       Success = "job taken"
+	Elected        Success = "election won"
 )
 
 // These need faults or luck, so a single run may lack them.
@@ -32,7 +33,7 @@ const (
 
 // NeededSuccesses returns the successes without which a program has checked nothing.
 func NeededSuccesses() []Success {
-	return []Success{Transferred, Audited, Incremented, Expired, Watched, Serialized, Locked, Compared, PrefixDeleted, Leased, JobTaken, Elected}
+	return []Success{Transferred, Audited, Incremented, Expired, DeadlinePassed, Watched, Serialized, Locked, Compared, PrefixDeleted, Leased, JobTaken, Elected}
 }
 
 // ApplicationsReport says how much a run of the Applications proves.
@@ -40,6 +41,8 @@ type ApplicationsReport struct {
 	Successes map[Success]int `json:"successes"`
 	// Undecided says why nobody knows whether the transactions were strictly serializable.
 	Undecided string `json:"undecided,omitempty"`
+	// DeadlineReads are left to check if Applications.WrongWallClocks is set.
+	DeadlineReads []DeadlineRead `json:"deadline_reads,omitempty"`
 }
 
 // Missing returns the needed successes that never occurred.

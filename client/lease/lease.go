@@ -4,7 +4,7 @@
 //
 // If the owner ends the lease, all keys are deleted at one moment. If the owner dies, each key
 // expires when the time to live has passed since the last KeepAlive. The keys may be in different
-// shards, whose clocks differ a little, and a shard without a leader counts no time: so some keys
+// shards, whose clocks differ a little, and a shard without a leader loses time: so some keys
 // may stay longer.
 //
 // A key belongs to the lease until somebody else writes or deletes it. From then on the lease does

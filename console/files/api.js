@@ -73,9 +73,10 @@ export async function call(method, path, body) {
 const lines = text => text.trimEnd().split('\n').map(line => JSON.parse(line))
 
 // rowOf reads a line of a listing, or an event of a watch. expires is a time of performance.now().
+// deadline is the text of expires_at, if the key has one.
 export function rowOf(json) {
   const expires = json.ttl_ms ? performance.now() + json.ttl_ms : null
-  return { key: fromJSON(json, 'key'), value: fromJSON(json, 'value'), revision: json.revision, expires }
+  return { key: fromJSON(json, 'key'), value: fromJSON(json, 'value'), revision: json.revision, expires, deadline: json.expires_at }
 }
 
 // list returns rows in the order of their keys, and a cursor if there may be more.

@@ -44,7 +44,11 @@ function newEditor(fields) {
   }
 }
 
-export const timeLeft = row => row.expires ? 'in ' + duration((row.expires - performance.now()) / 1000) : 'never'
+export function timeLeft(row) {
+  if (row.deadline) return 'at ' + row.deadline
+  return row.expires ? 'in ' + duration((row.expires - performance.now()) / 1000) : 'never'
+}
+
 const valueOf = e => e.edited ? formats[e.format].read(e.text) : e.value
 
 function showAs(e, format, maxLines = shownLines) {
@@ -104,22 +108,25 @@ async function writeIfUnchanged(e, key, operation) {
   }
 }
 
-// timeToLive is in ms; undefined for a key that does not expire.
-async function timeToLive({ ttl, row }) {
-  if (ttl.trim() === 'never') return undefined
-  if (ttl.trim() !== '') return parseDuration(ttl)
-  if (!row?.expires) return undefined
+// expiryOf returns the fields of a put that say when the key expires.
+async function expiryOf({ ttl, row }) {
+  const text = ttl.trim()
+  if (text === 'never') return {}
+  if (/^\d{4}-/.test(text)) return { expires_at: text }
+  if (text !== '') return { ttl_ms: parseDuration(text) }
+  if (!row?.expires) return { expires_at: row?.deadline }
   // It is read again, because the page's clock stands still while the computer sleeps.
   const expires = (await get(row.key))?.expires ?? row.expires
-  return Math.max(1, Math.ceil(expires - performance.now()))
+  return { ttl_ms: Math.max(1, Math.ceil(expires - performance.now())) }
 }
 
 async function save(e) {
   const key = e.key ?? fromText(e.name)
   const value = valueOf(e)
-  const ttl = await timeToLive(e)
-  const revision = await writeIfUnchanged(e, key, { op: 'put', value_base64: btoa(value), ttl_ms: ttl })
-  Object.assign(e, { key, ttl: '', unsaved: false, row: { key, value, revision, expires: ttl && performance.now() + ttl } })
+  const expiry = await expiryOf(e)
+  const revision = await writeIfUnchanged(e, key, { op: 'put', value_base64: btoa(value), ...expiry })
+  const expires = expiry.ttl_ms && performance.now() + expiry.ttl_ms
+  Object.assign(e, { key, ttl: '', unsaved: false, row: { key, value, revision, expires, deadline: expiry.expires_at } })
   return `Saved as revision ${revision}.`
 }
 
@@ -143,7 +150,7 @@ export function editorView(onWritten) {
   return h('form.card.editor', { tabindex: -1, onsubmit: () => attempt(e, () => save(e)).then(onWritten) },
     h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => { if (mayDiscard()) editor = null })),
     (e.row || !e.key) && h('div', valueView(e, writable), writable && h('div.row',
-      field('Expires in', e, 'ttl', { readonly: e.busy, placeholder: e.row?.expires ? 'as before; 30s, 7d, never' : 'never; 30s, 5m, 7d' }),
+      field('Expires in or at', e, 'ttl', { readonly: e.busy, placeholder: e.row?.expires || e.row?.deadline ? 'as before; 30s, 7d, never' : 'never; 7d, 2030-01-31T18:00:00Z' }),
       h('button.primary', e.busy ? 'Saving…' : 'Save'),
       e.row && button('Delete…', () => propose(deleteKey(e, onWritten))))),
     errorBox(e.error),

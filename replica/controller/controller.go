@@ -129,8 +129,8 @@ type Controller struct {
 	metrics   *metrics
 	folder    *raftstore.Folder
 	disk      *raftstore.Disk
-	unobserve func()                    // ends the calls of diskFailed
-	stopwatch atomic.Pointer[stopwatch] // of the last term that this node led; nil before
+	unobserve func() // ends the calls of diskFailed
+	stopwatch stopwatch
 	fsm       *fsm
 	endpoint  *peer.Endpoint // where the other members connect to this replica
 	proposer  *proposer
@@ -140,6 +140,7 @@ type Controller struct {
 
 	leaderReads   *readRounds
 	followerReads *readRounds
+	tickRounds    *readRounds
 	commits       commitPoints
 	sentSnapshots sentSnapshots
 	stalled       broadcast    // fires while the disk is stalled: writes under way end as unknown
@@ -162,6 +163,7 @@ type Controller struct {
 	reloading        sync.Mutex    // held while raft's configuration is read and changed
 	expiry           chan struct{} // has a token when superviseExpiry must look again
 	awaitedExpiry    atomic.Uint64 // the time of the machine for which it waits; 0: it does not lead
+	awaitedDeadline  atomic.Uint64 // the same for the wall clock
 	changing         sync.Mutex    // held while a member or a split is proposed
 	restores         atomic.Uint64 // calls of fsm.Restore
 	restoring        atomic.Bool   // fsm.Restore is under way
@@ -245,6 +247,8 @@ func prepare(cfg Config, port *peer.Server) (*Controller, error) {
 	c.fsm.machine.KeepChanges(cfg.Tuning.WatchHistoryBytes)
 	c.leaderReads = &readRounds{limit: cfg.Tuning.ReadRoundsInFlight, round: c.leaderRound, ctx: c.ctx, note: c.metrics.observeRound}
 	c.followerReads = &readRounds{limit: cfg.Tuning.ReadRoundsInFlight, round: c.followerRound, ctx: c.ctx, note: func(int) {}}
+	c.tickRounds = &readRounds{limit: 1, round: c.tickRound, ctx: c.ctx, note: func(int) {}}
+	c.stopwatch.noteEntries()
 	c.proposer = newProposer(c)
 	if c.endpoint, err = port.Open(cfg.Shard, c.PeerIdentity, c.admit); err != nil {
 		c.unobserve()

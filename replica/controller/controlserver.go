@@ -115,6 +115,9 @@ func (c *Controller) answerReadIndex(ctx context.Context, f controlFrame, follow
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
 	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
+	if f.index == readAfterTick && (!c.Leading() || c.awaitTick(ctx, time.Time{}) != nil) {
+		return out
+	}
 	point, err := c.leaderReads.wait(ctx)
 	switch g := c.group.Load(); {
 	case err != nil && err.Code != wire.CodeMisdirected:

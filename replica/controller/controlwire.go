@@ -31,6 +31,10 @@ const (
 	controlNoFollower = 2
 )
 
+// readAfterTick, as the index of a request of kind controlReadIndex, asks the leader to write an
+// entry first: see ReadOptions.AfterTick.
+const readAfterTick = 1
+
 // controlFrame is a control message. Numbers that its kind does not need are 0. Layout, big endian:
 //
 //	kind                     1 byte

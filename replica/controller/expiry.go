@@ -8,14 +8,14 @@ import (
 )
 
 // ExpiresIn returns how long a row still lives, whose expiry is as in store.Row. While the shard
-// has no leader, the time of the machine stands still, so the row may live longer. Only the leader
+// has no leader, the time of the machine may stand still, and the row live longer. Only the leader
 // knows this time exactly. Another replica counts from when it applied the last entry, so it may
 // return more than is left: little more, or, after its restart in an idle shard, for how long it
 // was idle.
 func (c *Controller) ExpiresIn(expires uint64) time.Duration {
 	view, now := c.View(), uint64(0)
-	if w := c.stopwatch.Load(); w != nil && c.Leading() {
-		now = view.TimeAt(w.read(time.Now()))
+	if c.Leading() {
+		now = view.TimeAt(c.stopwatch.read())
 	} else {
 		now = view.Elapsed() + uint64(c.sinceApplied().Milliseconds())
 	}
@@ -39,15 +39,19 @@ func (c *Controller) sinceApplied() time.Duration {
 // store.MaxExpirations, and other writes have their turn in between.
 const expirePause = 10 * time.Millisecond
 
-// clockInterval is the longest time without an entry while rows expire. A new leader knows only the
-// time in the log, so rows live longer by the time since the last entry.
-const clockInterval = 5 * time.Second
+// clockInterval is the longest time without an entry while rows have a time to live. After a
+// restart a leader knows only the time in the log, so they live longer by the time since the last
+// entry.
+const clockInterval = time.Second
+
+// noExpiryWait is how long superviseExpiry waits if nothing expires.
+const noExpiryWait = time.Hour
 
 // superviseExpiry makes the leader write an entry when a row is due to expire and no other entry
 // comes: entries bring the time with which the machine removes rows.
 func (c *Controller) superviseExpiry() {
 	for {
-		wait := c.untilExpiry()
+		wait := min(c.untilExpiry(), c.untilDeadline())
 		if wait <= 0 {
 			wait = expirePause
 			if _, err := c.Start(store.Command{Kind: store.CommandTick}).Wait(c.ctx); err != nil {
@@ -66,14 +70,13 @@ func (c *Controller) superviseExpiry() {
 // untilExpiry is the time until an entry is needed for the next row. If no row expires, or this
 // node does not lead, it is a long time: then noteExpiry ends the wait.
 func (c *Controller) untilExpiry() time.Duration {
-	const long = time.Hour
 	c.awaitedExpiry.Store(math.MaxUint64) // before View: an expiry that is added in between is not missed
-	w, v := c.stopwatch.Load(), c.View()
-	if w == nil || !c.Leading() {
+	v := c.View()
+	if !c.Leading() {
 		c.awaitedExpiry.Store(0)
-		return long
+		return noExpiryWait
 	}
-	now := v.TimeAt(w.read(time.Now()))
+	now := v.TimeAt(c.stopwatch.read())
 	next, untilClockEntry := v.NextExpiryBound(), clockInterval-c.sinceApplied()
 	if next <= now || untilClockEntry <= 0 {
 		next = v.NextExpiry()
@@ -86,9 +89,9 @@ func (c *Controller) untilExpiry() time.Duration {
 		return 0
 	}
 	if next == math.MaxUint64 {
-		return long
+		return noExpiryWait
 	}
-	return min(time.Duration(min(next-now, uint64(long/time.Millisecond)))*time.Millisecond, untilClockEntry)
+	return min(time.Duration(min(next-now, uint64(noExpiryWait/time.Millisecond)))*time.Millisecond, untilClockEntry)
 }
 
 // noteExpiry makes superviseExpiry look again.

@@ -136,7 +136,7 @@ func TestLeaderLooksAgainForRowsThatExpire(t *testing.T) {
 			}
 			due := c.View().Elapsed() + 50
 			eventually(t, "the leader to wait for no row", func() bool {
-				return c.View().TimeAt(c.stopwatch.Load().read(time.Now())) > due && c.awaitedExpiry.Load() == math.MaxUint64
+				return c.View().TimeAt(c.stopwatch.read()) > due && c.awaitedExpiry.Load() == math.MaxUint64
 			})
 			if _, err := c.Propose(t.Context(), commands.after); err != nil {
 				t.Fatal(err)
@@ -146,19 +146,48 @@ func TestLeaderLooksAgainForRowsThatExpire(t *testing.T) {
 	}
 }
 
+// Each change returns by how much it may delay expiry. No change may make it early.
 func TestIdleTimeCountsAfterAChangeOfLeader(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := newTestShard(t, 3, nil)
-		old, command := s.leader(), put("k", "v")
-		command.TTL = uint64(time.Minute.Milliseconds())
-		applied, err := s.nodes[old].Propose(t.Context(), command)
-		must(t, err)
-		time.Sleep(40 * time.Second) // virtual time
-		must(t, s.nodes[old].TransferLeadership(t.Context(), ""))
-		if left := s.nodes[s.leader(old)].ExpiresIn(applied.Result.Expires); left > 20*time.Second+clockInterval {
-			t.Errorf("after 40 of its 60 seconds, the row lives for %s more", left)
+	restart := func(s *testShard, nodes ...int) time.Duration {
+		began := time.Now()
+		for _, i := range nodes {
+			s.stop(i)
 		}
-	})
+		for _, i := range nodes {
+			s.start(i)
+		}
+		s.leader()
+		return 2*time.Second + time.Since(began)
+	}
+	for name, change := range map[string]func(*testShard) time.Duration{
+		"handover": func(s *testShard) time.Duration {
+			if err := s.nodes[s.leader()].TransferLeadership(context.Background(), ""); err != nil {
+				s.t.Fatal(err)
+			}
+			return 100 * time.Millisecond
+		},
+		"failover":       func(s *testShard) time.Duration { return restart(s, s.leader()) },
+		"restart of all": func(s *testShard) time.Duration { return restart(s, 0, 1, 2) },
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			s, command := newTestShard(t, 3, nil), put("k", "v")
+			command.TTL = uint64(time.Minute.Milliseconds())
+			applied, err := s.nodes[s.leader()].Propose(t.Context(), command)
+			must(t, err)
+			end := func() time.Time {
+				left := s.nodes[s.leader()].ExpiresIn(applied.Result.Expires)
+				return time.Now().Add(left)
+			}
+			for _, idle := range []time.Duration{700, 2900, 4900, 8500} {
+				before := end()
+				time.Sleep(idle * time.Millisecond) // virtual time
+				limit := change(s)
+				if delay := end().Sub(before); delay < -time.Millisecond || delay > limit {
+					t.Errorf("after %d idle ms expiry is delayed by %s, want 0 to %s", idle, delay, limit)
+				}
+			}
+		})
+	}
 }
 
 // The time in which a follower was left behind is in the snapshot, and must not count twice.

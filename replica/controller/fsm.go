@@ -42,7 +42,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	parts := f.machine.View().Parts()
 	f.appliedAt.Store(int64(time.Since(f.c.started)))
 	f.machine.Publish()
-	if f.machine.View().NextExpiryBound() < f.c.awaitedExpiry.Load() {
+	if v := f.machine.View(); v.NextExpiryBound() < f.c.awaitedExpiry.Load() || v.NextDeadlineBound() < f.c.awaitedDeadline.Load() {
 		f.c.noteExpiry()
 	}
 	f.noteParts(parts)
@@ -90,6 +90,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 // old one (guard G6), and ignores a snapshot that is older than what it has applied (guard G5).
 func (f *fsm) Restore(content io.ReadCloser) error {
 	defer content.Close()
+	f.c.stopwatch.noteEntries()
 	f.c.restoring.Store(true)
 	defer f.c.restoring.Store(false)
 	before, parts := f.machine.View().Index(), f.machine.View().Parts()

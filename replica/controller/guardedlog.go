@@ -51,7 +51,7 @@ func isShortage(err error) bool {
 }
 
 func (g *group) guardedLog() guardedLog {
-	return guardedLog{LogStore: memberCheckedLog{g.c.stores.Log, g}, isDue: g.isDue, fail: g.c.failToRead}
+	return guardedLog{LogStore: memberCheckedLog{timedLog{g.c.stores.Log, &g.c.stopwatch}, g}, isDue: g.isDue, fail: g.c.failToRead}
 }
 
 // isDue reports false while raft starts: newRaft turns its panic into an error.

@@ -38,7 +38,6 @@ func (c *Controller) startTerm(r *raft.Raft) {
 		return
 	}
 	if response, ok := future.Response().(applyResponse); ok && response.err == nil {
-		c.stopwatch.Store(&stopwatch{response.term, time.Now()})
 		c.readyAt.Store(int64(time.Since(c.started)))
 		c.readyTerm.Store(response.term)
 		if isFirst {
@@ -48,29 +47,6 @@ func (c *Controller) startTerm(r *raft.Raft) {
 		c.noteExpiry()
 		c.log.Info("leads the shard", "term", response.term, "index", response.index)
 	}
-}
-
-// stopwatch measures the time that a leader adds to the state machine's clock. It starts when this
-// node has applied an entry of its own term. By then all time that earlier leaders added is
-// applied, so no time counts twice.
-type stopwatch struct {
-	term    uint64
-	started time.Time // its monotonic part counts, so a wall clock that is set changes nothing
-}
-
-func (w *stopwatch) read(now time.Time) store.Reading {
-	return store.Reading{Term: w.term, Elapsed: uint64(now.Sub(w.started).Milliseconds())}
-}
-
-// appendEntry encodes an entry with the present time. If raft gives it a later term than the
-// stopwatch's, the state machine does not count its time.
-func (c *Controller) appendEntry(dst []byte, e store.Entry) []byte {
-	now := time.Now()
-	e.Time = uint64(now.UnixMilli())
-	if w := c.stopwatch.Load(); w != nil {
-		e.Stopwatch = w.read(now)
-	}
-	return store.AppendEntry(dst, e)
 }
 
 // Leader returns the node that this one takes for the leader, "" if it knows none.

@@ -65,6 +65,9 @@ func (c *Controller) NoEffect(command *store.Command) bool {
 // the state machine frees room only as time passes, which it learns from writes in the log.
 func (c *Controller) Judge(view *store.View, command *store.Command) (result store.Result, noEffect bool) {
 	result, noEffect = view.NoEffect(command)
+	if noEffect && view.ShowsDueRow(WallClock(), command.Key) {
+		return store.Result{}, false // its entry removes the row first
+	}
 	if noEffect || command.IdempotencyKey == "" {
 		return result, noEffect
 	}

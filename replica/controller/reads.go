@@ -23,6 +23,9 @@ type ReadOptions struct {
 	// Patience limits the whole read: waiting for a majority, and until this replica has applied
 	// what is committed. 0: only the context limits it.
 	Patience time.Duration
+	// AfterTick makes the leader write an entry first. Then a linearizable read shows no unlocked
+	// row whose deadline had passed, by the clock of the leader, when the read began.
+	AfterTick bool
 }
 
 // ReadReceipt says from where a read was answered.
@@ -50,6 +53,11 @@ func (c *Controller) Read(ctx context.Context, o ReadOptions) (*store.View, Read
 	var end time.Time
 	if o.Patience > 0 {
 		end = time.Now().Add(o.Patience)
+	}
+	if o.AfterTick {
+		if err := c.awaitTick(ctx, end); err != nil {
+			return nil, ReadReceipt{}, err
+		}
 	}
 	if consistency == wire.Stale || (consistency == wire.Bounded && c.freshWithin(o.MaxStale)) {
 		v, err := c.waitSession(ctx, end, o.MinIndex)

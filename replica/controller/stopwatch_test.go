@@ -10,8 +10,7 @@ import (
 )
 
 // TestElapsedTimeIsMeasured: the machine's time goes on with the writes of each leader, over
-// restarts, and never ahead of the time that has passed. Before the leader's own entry is applied
-// it has nothing to say.
+// restarts, and never ahead of the time that has passed.
 func TestElapsedTimeIsMeasured(t *testing.T) { memnet.Test(t, testElapsedTimeIsMeasured) }
 
 func testElapsedTimeIsMeasured(t *testing.T) {
@@ -21,9 +20,6 @@ func testElapsedTimeIsMeasured(t *testing.T) {
 	for range 3 {
 		s.leader()
 		c := s.nodes[0]
-		if !c.stopwatch.Load().started.After(c.started) {
-			t.Fatal("the stopwatch was started with the node, before the leader's own entry was applied")
-		}
 		eventually(t, "time to go on", func() bool {
 			s.mustPut("k", "v")
 			return c.View().Elapsed() > last+50
@@ -40,6 +36,13 @@ func testElapsedTimeIsMeasured(t *testing.T) {
 	}
 }
 
+func TestMostOfALongOutageDoesNotCount(t *testing.T) {
+	w := stopwatch{lastEntry: time.Now().Add(-time.Hour)}
+	if counted := time.Duration(w.stamp(2).Elapsed) * time.Millisecond; counted < maxInheritedTime || counted > time.Minute {
+		t.Errorf("%s of an hour were counted, want %s", counted, maxInheritedTime)
+	}
+}
+
 // TestStopwatchIgnoresWallClock: a wall clock that is set while a leader's stopwatch runs changes
 // nothing in what it shows.
 func TestStopwatchIgnoresWallClock(t *testing.T) {
@@ -47,7 +50,7 @@ func TestStopwatchIgnoresWallClock(t *testing.T) {
 		const before = time.Minute // the stopwatch was started a minute ago
 		began := time.Now()
 		c := new(Controller)
-		c.stopwatch.Store(&stopwatch{term: 3, started: asIfSetSince(t, began.Add(-before), set)})
+		c.stopwatch.term, c.stopwatch.started = 3, asIfSetSince(t, began.Add(-before), set)
 		e, err := store.DecodeEntry(c.appendEntry(nil, store.Entry{}))
 		if err != nil {
 			t.Fatal(err)

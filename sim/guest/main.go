@@ -64,7 +64,7 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 		err := workload.Run(ctx, c, r)
 		return errors.Join(err, r.wrong)
 	case "applications":
-		report, err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25, CatchUp: catchUp}.Run(ctx)
+		report, err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25, WrongWallClocks: true, CatchUp: catchUp}.Run(ctx)
 		return errors.Join(err, r.wrong, r.print(map[string]any{"action": name, "reply": report}))
 	case "init":
 		return initCluster(ctx, c)

@@ -52,6 +52,14 @@ func (c *Clock) SetGrain(grain time.Duration) {
 // Wall is the value of the wall clock at a simulated time, in nanoseconds since 1970.
 func (c *Clock) Wall(at timeline.Time) int64 { return epoch + c.Monotonic(at) + int64(c.offset) }
 
+// Ahead is how far the wall clock is ahead of the correct one at a simulated time.
+func (c *Clock) Ahead(at timeline.Time) time.Duration {
+	return time.Duration(c.exact(at)-int64(at)) + c.offset
+}
+
+// TimeOf returns the simulated time at which a correct wall clock shows t.
+func TimeOf(t time.Time) timeline.Time { return timeline.Time(t.UnixNano() - epoch) }
+
 // SetRate changes the speed of the clocks; 0 stops them. Call Machine.ClockChanged afterwards if
 // the machine may be waiting.
 func (c *Clock) SetRate(at timeline.Time, rate float64) {

@@ -20,12 +20,12 @@ func (d *driver) applications() {
 	d.put("word:a", "seven", kvorum.PutKeyParams{}, want{status: 201})
 	d.increment("word:a", kvorum.IncrementKeyParams{}, want{status: 409, code: kvorum.ProblemCodeNotANumber}, "")
 
-	d.expire("count:a", kvorum.SetExpiryParams{Ttl: "1h", IdempotencyKey: to("expire")}, want{status: 200})
-	d.expire("count:a", kvorum.SetExpiryParams{Ttl: "2h", IdempotencyKey: to("expire")}, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused})
-	d.expire("count:a", kvorum.SetExpiryParams{Ttl: "1h", IfMatch: to(`"999999"`)}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed})
-	d.expire("count:a", kvorum.SetExpiryParams{Ttl: "1h", KvorumSession: foreign}, want{status: 409, code: kvorum.ProblemCodeSessionUnknown})
-	d.expire("none:a", kvorum.SetExpiryParams{Ttl: "1h"}, want{status: 404, code: kvorum.ProblemCodeNotFound})
-	d.expire(long, kvorum.SetExpiryParams{Ttl: "1h"}, want{status: 414, code: kvorum.ProblemCodeKeyTooLong})
+	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), IdempotencyKey: to("expire")}, want{status: 200})
+	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("2h"), IdempotencyKey: to("expire")}, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused})
+	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), IfMatch: to(`"999999"`)}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed})
+	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), KvorumSession: foreign}, want{status: 409, code: kvorum.ProblemCodeSessionUnknown})
+	d.expire("none:a", kvorum.SetExpiryParams{Ttl: to("1h")}, want{status: 404, code: kvorum.ProblemCodeNotFound})
+	d.expire(long, kvorum.SetExpiryParams{Ttl: to("1h")}, want{status: 414, code: kvorum.ProblemCodeKeyTooLong})
 
 	d.transactions()
 	d.watch()

@@ -1,0 +1,109 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// deadlineSlack covers coarse clocks.
+const deadlineSlack = 20 * time.Millisecond
+
+// DeadlineRead is what a request found of a key with a deadline. All times are the client's.
+type DeadlineRead struct {
+	Key          string
+	Deadline     time.Time
+	Written      time.Time // when the put was called
+	Call, Return time.Time
+	Present      bool
+}
+
+// WallClockErrors returns the least and the most by which the wall clock of any node was ahead of
+// the client's between two times. They are negative for a clock that was behind.
+type WallClockErrors func(from, to time.Time) (least, most time.Duration)
+
+// Check returns an error if the key was present although all clocks had passed its deadline, or
+// absent although none had reached it since the put.
+func (r DeadlineRead) Check(clocks WallClockErrors) error {
+	least, _ := clocks(r.Call, r.Return)
+	if late := r.Call.Add(least).Sub(r.Deadline); r.Present && late > deadlineSlack {
+		return fmt.Errorf("%s was present %s after its deadline, by the slowest clock", r.Key, late)
+	}
+	_, most := clocks(r.Written, r.Return)
+	if early := r.Deadline.Sub(r.Return.Add(most)); !r.Present && early > deadlineSlack {
+		return fmt.Errorf("%s was absent %s before its deadline, by the fastest clock", r.Key, early)
+	}
+	return nil
+}
+
+// deadlines is the program that stores keys with a deadline.
+type deadlines struct {
+	unchecked []DeadlineRead // see Applications.WrongWallClocks
+}
+
+func (d *deadlines) run(p *application) {
+	for n := 0; p.next(); n++ {
+		r := DeadlineRead{Key: fmt.Sprintf("%sdeadline%d-%c", applicationPrefix, n, 'a'+n%26), Written: time.Now()}
+		r.Deadline = r.Written.Add(time.Duration(200+p.random.IntN(1000)) * time.Millisecond).Truncate(time.Millisecond)
+		_, err := p.client.Put(context.Background(), r.Key, []byte("x"), client.ExpiresAt(r.Deadline), client.IdempotencyKey(client.NewIdempotencyKey()))
+		if p.check(err); err == nil {
+			d.follow(p, r)
+		}
+	}
+}
+
+// follow looks for a key before its deadline, just after it, and later.
+func (d *deadlines) follow(p *application, r DeadlineRead) {
+	wasAbsent := false
+	for _, offset := range []time.Duration{-100 * time.Millisecond, deadlineSlack + time.Millisecond, 300 * time.Millisecond} {
+		select {
+		case <-time.After(time.Until(r.Deadline.Add(offset))):
+		case <-p.ctx.Done():
+			return
+		}
+		r.Call = time.Now()
+		present, err := p.isPresent(r.Key)
+		if p.check(err); err != nil {
+			continue
+		}
+		r.Return, r.Present = time.Now(), present
+		if present && wasAbsent {
+			p.Broken(fmt.Errorf("%s had passed its deadline and came back", r.Key))
+		}
+		if wasAbsent = !present; wasAbsent {
+			p.succeeded(DeadlinePassed)
+		}
+		if p.WrongWallClocks {
+			d.unchecked = append(d.unchecked, r)
+		} else if err := r.Check(func(_, _ time.Time) (_, _ time.Duration) { return 0, 0 }); err != nil {
+			p.Broken(err)
+		}
+	}
+}
+
+// isPresent looks for a key by a get, a listing or a condition.
+func (p *application) isPresent(key string) (bool, error) {
+	ctx := context.Background()
+	switch p.random.IntN(4) {
+	case 0:
+		for _, err := range p.client.List(ctx, client.ListOptions{Prefix: key}) {
+			return true, err
+		}
+		return false, nil
+	case 1:
+		_, err := p.client.Delete(ctx, key, client.IfRevision(wire.MaxSlotRevision)) // no key has it
+		if refusal := (*client.Error)(nil); errors.Is(err, client.ErrPreconditionFailed) && errors.As(err, &refusal) && refusal.Problem != nil {
+			return refusal.Problem.Revision > 0, nil
+		}
+		return true, err
+	}
+	_, err := p.client.Get(ctx, key)
+	if errors.Is(err, client.ErrNotFound) {
+		return false, nil
+	}
+	return true, err
+}
