@@ -26,11 +26,17 @@ type virtualCluster struct {
 	nodes   []*Node
 	errors  syncBuffer // of the logs
 	links   links
+	change  func(host string, cfg *Config) // nil: no change
 }
 
 // newVirtualCluster starts a node on each IP address, and waits until all have joined.
 func newVirtualCluster(t *testing.T, security Security, hosts ...string) *virtualCluster {
-	c := &virtualCluster{t: t, folder: t.TempDir(), hosts: hosts, nodes: make([]*Node, len(hosts))}
+	return newChangedCluster(t, security, hosts, nil)
+}
+
+// newChangedCluster is newVirtualCluster with a change of each node's configuration.
+func newChangedCluster(t *testing.T, security Security, hosts []string, change func(host string, cfg *Config)) *virtualCluster {
+	c := &virtualCluster{t: t, change: change, folder: t.TempDir(), hosts: hosts, nodes: make([]*Node, len(hosts))}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
 			if n != nil {
@@ -62,6 +68,9 @@ func (c *virtualCluster) start(i int, security Security) {
 	}
 	for _, host := range c.hosts {
 		cfg.Join = append(cfg.Join, host+":7080")
+	}
+	if c.change != nil {
+		c.change(c.hosts[i], &cfg)
 	}
 	c.nodes[i], err = open(cfg, api, peers)
 	c.must(err)

@@ -40,6 +40,7 @@ type Node struct {
 	SilentFor time.Duration // 0 if it answers
 	Draining  bool          // it shall have no replicas
 	DiskFails bool          // it loses only spare replicas, gets no new ones, and leads only if it must
+	SlowLink  bool          // it becomes a leader only if it must
 }
 
 // Shard says where a shard is now.

@@ -25,6 +25,7 @@ func drawCluster(t *rapid.T) Cluster {
 			SilentFor: rapid.SampledFrom([]time.Duration{0, 0, 0, 0, 0, 0, 0, time.Second, 5 * time.Minute}).Draw(t, "silent"),
 			Draining:  rapid.IntRange(0, 5).Draw(t, "drained") == 0,
 			DiskFails: rapid.IntRange(0, 9).Draw(t, "disk fails") == 9,
+			SlowLink:  rapid.IntRange(0, 9).Draw(t, "slow link") == 9,
 		})
 	}
 	for i := range rapid.IntRange(1, 8).Draw(t, "shards") {

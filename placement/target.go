@@ -173,7 +173,7 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 			}
 			switch {
 			case !n.answers() || c.waits(s) != reason{} && n.Name != s.Leader:
-			case n.DiskFails && n.Name != s.Leader:
+			case (n.DiskFails || n.SlowLink) && n.Name != s.Leader:
 				failing = append(failing, choice{place, price})
 			default:
 				it.choices = append(it.choices, choice{place, price})

@@ -81,6 +81,7 @@ func (r *Router) observe(ctx context.Context) observed {
 		o.reports[n.Name] = reports[i]
 		o.addNode(n, reports[i], r.silent.note(n.Name, reports[i] != nil, time.Now()))
 		o.cluster.Nodes[i].DiskFails = r.diskFails(n.Name, reports[i])
+		o.cluster.Nodes[i].SlowLink = hasSlowLink(n.Name, reports)
 		if errs[i] == errBlank {
 			o.blank = append(o.blank, n)
 		}
@@ -100,6 +101,12 @@ func (r *Router) observe(ctx context.Context) observed {
 		}
 	}
 	return o
+}
+
+// hasSlowLink reports whether any replica avoids a node as a leader.
+func hasSlowLink(node string, reports []*wire.NodeReport) bool {
+	avoids := func(s wire.NodeStatus) bool { return slices.Contains(s.SlowLinks, node) }
+	return slices.ContainsFunc(reports, func(r *wire.NodeReport) bool { return r != nil && slices.ContainsFunc(r.Replicas, avoids) })
 }
 
 // diskPatience is how long a disk may be full or stalled before its node gets nothing more to do.

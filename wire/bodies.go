@@ -304,6 +304,8 @@ type NodeStatus struct {
 	HandoverSeconds float64 `json:"handover_seconds,omitempty"`
 	// SnapshotTransfers are the snapshots that this replica is sending, as the leader.
 	SnapshotTransfers []SnapshotTransfer `json:"snapshot_transfers,omitempty"`
+	// SlowLinks are the nodes that this replica avoids as leaders, as their links were very slow.
+	SlowLinks []string `json:"slow_links,omitempty"`
 	// Operations counts the reads and writes that this replica was asked for since it was opened.
 	Operations uint64 `json:"operations"`
 	Epoch      uint64 `json:"epoch"`

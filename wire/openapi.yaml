@@ -1747,6 +1747,7 @@ components:
             learners: {type: array, items: {type: string}}
         needs_part: {type: boolean, description: 'The shard was made by a split, and this replica has no snapshot of its own yet'}
         handover_seconds: {type: number, description: 'How long the slots of a shard that was made by a split took no writes. Only its first leader knows that'}
+        slow_links: {type: array, items: {type: string}, description: 'The nodes that this replica avoids as leaders, as their links were very slow'}
         snapshot_transfers:
           type: array
           description: The snapshots that this replica is sending, as the leader

@@ -65,7 +65,7 @@ func (c *Controller) passCommitPoints() {
 			c.commits.newest.CompareAndSwap(point, nil)
 			continue
 		}
-		if c.stores.Log.Stored() < point.index {
+		if c.stores.Log.Stored() < point.index || c.slowLeader.refused.is(point.term) {
 			continue
 		}
 		select {

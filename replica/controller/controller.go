@@ -143,6 +143,7 @@ type Controller struct {
 	tickRounds    *readRounds
 	commits       commitPoints
 	sentSnapshots sentSnapshots
+	slowLeader    slowLeaderCheck
 	stalled       broadcast    // fires while the disk is stalled: writes under way end as unknown
 	leaderChanged broadcast    // fires when this node hears of another leader
 	idleEnded     broadcast    // fires after each write to the log, and when a transfer begins
@@ -233,6 +234,7 @@ func prepare(cfg Config, port *peer.Server) (*Controller, error) {
 		expiry:  make(chan struct{}, 1),
 	}
 	c.peers.byID = map[string]*controlPeer{}
+	c.slowLeader = slowLeaderCheck{c: c, timeout: cfg.Tuning.HeartbeatTimeout}
 	c.makePrivate()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = &fsm{c: c, machine: store.New()}

@@ -69,6 +69,10 @@ func (c *Controller) serveControlConn(conn *peer.Conn) {
 			reply(c.answerConfirm(f))
 		case controlStatus:
 			reply(c.answerStatus(f))
+		case controlLeaderLink:
+			reply(c.slowLeader.answer(f))
+		case controlProbe:
+			reply(controlFrame{kind: controlProbe | controlReply, id: f.id, index: f.index})
 		case controlReadIndex:
 			tokens <- struct{}{}
 			waiting.Add(1)
@@ -101,11 +105,15 @@ func (c *Controller) answerStatus(f controlFrame) controlFrame {
 	out := controlFrame{kind: controlStatus | controlReply, id: f.id}
 	if r := c.raft(); r != nil {
 		out.term, out.index = r.CurrentTerm(), r.LastIndex()
-		if c.disk.State() == raftstore.DiskOK && !c.disk.Slow() && !c.draining.Load() && r.State() != raft.Shutdown {
+		if c.isFitToLead(r) {
 			out.answer = controlYes
 		}
 	}
 	return out
+}
+
+func (c *Controller) isFitToLead(r *raft.Raft) bool {
+	return c.disk.State() == raftstore.DiskOK && !c.disk.Slow() && !c.draining.Load() && r.State() != raft.Shutdown
 }
 
 // answerReadIndex returns the index that the reads of a follower must wait for. It takes at most

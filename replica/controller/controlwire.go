@@ -19,6 +19,11 @@ const (
 	controlReadIndex controlKind = 2
 	// Could you lead? The reply has the replier's term and the index of its last log entry.
 	controlStatus controlKind = 3
+	// How is the link of this term's leader? The answer is from linkGood to linkRefused. With
+	// linkRefused the reply has the index of the last log entry.
+	controlLeaderLink controlKind = 4
+	// Send this back. Request and reply are followed by index bytes of padding, probeBytes at most.
+	controlProbe controlKind = 5
 	// set in a reply, together with the kind of its request
 	controlReply controlKind = 0x80
 )
@@ -65,22 +70,33 @@ func (f controlFrame) append(dst []byte) []byte {
 	for _, n := range f.numbers() {
 		dst = binary.BigEndian.AppendUint64(dst, *n)
 	}
-	return dst
+	return append(dst, make([]byte, f.padding())...)
 }
 
-// decodeControlFrame is the inverse of append. It refuses unknown kinds.
+// padding is how many bytes without a meaning follow the frame.
+func (f controlFrame) padding() uint64 {
+	if f.kind&^controlReply == controlProbe {
+		return f.index
+	}
+	return 0
+}
+
+// decodeControlFrame is the inverse of append, without the padding. It refuses unknown kinds.
 func decodeControlFrame(b []byte) (controlFrame, error) {
 	if len(b) != controlFrameBytes {
 		return controlFrame{}, errControlFrame
 	}
 	f := controlFrame{kind: controlKind(b[0])}
 	switch f.kind &^ controlReply {
-	case controlConfirm, controlReadIndex, controlStatus:
+	case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe:
 	default:
 		return controlFrame{}, errControlFrame
 	}
 	for i, n := range f.numbers() {
 		*n = binary.BigEndian.Uint64(b[1+8*i:])
+	}
+	if f.padding() > probeBytes {
+		return controlFrame{}, errControlFrame
 	}
 	return f, nil
 }
@@ -89,5 +105,9 @@ func readControlFrame(r io.Reader, buffer *[controlFrameBytes]byte) (controlFram
 	if _, err := io.ReadFull(r, buffer[:]); err != nil {
 		return controlFrame{}, err
 	}
-	return decodeControlFrame(buffer[:])
+	f, err := decodeControlFrame(buffer[:])
+	if err == nil && f.padding() > 0 {
+		_, err = io.CopyN(io.Discard, r, int64(f.padding()))
+	}
+	return f, err
 }

@@ -61,8 +61,8 @@ func (c *Controller) majorityIsUp(ctx context.Context) bool {
 	return missing == 0
 }
 
-// callElection gives raft the message by which a leader tells a follower to take over. In a shard
-// that never had a leader nobody sends it. It waits until somebody leads, or for a short time.
+// callElection gives raft the message by which a leader tells a follower to take over. It waits
+// until somebody leads, or for a short time.
 func (c *Controller) callElection(ctx context.Context, g *group) {
 	r := g.raft()
 	if r == nil || r.State() != raft.Follower {

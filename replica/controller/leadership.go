@@ -129,6 +129,9 @@ func (c *Controller) TransferLeadership(ctx context.Context, to string) error {
 		// after two transfers to a node that does not answer, raft refuses all writes until it
 		// answers (hashicorp/raft#696)
 		return newError(wire.CodeConflict, fmt.Sprintf("node %s is not up or not fit to lead: look at cluster status", to))
+	} else if newLinkProbe(c, id).isSlow(ctx) {
+		c.slowLeader.avoided.add(id)
+		return newError(wire.CodeConflict, fmt.Sprintf("the link of node %s is very slow: repair it, or name another node", to))
 	}
 	defer c.stayAwake()()
 	resume := c.proposer.pauseForTransfer(ctx)
@@ -209,6 +212,9 @@ func (c *Controller) bestSuccessor(ctx context.Context, r *raft.Raft, term uint6
 				return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is of a later term of shard %s: look at cluster status", NodeOf(a.id), c.shardText))
 			}
 			couldLead := a.ok && a.reply.answer == controlYes && a.reply.term == term
+			if c.slowLeader.avoided.has(a.id) {
+				a.reply.index = 0 // the last choice
+			}
 			if couldLead && (best == "" || a.reply.index > longest) {
 				best, longest = a.id, a.reply.index
 			}

@@ -65,6 +65,7 @@ func (c *Controller) Status() wire.NodeStatus {
 	s.Operations, s.HandoverSeconds = c.operations.Load(), c.Handover().Seconds()
 	s.ReplicaID, s.Configuration = c.cfg.ID, wire.ShardMembers(v.Configuration())
 	s.SnapshotTransfers = c.sentSnapshots.progress()
+	s.SlowLinks = c.slowLeader.avoided.nodes()
 	slot, keys := v.LargestSlot()
 	s.LargestSlot, s.LargestSlotKeys = int(slot), uint64(keys)
 	if r := c.raft(); r != nil {

@@ -51,6 +51,9 @@ type raftConn struct {
 // Read implements net.Conn. It closes a connection that misses the deadline of setReadDeadline.
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	if c.accepted {
+		c.layer.c.slowLeader.received.Add(uint64(n))
+	}
 	if refusal := c.shape.check(b[:n]); refusal != nil {
 		return 0, refusal
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// supervise starts raft, and then runs six loops until the controller closes: leadership, leader
-// timeout, commit points, catching up, health, and expiry. Close waits for it.
+// supervise starts raft, and then runs its loops until the controller closes: leadership, leader
+// timeout, slow leaders, commit points, catching up, health, and expiry. Close waits for it.
 func (c *Controller) supervise() {
 	g, err := c.startGroup(c.stores)
 	if err != nil {
@@ -21,7 +21,7 @@ func (c *Controller) supervise() {
 	}
 	c.group.Store(g)
 	var loops sync.WaitGroup
-	for _, loop := range []func(){c.superviseLeadership, c.superviseLeaderTimeout, c.passCommitPoints, c.catchUp, c.superviseHealth, c.superviseExpiry} {
+	for _, loop := range []func(){c.superviseLeadership, c.superviseLeaderTimeout, c.slowLeader.run, c.passCommitPoints, c.catchUp, c.superviseHealth, c.superviseExpiry} {
 		loops.Add(1)
 		go func() {
 			defer loops.Done()

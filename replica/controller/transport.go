@@ -70,6 +70,9 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 			if t.refuseNonsense(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
 				continue
 			}
+			if t.g.c.slowLeader.refuse(rpc) {
+				continue
+			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
 				rpc.Reader = snapshotReader{rpc.Reader, t.g.stream, t.g.c.cfg.Tuning.RPCTimeout}
 			}

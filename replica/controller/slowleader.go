@@ -1,0 +1,217 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// What a replica knows of the link of a term's leader: the answers to controlLeaderLink.
+const (
+	linkGood uint64 = iota
+	linkSuspected
+	linkSlow
+	linkRefused // the replica takes no more entries of this term
+)
+
+// Times of slowLeaderCheck, in heartbeat timeouts.
+const (
+	findingTimeouts  = 3   // a finding is told to others for so long
+	refusalTimeouts  = 4   // a slow member's messages are refused for so long
+	recoveryTimeouts = 5   // a change has helped if the next leader is prompt for so long
+	allSlowTimeouts  = 30  // pause after the other links were slow, too
+	uselessTimeouts  = 600 // pause after a change that has not helped
+)
+
+// busyLinkRate is in bytes a second. A leader that sends more to a follower is busy, not blocked.
+const busyLinkRate = 128 << 10
+
+var errSlowLink = errors.New("the link of the sender is very slow: another member shall lead")
+
+// slowLeaderCheck makes the followers elect another leader if theirs is behind a very slow link.
+// SLOWLINKS.md has the rules.
+type slowLeaderCheck struct {
+	c        *Controller
+	timeout  time.Duration // the heartbeat timeout
+	avoided  slowMembers
+	commits  commitDelay
+	received atomic.Uint64 // bytes of raft's requests
+
+	suspected, slow, refused timedTerm
+	replaced                 atomic.Value // id of the last leader that was refused
+
+	// These belong to run.
+	uselessUntil time.Time // zero once the last change has helped
+	lastLate     time.Time // when a leader was last suspected
+}
+
+// timedTerm holds a term for some time. The zero value holds none.
+type timedTerm struct{ value atomic.Pointer[termUntil] }
+
+type termUntil struct {
+	term  uint64
+	until time.Time
+}
+
+func (t *timedTerm) set(term uint64, length time.Duration) {
+	t.value.Store(&termUntil{term, time.Now().Add(length)})
+}
+
+func (t *timedTerm) is(term uint64) bool {
+	v := t.value.Load()
+	return v != nil && v.term == term && time.Now().Before(v.until)
+}
+
+func (t *timedTerm) isSet() bool {
+	v := t.value.Load()
+	return v != nil && time.Now().Before(v.until)
+}
+
+// commitDelay follows one log entry at a time, so that writes need not measure anything.
+type commitDelay struct {
+	mu          sync.Mutex
+	term, index uint64
+	since       time.Time
+}
+
+// sample returns a lower bound of how long the oldest entry has waited for a majority.
+func (d *commitDelay) sample(r *raft.Raft) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if term := r.CurrentTerm(); term != d.term || r.CommitIndex() >= d.index {
+		d.term, d.index, d.since = term, r.LastIndex(), time.Now()
+	}
+	return time.Since(d.since)
+}
+
+// answer replies to controlLeaderLink. A leader suspects its own link if entries wait: on some slow
+// links small messages still pass at once.
+func (s *slowLeaderCheck) answer(f controlFrame) controlFrame {
+	out, r := controlFrame{kind: controlLeaderLink | controlReply, id: f.id}, s.c.raft()
+	if r == nil {
+		return out
+	}
+	if r.State() == raft.Leader && s.commits.sample(r) > promptTime(s.timeout) {
+		s.suspected.set(r.CurrentTerm(), s.timeout)
+	}
+	switch {
+	case s.refused.is(f.term):
+		out.answer, out.index = linkRefused, r.LastIndex()
+	case s.slow.is(f.term):
+		out.answer = linkSlow
+	case s.suspected.is(f.term):
+		out.answer = linkSuspected
+	}
+	return out
+}
+
+// run checks each leader that this replica follows, until the controller closes.
+func (s *slowLeaderCheck) run() {
+	for sleep(s.c.ctx, untilBeat(s.timeout*2/5)) {
+		r, all := s.c.raft(), voters(s.c.servers())
+		if r == nil || len(all) < 3 || !slices.Contains(all, s.c.cfg.ID) {
+			continue
+		}
+		term, leader := r.CurrentTerm(), string(followedLeader(r))
+		if leader == "" || leader == s.c.cfg.ID || s.refused.is(term) {
+			continue
+		}
+		if s.isPrompt(leader, term) {
+			if time.Since(s.lastLate) > recoveryTimeouts*s.timeout {
+				s.uselessUntil = time.Time{}
+			}
+			continue
+		}
+		if isBack := s.replaced.Load() == leader && s.avoided.has(leader); isBack || time.Now().After(s.uselessUntil) {
+			s.examine(r, leader, term)
+		}
+		s.lastLate = time.Now()
+	}
+}
+
+func (s *slowLeaderCheck) isPrompt(leader string, term uint64) bool {
+	ctx, cancel := context.WithTimeout(s.c.ctx, promptTime(s.timeout))
+	defer cancel()
+	reply, ok := s.c.controlPeer(leader).call(ctx, controlFrame{kind: controlLeaderLink, term: term})
+	return ok && reply.answer == linkGood
+}
+
+// examine measures the link of a suspected leader, and refuses it if a majority finds it slow.
+func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
+	probe := newLinkProbe(s.c, leader)
+	s.suspected.set(term, findingTimeouts*s.timeout)
+	if !s.awaitMajority(probe, term, answersAtLeast(linkSuspected), s.timeout/2) {
+		return
+	}
+	limit, ok := probe.limit(s.c.ctx)
+	if !ok {
+		sleep(s.c.ctx, allSlowTimeouts*s.timeout)
+		return
+	}
+	start, before := time.Now(), s.received.Load()
+	if !probe.staysSlow(s.c.ctx, limit, s.timeout*3/2) {
+		return
+	}
+	isBusy := float64(s.received.Load()-before) > busyLinkRate*time.Since(start).Seconds()
+	isGone := r.CurrentTerm() != term || !r.LastContact().After(start)
+	if isBusy || isGone || !s.c.isFitToLead(r) {
+		return
+	}
+	s.slow.set(term, findingTimeouts*s.timeout)
+	if s.awaitMajority(probe, term, answersAtLeast(linkSlow), 2*s.timeout) {
+		s.replace(r, probe, term)
+	}
+}
+
+// replace refuses the leader, and calls an election if this replica can win it. If none does,
+// raft's own timeout follows.
+func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
+	leader, self := probe.suspect.id, s.c.cfg.ID
+	s.c.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", NodeOf(leader), "term", term)
+	s.avoided.add(leader)
+	s.replaced.Store(leader)
+	s.refused.set(term, refusalTimeouts*s.timeout)
+	s.uselessUntil = time.Now().Add(uselessTimeouts * s.timeout)
+	wouldVote := func(id string, reply controlFrame) bool {
+		return reply.answer == linkRefused && cmp.Or(cmp.Compare(reply.index, r.LastIndex()), cmp.Compare(self, id)) < 0
+	}
+	if !s.awaitMajority(probe, term, wouldVote, s.timeout/2) {
+		return
+	}
+	if g := s.c.group.Load(); g != nil && g.raft().CurrentTerm() == term {
+		s.c.callElection(s.c.ctx, g)
+	}
+}
+
+// awaitMajority asks the others for their findings until a majority agrees, or the time is over.
+func (s *slowLeaderCheck) awaitMajority(probe linkProbe, term uint64, agrees agreement, within time.Duration) bool {
+	ctx, cancel := context.WithTimeout(s.c.ctx, within)
+	defer cancel()
+	for !probe.askMajority(ctx, controlFrame{kind: controlLeaderLink, term: term}, agrees) {
+		if !sleep(ctx, s.timeout/10) {
+			return false
+		}
+	}
+	return true
+}
+
+// refuse answers a message of a slow member with an error, if it would keep or make it the leader.
+// For raft that is a lost message.
+func (s *slowLeaderCheck) refuse(rpc raft.RPC) (isRefused bool) {
+	switch request := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		isRefused = s.refused.is(request.Term)
+	case *raft.RequestPreVoteRequest:
+		isRefused = s.refused.isSet() && s.replaced.Load() == string(request.ID)
+	}
+	if isRefused {
+		rpc.Respond(nil, errSlowLink)
+	}
+	return isRefused
+}
