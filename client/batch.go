@@ -19,12 +19,13 @@ import (
 //
 // The request is sent again only if nothing of it was executed, or if a second execution does no
 // harm: when all its writes carry an IdempotencyKey (Config.AutoIdempotency adds them) and no key
-// of the store occurs twice.
-func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation) ([]wire.BatchResult, error) {
+// of the store occurs twice. Option: OnlyThisCall.
+func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, list ...Option) ([]wire.BatchResult, error) {
 	const name = "batch"
 	if len(operations) > wire.MaxBatchOperations {
 		return nil, refuse(name, "", wire.CodeValueTooLarge, fmt.Sprintf("%d operations, at most %d are allowed", len(operations), wire.MaxBatchOperations))
 	}
+	given := operations
 	if c.config.AutoIdempotency {
 		operations = withKeys(operations)
 	}
@@ -38,7 +39,11 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation) ([
 	}
 	r := batchRequest(body, writes(operations))
 	r.repeatable, r.consume, r.unknown = repeatableBatch(operations), b.consume, b.missing
-	if _, failure := c.do(ctx, r); failure != nil {
+	_, failure := c.do(ctx, r)
+	if !c.optionsOf(list).onlyThisCall {
+		b.includeEarlierCalls(given, failure)
+	}
+	if failure != nil {
 		return b.results, failure
 	}
 	return b.results, nil
@@ -57,6 +62,7 @@ func eachResult(body io.Reader, silence *watchdog.Watchdog, count int, take func
 			return false, fmt.Errorf("line of a batch's results: %w", err)
 		}
 		if result.Index >= 0 && result.Index < count && result.Outcome.Valid() {
+			result.Outcome = ofAttempt(result.Outcome, result.Problem)
 			take(result)
 			return false, nil
 		}
@@ -128,6 +134,22 @@ func (b *batch) missing() {
 		}
 	}
 	b.fresh = nil // the next attempt may not even get to a reply
+}
+
+// includeEarlierCalls marks writes under the caller's own idempotency keys as unknown, if nobody has
+// looked these keys up. failure may be nil.
+func (b *batch) includeEarlierCalls(given []wire.BatchOperation, failure *Error) {
+	for i, operation := range given {
+		result := &b.results[i]
+		isUnchecked := result.Outcome == wire.NotApplied && (result.Problem == nil || result.Problem.Code.IsTemporary())
+		if operation.IdempotencyKey == "" || operation.Op == "get" || !isUnchecked {
+			continue
+		}
+		result.Outcome = wire.Unknown
+		if failure != nil {
+			failure.Outcome = wire.Unknown
+		}
+	}
 }
 
 func encodeBatch(operations []wire.BatchOperation) ([]byte, error) {

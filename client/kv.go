@@ -120,7 +120,7 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 		return nil, Written{}, e
 	}
 	if o.idempotencyKey == "" && c.config.AutoIdempotency {
-		o.idempotencyKey = NewIdempotencyKey()
+		Once()(&o)
 	}
 	w.query = o.withExpiry(w.query)
 	r := &request{operation: w.operation, key: w.key, method: w.method, path: keyPath + EscapeKey(w.key) + w.action, query: w.query.Encode(), body: w.value,
@@ -128,8 +128,7 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 	r.packed = w.packed(o)
 	reply, failure := c.do(ctx, r)
 	if failure != nil {
-		failure.IdempotencyKey = o.idempotencyKey
-		return nil, Written{}, failure
+		return nil, Written{}, o.withEarlierCalls(failure)
 	}
 	return reply, Written{Revision: reply.revision, Created: reply.status == http.StatusCreated, ExpiresIn: reply.expiresIn, ExpiresAt: reply.expiresAt,
 		Replayed: reply.replayed, Receipt: reply.receipt}, nil

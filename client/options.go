@@ -18,6 +18,7 @@ type options struct {
 	condition      condition
 	revision       uint64
 	idempotencyKey string
+	onlyThisCall   bool
 	consistency    wire.Consistency
 	maxStale       time.Duration
 	hasTTL         bool
@@ -54,7 +55,28 @@ func IfChanged(revision uint64) Option {
 
 // IdempotencyKey makes a write run at most once, however often it is sent within ten minutes (two
 // under heavy load). A key has 1 to 255 visible ASCII characters, and must be unique to this write.
+// An earlier call may have used it. So if the cluster is busy, full or not reached, the outcome is
+// unknown: see OnlyThisCall.
 func IdempotencyKey(key string) Option { return func(o *options) { o.idempotencyKey = key } }
+
+// OnlyThisCall makes the outcome that of this call, whatever earlier calls with the same
+// idempotency key did. Use it with a new key, or if you keep their outcomes yourself.
+func OnlyThisCall() Option { return func(o *options) { o.onlyThisCall = true } }
+
+// Once is IdempotencyKey with a new random key: Config.AutoIdempotency for one call.
+func Once() Option {
+	return func(o *options) { o.idempotencyKey, o.onlyThisCall = NewIdempotencyKey(), true }
+}
+
+// withEarlierCalls completes the error of a write that was made with these options.
+func (o options) withEarlierCalls(failure *Error) *Error {
+	failure.IdempotencyKey = o.idempotencyKey
+	if o.idempotencyKey != "" && !o.onlyThisCall && failure.Outcome == wire.NotApplied && (failure.Status == 0 || failure.Code.IsTemporary()) {
+		failure.Outcome = wire.Unknown
+		failure.Detail = "this call had no effect, but an earlier one with its idempotency key may have: " + failure.Detail
+	}
+	return failure
+}
 
 // TTL makes a write store a key that is deleted after d, from wire.MinTTL to wire.MaxTTL. It is
 // never deleted early, but time in which the cluster is down may not count: use it for locks. An

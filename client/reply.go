@@ -44,11 +44,20 @@ func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 		e.retryAfter = time.Duration(seconds) * time.Second
 	}
 	said := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
-	e.Outcome = r.outcome(said, e.Status)
+	e.Outcome = r.outcome(ofAttempt(said, e.Problem), e.Status)
 	if e.Outcome == wire.Unknown && e.Code == "" {
 		e.Code = wire.CodeUnknownOutcome
 	}
 	return e
+}
+
+// ofAttempt turns the outcome in a reply into that of its attempt alone. The server does not know
+// whether there were earlier ones, but the client does. problem may be nil.
+func ofAttempt(said wire.Outcome, problem *wire.Problem) wire.Outcome {
+	if said == wire.Unknown && problem != nil && problem.Outcome == said && problem.Code.IsTemporary() {
+		return wire.NotApplied
+	}
+	return said
 }
 
 // outcome of an attempt that got an error reply with status, whose outcome header says said.

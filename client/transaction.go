@@ -31,7 +31,7 @@ func (c *Client) Transact(ctx context.Context, transaction wire.TransactionReque
 	// reads can be repeated, and so their results are never missing
 	onlyReads := !slices.ContainsFunc(slices.Concat(transaction.Then, transaction.Else), func(o wire.BatchOperation) bool { return o.Op != "get" })
 	if o.idempotencyKey == "" && c.config.AutoIdempotency && !onlyReads {
-		o.idempotencyKey = NewIdempotencyKey()
+		Once()(&o)
 	}
 	body, err := json.Marshal(transaction)
 	if err != nil {
@@ -41,8 +41,7 @@ func (c *Client) Transact(ctx context.Context, transaction wire.TransactionReque
 		body: body, write: true, idempotencyKey: o.idempotencyKey, repeatable: onlyReads || o.idempotencyKey != ""}
 	answer, failure := c.do(ctx, r)
 	if failure != nil {
-		failure.IdempotencyKey = o.idempotencyKey
-		return wire.TransactionReply{}, failure
+		return wire.TransactionReply{}, o.withEarlierCalls(failure)
 	}
 	var reply wire.TransactionReply
 	if err := json.Unmarshal(answer.body, &reply); err != nil {

@@ -154,11 +154,11 @@ func writeBatch(out *httpapi.Stream, items []httpapi.BatchItem, owner []*subBatc
 // resultOf returns the result of operation i of the batch. g may be nil if item has an error.
 func (g *subBatch) resultOf(i int, item *httpapi.BatchItem) wire.BatchResult {
 	if item.Err != nil {
-		return httpapi.FailedResult(i, item.Err)
+		return resultFor(&item.Request, httpapi.FailedResult(i, item.Err))
 	}
 	result := g.take(item.Request.Operation)
 	result.Index = i
-	return result
+	return resultFor(&item.Request, result)
 }
 
 // take reads the group's next result, and returns it as the client gets it.

@@ -147,7 +147,7 @@ func (k *keyRequest) forward(ctx context.Context, to target) error {
 	response, err := r.send(ctx, to, c)
 	if err == nil {
 		defer response.Body.Close()
-		if isRefusal(response.StatusCode) {
+		if isRefusal(response.StatusCode) || k.req.IdempotencyKey != "" && lacksRoom(response.StatusCode) {
 			err = refusalOf(response)
 		}
 	}
@@ -163,6 +163,11 @@ func (k *keyRequest) forward(ctx context.Context, to target) error {
 // replies go to the client as they are.
 func isRefusal(status int) bool {
 	return status == http.StatusMisdirectedRequest || status == http.StatusServiceUnavailable
+}
+
+// lacksRoom reports whether a status is one of the other refusals that problemFor must see.
+func lacksRoom(status int) bool {
+	return status == http.StatusTooManyRequests || status == http.StatusInsufficientStorage
 }
 
 // forwardedHeaders are the client's headers that replicas understand.

@@ -89,9 +89,6 @@ func (r *Router) fail(w http.ResponseWriter, req *http.Request, operation string
 	if failed.Code == wire.CodeMisdirected { // clients have nobody else to ask
 		failed = wire.AsError(wire.Errorf(wire.CodeNoLeader, "%s: try again", failed.Detail))
 	}
-	own := *failed // one error may be shared by all writes of a log entry
-	own.Leader = ""
-	failed = &own
 	if failed.Code == wire.CodeMethodNotAllowed {
 		h := w.Header()
 		h["Allow"] = []string{h.Get("Allow") + ", " + http.MethodOptions}
@@ -115,7 +112,7 @@ func (r *Router) fail(w http.ResponseWriter, req *http.Request, operation string
 		failAsEvent(w, failed)
 		return
 	}
-	httpapi.Fail(w, failed)
+	problemFor(req, failed).Write(w)
 }
 
 func (r *Router) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {

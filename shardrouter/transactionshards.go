@@ -71,7 +71,7 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 		return t.homeLast(ctx, participants, deadline)
 	}
 	if t.hadConflict {
-		return t.decideAndFinish(ctx, participants, t.lockInOrder(ctx, participants))
+		return t.decideAndFinish(ctx, participants, t.withHomeFirst(ctx, participants[0], t.lockInOrder(ctx, participants)))
 	}
 	t.lockAtOnce(ctx, participants)
 	return t.decideAndFinish(ctx, participants, participants)
@@ -139,6 +139,17 @@ func (t *transaction) lockInOrder(ctx context.Context, participants []*participa
 		}
 	}
 	return byShard
+}
+
+// withHomeFirst asks the home shard, too, if another one has refused a transaction that may have
+// been executed before. Only the home shard knows that, so its answer counts first.
+func (t *transaction) withHomeFirst(ctx context.Context, home *participant, asked []*participant) []*participant {
+	if t.request.IdempotencyKey == "" || slices.Contains(asked, home) {
+		return asked
+	}
+	asked = append([]*participant{home}, asked...)
+	t.lockAtOnce(ctx, asked[:1])
+	return asked
 }
 
 // mayBeLocked are the keys that the transaction may hold after its first step.

@@ -9,6 +9,8 @@ info:
     answered (also with "absent"). `not-applied`: the request had no effect and never will have; it is safe to send it
     again. `unknown`: it may or may not take effect; read the key, ask `GET /v1/operations/{idempotency-key}`, or repeat the
     write under its `Idempotency-Key`. A reply without the header comes from something in between, and means unknown.
+    A write under an idempotency key that gets `overloaded`, `transaction-conflict`, 503 or 507 is `unknown`: this attempt had
+    no effect, but an earlier one may have.
 
     A reply that one replica executed carries a receipt: the headers `Kvorum-Node` to `Kvorum-Session`. Listings and batches
     span shards: of these they carry `Kvorum-Session` only, besides `Kvorum-Outcome`.

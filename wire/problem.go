@@ -120,6 +120,14 @@ var Codes = map[Code]CodeRow{
 	CodeSendAlone: {http.StatusConflict, NotApplied, "The operation would delay the others of its pack", 0},
 }
 
+// IsTemporary reports whether the code refuses a request because of the cluster's present state,
+// without a look at its idempotency key. That attempt is not applied, but an earlier one may be. So
+// for a write under such a key, the reply has this code with the outcome Unknown.
+func (c Code) IsTemporary() bool {
+	status := Codes[c].Status
+	return c == CodeOverloaded || c == CodeTransactionConflict || status == http.StatusServiceUnavailable || status == http.StatusInsufficientStorage
+}
+
 // Problem is the body of every error reply (RFC 9457, application/problem+json). Detail says what
 // to do.
 type Problem struct {

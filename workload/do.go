@@ -27,7 +27,7 @@ func (w *worker) do(ctx context.Context, o *lin.Operation) (client.Receipt, erro
 	}
 	var list []client.Option
 	if o.Input.IdempotencyKey != "" {
-		list = append(list, client.IdempotencyKey(o.Input.IdempotencyKey))
+		list = append(list, client.IdempotencyKey(o.Input.IdempotencyKey), client.OnlyThisCall())
 	}
 	if o.Kind == lin.Delete && o.Input.Revision != 0 {
 		list = append(list, client.IfRevision(o.Input.Revision))

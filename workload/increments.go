@@ -43,7 +43,7 @@ func (p *application) count() {
 
 // incrementInBatch returns no sum if that is not known.
 func (p *application) incrementInBatch(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
-	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "increment", Key: []byte(key), By: 1, IdempotencyKey: idempotencyKey}})
+	results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "increment", Key: []byte(key), By: 1, IdempotencyKey: idempotencyKey}}, client.OnlyThisCall())
 	p.check(err)
 	if results[0].Outcome != wire.Applied {
 		return nil, results[0].Outcome
@@ -53,7 +53,7 @@ func (p *application) incrementInBatch(key, idempotencyKey string) (sum []byte, 
 
 // incrementAlone returns no sum if that is not known.
 func (p *application) incrementAlone(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
-	n, _, err := p.client.Increment(context.Background(), key, 1, client.IdempotencyKey(idempotencyKey))
+	n, _, err := p.client.Increment(context.Background(), key, 1, client.IdempotencyKey(idempotencyKey), client.OnlyThisCall())
 	p.check(err)
 	if err != nil {
 		return nil, client.OutcomeOf(err)

@@ -61,7 +61,7 @@ func Grant(ctx context.Context, c *client.Client, ttl time.Duration) (*Lease, er
 		return nil, fmt.Errorf("lease: the time to live is %s: use one from %s to %d days", ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
 	}
 	l := &Lease{client: c, id: rand.Text(), ttl: ttl, keys: map[string]*ownedKey{}}
-	_, err := c.Create(ctx, l.key(), nil, client.TTL(ttl), client.IdempotencyKey(l.id))
+	_, err := c.Create(ctx, l.key(), nil, client.TTL(ttl), client.IdempotencyKey(l.id), client.OnlyThisCall())
 	return l, err
 }
 
@@ -133,7 +133,7 @@ func (l *Lease) KeepAlive(ctx context.Context) error {
 }
 
 func (l *Lease) keepAlive(ctx context.Context) (lost []string, err error) {
-	_, err = l.client.SetExpiry(ctx, l.key(), l.ttl, client.IdempotencyKey(client.NewIdempotencyKey()))
+	_, err = l.client.SetExpiry(ctx, l.key(), l.ttl, client.Once())
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, ErrEnded
 	}
@@ -186,7 +186,7 @@ func (l *Lease) write(ctx context.Context, o wire.BatchOperation, conditions ...
 }
 
 func (l *Lease) transact(ctx context.Context, conditions []wire.Comparison, operations []wire.BatchOperation) (wire.TransactionReply, error) {
-	return l.client.Transact(ctx, wire.TransactionRequest{Compare: conditions, Then: operations}, client.IdempotencyKey(client.NewIdempotencyKey()))
+	return l.client.Transact(ctx, wire.TransactionRequest{Compare: conditions, Then: operations}, client.Once())
 }
 
 func (l *Lease) milliseconds() uint64 { return uint64(l.ttl.Milliseconds()) }

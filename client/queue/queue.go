@@ -62,7 +62,7 @@ func New(c *client.Client, name string, o Options) (*Queue, error) {
 func (q *Queue) Add(ctx context.Context, value []byte) (id string, err error) {
 	id = fmt.Sprintf("%013x-%s", time.Now().UnixMicro(), rand.Text())
 	// With an idempotency key the client can send it again when no reply came.
-	_, err = q.client.Create(ctx, q.jobs+id, value, client.IdempotencyKey(id))
+	_, err = q.client.Create(ctx, q.jobs+id, value, client.IdempotencyKey(id), client.OnlyThisCall())
 	return id, err
 }
 
@@ -176,7 +176,7 @@ func (j *Job) Token() uint64 { return j.claim.Token() }
 
 // Done removes the job. After an error it may be done again, for example if ctx had ended.
 func (j *Job) Done(ctx context.Context) error {
-	_, err := j.queue.client.Delete(ctx, j.queue.jobs+j.ID, client.IdempotencyKey(client.NewIdempotencyKey()))
+	_, err := j.queue.client.Delete(ctx, j.queue.jobs+j.ID, client.Once())
 	if errors.Is(err, client.ErrNotFound) {
 		err = nil // another worker has done it after Lost
 	}

@@ -229,7 +229,7 @@ func (w *importWorker) send(ctx context.Context, lines []importLine) ([]wire.Bat
 			operations[i].IdempotencyKey, operations[i].IdempotencyNumber = w.idempotencyKey(line)
 		}
 	}
-	return w.job.kv.Batch(ctx, operations)
+	return w.job.kv.Batch(ctx, operations, client.OnlyThisCall())
 }
 
 func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.BatchResult, error) {
@@ -237,7 +237,7 @@ func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.Bat
 	if w.job.cmd.IdempotencyKeys {
 		line.ownKey = true // a single PUT takes no number
 		key, _ := w.idempotencyKey(line)
-		options = append(options, client.IdempotencyKey(key))
+		options = append(options, client.IdempotencyKey(key), client.OnlyThisCall())
 	}
 	if line.ttl > 0 {
 		options = append(options, client.TTL(time.Duration(line.ttl)*time.Millisecond))

@@ -1,0 +1,100 @@
+package shardrouter_test
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// refuseWrites makes the shard answer all kinds of writes with a code.
+func (s *machineShard) refuseWrites(code wire.Code) {
+	s.node.set(func() {
+		s.node.key = refuse(code, "")
+		s.node.other = map[string]http.HandlerFunc{replica.PathTransaction: s.node.key, replica.PathBatch: s.node.key, replica.PathPack: s.node.key}
+	})
+}
+
+// The home shard's first reply is lost. The next attempt begins at the other shard, which refuses.
+func TestRepeatedTransactionAlwaysAsksItsHomeShard(t *testing.T) {
+	const homeInSecondShard = `{"then":[{"op":"increment","key":"a"},{"op":"increment","key":"b"}]}`
+	for _, code := range []wire.Code{wire.CodeMemoryQuota, wire.CodeOverloaded, wire.CodeTransactionConflict} {
+		memnet.Run(t, string(code), func(t *testing.T) {
+			shards, base := runMachineShards(t)
+			var prepares atomic.Int32
+			shards[1].after = func(step store.Command) {
+				if step.Kind == store.CommandPrepare && prepares.Add(1) == 2 {
+					panic(http.ErrAbortHandler)
+				}
+			}
+			(&cluster{}).transact(t, base, homeInSecondShard, "Idempotency-Key", "i")
+			shards[0].refuseWrites(code)
+			if r, done := (&cluster{}).transact(t, base, homeInSecondShard, "Idempotency-Key", "i"); !done.Replayed {
+				t.Errorf("%d %s", r.status, r.body)
+			}
+		})
+	}
+}
+
+func TestRefusedRepetitionIsUnknown(t *testing.T) {
+	for _, code := range []wire.Code{wire.CodeMemoryQuota, wire.CodeDiskFull, wire.CodeOverloaded, wire.CodeNoLeader, wire.CodeLocked} {
+		memnet.Run(t, string(code), func(t *testing.T) {
+			shards, base := runMachineShards(t)
+			shards[0].refuseWrites(code)
+			for key, want := range map[string]wire.Outcome{"": wire.NotApplied, "i": wire.Unknown} {
+				header, line := map[string]string{}, `{"op":"delete","key":"b"}`
+				if key != "" {
+					header["Idempotency-Key"], line = key, `{"op":"delete","key":"b","idempotency_key":"i"}`
+				}
+				for _, q := range []request{
+					{method: "PUT", path: "/v1/kv/b", header: header},
+					{method: "POST", path: "/v1/kv/b/increment", header: header},
+					{method: "POST", path: "/v1/txn", header: header, body: []byte(incrementBoth)},
+					{method: "POST", path: "/v1/batch", body: []byte(line)},
+					{method: "POST", path: "/v1/batch?packed=true", body: []byte(line)},
+				} {
+					q.base = base
+					r, err := (&cluster{}).try(q)
+					hasHeader := r.status == http.StatusOK || r.header.Get(wire.HeaderOutcome) == string(want)
+					if err != nil || !hasHeader || !strings.Contains(string(r.body), `"code":"`+string(code)+`","outcome":"`+string(want)) {
+						t.Errorf("%s with key %q: %d %s %v", q.path, key, r.status, r.body, err)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		shards, base := runMachineShards(t)
+		shards[0].refuseWrites(wire.CodeMemoryQuota)
+		for _, endpoint := range []string{base, "http://127.0.0.1:1"} { // nobody listens at the second
+			kv, err := client.New(client.Config{Endpoints: []string{endpoint}, Dial: fakeNetwork.Dial, AutoIdempotency: true, Retry: client.RetryPolicy{MaxAttempts: 2}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer kv.Close()
+			check := func(want wire.Outcome, key string, options ...client.Option) {
+				t.Helper()
+				results, _ := kv.Batch(t.Context(), []wire.BatchOperation{{Op: "delete", Key: []byte("b"), IdempotencyKey: key}}, options...)
+				options = append(options, client.IdempotencyKey(key))
+				_, put := kv.Put(t.Context(), "b", nil, options...)
+				_, txn := kv.Transact(t.Context(), wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "delete", Key: []byte("b")}}}, options...)
+				if client.OutcomeOf(put) != want || client.OutcomeOf(txn) != want || results[0].Outcome != want || errors.Is(put, client.ErrStorageFull) != (endpoint == base) {
+					t.Errorf("want %s: %v; %v; batch: %s", want, put, txn, results[0].Outcome)
+				}
+			}
+			check(wire.NotApplied, "")
+			check(wire.Unknown, "i")
+			check(wire.NotApplied, "i", client.OnlyThisCall())
+		}
+	})
+}
