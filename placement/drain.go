@@ -11,19 +11,27 @@ import (
 var ErrNoNode = errors.New("the cluster has no such node")
 
 // Drain plans how all replicas leave a node, for example to see what it costs. If not all of them
-// can, the error says why and what would help; the plan then has what is possible.
+// can, the error says why and what would help; the plan then has what is possible. It is an error,
+// too, if the drain of another node could no longer end.
 func Drain(c Cluster, node string) (Plan, error) {
 	c = c.normal()
 	n := c.node(node)
 	if n == nil {
 		return Plan{}, fmt.Errorf("drain %s: %w", node, ErrNoNode)
 	}
+	otherwise, _ := c.rebalance()
 	n.Draining = true
 	after, plan := c.rebalance()
 	if replicas, _ := after.held(node); replicas > 0 {
 		// The node is drained only in this plan, so the error must not say that it is.
 		why := strings.ReplaceAll(strings.Join(plan.Blocked, "; "), whyLeaves(n)+", but ", "")
 		return plan, fmt.Errorf("drain %s: %s cannot leave it: %s", node, count(replicas, "replica"), why)
+	}
+	for _, other := range c.Nodes {
+		left, _ := after.held(other.Name)
+		if leftOtherwise, _ := otherwise.held(other.Name); other.Draining && left > leftOtherwise {
+			return plan, fmt.Errorf("drain %s: the replicas of node %s, which is being drained, would have nowhere to go: add a node, or cancel that drain", node, other.Name)
+		}
 	}
 	return plan, nil
 }

@@ -51,6 +51,12 @@ func TestDrainAndStop(t *testing.T) {
 			stop:  "without node n%d there is no majority of shard 0: first add nodes",
 		},
 		{
+			name:  "another drain needs it",
+			nodes: []string{"n1", "n2", "n3 drained", "n4"}, shards: three, node: "n4",
+			drain: "drain n4: the replicas of node n3, which is being drained, would have nowhere to go: add a node, or cancel that drain",
+			stop:  "0 GB",
+		},
+		{
 			name:  "it is dead",
 			nodes: []string{"n1", "n2 silent=1h", "n3", "n4"}, shards: []string{"n1* n2 n3"}, node: "n2",
 			drain: "1 GB", stop: "0 GB",

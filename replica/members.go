@@ -29,8 +29,9 @@ type MemberChange struct {
 
 // NodeChange is the body of PathChangeNode: see store/table_nodes.go.
 type NodeChange struct {
-	Kind store.CommandKind `json:"kind"`
-	Node store.Node        `json:"node"`
+	Kind    store.CommandKind `json:"kind"`
+	Node    store.Node        `json:"node"`
+	Staying []string          `json:"staying,omitempty"`
 }
 
 // TokenChange is the body of PathTokens: see store/table_tokens.go. To revoke a token, its name is
@@ -63,16 +64,18 @@ func (r *Replica) memberRoutes(m *mux.Router) {
 
 // ChangeNode registers, drains or removes a node of the cluster. This replica must lead shard 0.
 func (r *Replica) ChangeNode(ctx context.Context, change NodeChange) error {
-	if k := change.Kind; k != store.CommandRegisterNode && k != store.CommandDrainNode && k != store.CommandRemoveNode {
+	if k := change.Kind; !k.ChangesNode() {
 		return wire.Invalid("command %d changes no node", k)
 	}
-	applied, err := r.controller.Propose(ctx, store.Command{Kind: change.Kind, ClusterNode: &change.Node})
+	applied, err := r.controller.Propose(ctx, store.Command{Kind: change.Kind, ClusterNode: &change.Node, Staying: change.Staying})
 	if err != nil {
 		return err
 	}
 	switch applied.Result.Code {
 	case store.OK:
 		return nil
+	case store.PreconditionFailed:
+		return wire.Errorf(wire.CodeConflict, "another node was drained or removed at the same time, so node %s may be needed: try again", change.Node.Name)
 	case store.NodeRemoved:
 		return wire.Errorf(wire.CodeConflict, "node %s was removed from the cluster: give it an empty data folder to join again", change.Node.Name)
 	default:

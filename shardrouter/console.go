@@ -94,7 +94,7 @@ func (r *Router) serveDrainPlan(w http.ResponseWriter, req *http.Request) error 
 	if err != nil {
 		return err
 	}
-	plan, err := r.planDrain(req.Context(), node.Name)
+	plan, _, err := r.planDrain(req.Context(), node.Name)
 	if err != nil {
 		return err
 	}

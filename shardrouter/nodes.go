@@ -31,14 +31,13 @@ func memberOf(n wire.Node) wire.Member {
 }
 
 // changeNode has shard 0 carry out a command for a node.
-func (r *Router) changeNode(ctx context.Context, kind store.CommandKind, node wire.Node) error {
+func (r *Router) changeNode(ctx context.Context, change replica.NodeChange) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
-	return r.write(ctx, 0, func(ctx context.Context, to target) error { return r.changeNodeAt(ctx, to, kind, node) })
+	return r.write(ctx, 0, func(ctx context.Context, to target) error { return r.changeNodeAt(ctx, to, change) })
 }
 
-func (r *Router) changeNodeAt(ctx context.Context, to target, kind store.CommandKind, node wire.Node) error {
-	change := replica.NodeChange{Kind: kind, Node: store.Node(node)}
+func (r *Router) changeNodeAt(ctx context.Context, to target, change replica.NodeChange) error {
 	if to.local != nil {
 		return to.local.ChangeNode(ctx, change)
 	}
@@ -80,11 +79,11 @@ func (r *Router) serveDrain(w http.ResponseWriter, req *http.Request) error {
 		noteChange(req, "cancel")
 	}
 	if node.Draining = !body.Cancel; node.Draining {
-		if err := r.mayDrain(req.Context(), node.Name); err != nil {
-			return err
-		}
+		err = r.letLeave(req.Context(), store.CommandDrainNodeIf, node)
+	} else {
+		err = finalError(r.changeNode(req.Context(), replica.NodeChange{Kind: store.CommandDrainNode, Node: store.Node(node)}))
 	}
-	if err := finalError(r.changeNode(req.Context(), store.CommandDrainNode, node)); err != nil {
+	if err != nil {
 		return err
 	}
 	r.awaitTable(req.Context(), func(t *routingTable) bool { return slices.Contains(t.table.Nodes, node) })
@@ -94,28 +93,37 @@ func (r *Router) serveDrain(w http.ResponseWriter, req *http.Request) error {
 // newNodeTime is how long a node that has just been started may take to register.
 const newNodeTime = 5 * time.Second
 
-// mayDrain returns an error if the replicas of a node have nowhere to go. It waits for a moment: a
-// person who replaces a node has often just started the new one.
-func (r *Router) mayDrain(ctx context.Context, node string) error {
+// letLeave drains or removes a node, unless replicas would have nowhere to go. Shard 0 refuses if a
+// node that the plan counts on has begun to leave since. It tries for a moment: a person who
+// replaces a node has often just started the new one.
+func (r *Router) letLeave(ctx context.Context, kind store.CommandKind, node wire.Node) error {
 	for end := time.Now().Add(newNodeTime); ; sleep(ctx, registerInterval) {
-		_, err := r.planDrain(ctx, node)
-		if err == nil || ctx.Err() != nil || time.Now().After(end) {
+		_, staying, err := r.planDrain(ctx, node.Name)
+		if err == nil {
+			err = finalError(r.changeNode(ctx, replica.NodeChange{Kind: kind, Node: store.Node(node), Staying: staying}))
+		}
+		if err == nil || wire.AsError(err).Outcome() != wire.NotApplied || ctx.Err() != nil || time.Now().After(end) {
 			return err
 		}
 	}
 }
 
-// planDrain returns how the replicas of a node would move, or why they cannot.
-func (r *Router) planDrain(ctx context.Context, node string) (placement.Plan, error) {
+// planDrain returns how the replicas of a node would move and which nodes stay, or why they cannot.
+func (r *Router) planDrain(ctx context.Context, node string) (plan placement.Plan, staying []string, err error) {
 	o, err := r.observeAllShards(ctx, node)
 	if err != nil {
-		return placement.Plan{}, err
+		return plan, nil, err
 	}
-	plan, err := placement.Drain(o.cluster, node)
+	plan, err = placement.Drain(o.cluster, node)
 	if err != nil {
-		return plan, wire.Errorf(wire.CodeConflict, "%v", err)
+		return plan, nil, wire.Errorf(wire.CodeConflict, "%v", err)
 	}
-	return plan, nil
+	for _, n := range o.registered {
+		if n.Name != node && !n.Draining {
+			staying = append(staying, n.Name)
+		}
+	}
+	return plan, staying, nil
 }
 
 // serveRemoveNode removes a node from the cluster for good. It must have no replicas.
@@ -136,7 +144,7 @@ func (r *Router) serveRemoveNode(w http.ResponseWriter, req *http.Request) error
 			return wire.Errorf(wire.CodeConflict, "node %s has a replica of shard %d: drain the node first, and wait until its replicas are elsewhere", node.Name, shard)
 		}
 	}
-	if err := finalError(r.changeNode(req.Context(), store.CommandRemoveNode, node)); err != nil {
+	if err := r.letLeave(req.Context(), store.CommandRemoveNodeIf, node); err != nil {
 		return err
 	}
 	r.awaitTable(req.Context(), func(t *routingTable) bool { return !slices.Contains(t.table.Nodes, node) })

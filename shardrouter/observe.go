@@ -21,6 +21,8 @@ type observed struct {
 	cluster placement.Cluster
 	parents map[uint32]uint32 // of shards whose split is not finished
 	blank   []wire.Node       // nodes that have lost their data, and belong to no cluster now
+
+	registered []wire.Node // the nodes in the slot table
 }
 
 // silentNodes remembers since when nodes do not answer.
@@ -73,7 +75,7 @@ func (r *Router) observe(ctx context.Context) observed {
 	}
 	asking.Wait()
 	o := observed{reports: map[string]*wire.NodeReport{}, leaders: map[uint32]wire.NodeStatus{}, parents: map[uint32]uint32{}}
-	o.cluster.ReplaceAfter = r.cfg.ReplaceAfter
+	o.registered, o.cluster.ReplaceAfter = nodes, r.cfg.ReplaceAfter
 	for _, split := range routing.table.Splits {
 		o.parents[split.NewShard] = split.Shard
 	}

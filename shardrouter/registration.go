@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -68,7 +69,7 @@ func (r *Router) registerNode(ctx context.Context, self wire.Node) error {
 		if isTaken = r.nameIsTaken(ctx, self, 1); isTaken || r.CheckCopy(ctx, self) != nil {
 			return nil // the caller finds a copy in its next round
 		}
-		return r.changeNodeAt(ctx, to, store.CommandRegisterNode, self)
+		return r.changeNodeAt(ctx, to, replica.NodeChange{Kind: store.CommandRegisterNode, Node: store.Node(self)})
 	})
 	if isTaken {
 		return errNameTaken

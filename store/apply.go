@@ -23,7 +23,7 @@ func (m *Machine) dispatch(c *Command) Result {
 		return m.finish(c.Transaction)
 	case c.Kind == CommandPrepareRestore:
 		return m.prepareRestore(c.SlotRevision)
-	case c.Kind == CommandRegisterNode || c.Kind == CommandDrainNode || c.Kind == CommandRemoveNode:
+	case c.Kind.ChangesNode():
 		return Result{Code: m.changeNode(c), Epoch: m.state.epoch}
 	case c.Token != nil:
 		return Result{Code: m.changeToken(c), Epoch: m.state.epoch}

@@ -35,6 +35,9 @@ const (
 	CommandRegisterNode CommandKind = 38
 	CommandDrainNode    CommandKind = 39
 	CommandRemoveNode   CommandKind = 40
+	// The same two, but only if the nodes in Command.Staying are neither drained nor removed.
+	CommandDrainNodeIf  CommandKind = 46
+	CommandRemoveNodeIf CommandKind = 47
 
 	// Shard 0 only: who may use the API; see table_tokens.go.
 	CommandCreateToken CommandKind = 41
@@ -111,7 +114,8 @@ type Command struct {
 
 	Split *Split // plan split, advance split, split, release part
 
-	ClusterNode *Node // register node; drain node: Name and Draining; remove node: Name
+	ClusterNode *Node    // register node; drain node: Name and Draining; remove node: Name
+	Staying     []string // names of nodes: see CommandDrainNodeIf
 
 	Token *Token // create token; revoke token: Name
 }

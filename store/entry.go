@@ -72,6 +72,8 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = binary.AppendUvarint(dst, uint64(c.SlotRevision))
 	case CommandRegisterNode, CommandDrainNode, CommandRemoveNode:
 		dst = appendNode(dst, c.ClusterNode)
+	case CommandDrainNodeIf, CommandRemoveNodeIf:
+		dst = appendStrings(appendNode(dst, c.ClusterNode), c.Staying)
 	case CommandCreateToken, CommandRevokeToken:
 		dst = appendToken(dst, c.Token)
 	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart:
@@ -185,6 +187,9 @@ func (c *Command) EncodedSize() int {
 	if o := c.ClusterNode; o != nil {
 		n += 5*number + len(o.Name) + len(o.Disk) + len(o.PeerAddress) + len(o.APIAddress) + len(o.Zone)
 	}
+	for _, name := range c.Staying {
+		n += number + len(name)
+	}
 	if c.Token != nil {
 		n += c.Token.size()
 	}
@@ -288,6 +293,8 @@ func decodeCommand(c *cursor, cmd *Command) {
 	case CommandRegisterNode, CommandDrainNode, CommandRemoveNode:
 		node := decodeNode(c)
 		cmd.ClusterNode = &node
+	case CommandDrainNodeIf, CommandRemoveNodeIf:
+		cmd.ClusterNode, cmd.Staying = new(decodeNode(c)), decodeStrings(c)
 	case CommandCreateToken, CommandRevokeToken:
 		token := decodeToken(c)
 		cmd.Token = &token

@@ -15,16 +15,32 @@ type Node struct {
 	Disk                    string
 	PeerAddress, APIAddress string // host:port
 	Zone                    string // nodes of one zone may fail together
-	Draining                bool   // it shall have no replicas; set by CommandDrainNode only
+	Draining                bool   // it shall have no replicas; a registration does not set it
 }
 
 func (n Node) compare(name string) int { return cmp.Compare(n.Name, name) }
+
+// ChangesNode reports whether the command registers, drains or removes a node.
+func (k CommandKind) ChangesNode() bool {
+	return k == CommandRegisterNode || k == CommandDrainNode || k == CommandRemoveNode || k == CommandDrainNodeIf || k == CommandRemoveNodeIf
+}
+
+// keeps reports whether all these nodes are in the table, and none is drained.
+func (t *Table) keeps(names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool {
+		at, known := slices.BinarySearchFunc(t.Nodes, name, Node.compare)
+		return !known || t.Nodes[at].Draining
+	})
+}
 
 // changeNode executes the commands for nodes. What changes nothing is OK, too.
 func (m *Machine) changeNode(c *Command) Code {
 	t := m.state.table
 	if t == nil {
 		return NotOwner
+	}
+	if !t.keeps(c.Staying) {
+		return PreconditionFailed
 	}
 	next := *t.withNode(c)
 	if slices.Equal(next.Nodes, t.Nodes) {
@@ -51,9 +67,9 @@ func (t *Table) withNode(c *Command) *Table {
 		node.Draining = false
 		next.Nodes = slices.Insert(next.Nodes, at, node)
 	case !known || t.Nodes[at].Disk != node.Disk: // another node has taken its place
-	case c.Kind == CommandDrainNode:
+	case c.Kind == CommandDrainNode, c.Kind == CommandDrainNodeIf:
 		next.Nodes[at].Draining = node.Draining
-	case c.Kind == CommandRemoveNode:
+	case c.Kind == CommandRemoveNode, c.Kind == CommandRemoveNodeIf:
 		next.Removed = append(slices.Clone(t.Removed), t.Nodes[at].Disk)
 		next.Nodes = slices.Delete(next.Nodes, at, at+1)
 	}
@@ -82,9 +98,13 @@ func appendNodes(dst []byte, t *Table) []byte {
 	for i := range t.Nodes {
 		dst = appendNode(dst, &t.Nodes[i])
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(t.Removed)))
-	for _, disk := range t.Removed {
-		dst = appendBytes(dst, disk)
+	return appendStrings(dst, t.Removed)
+}
+
+func appendStrings(dst []byte, list []string) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(list)))
+	for _, text := range list {
+		dst = appendBytes(dst, text)
 	}
 	return dst
 }
@@ -93,7 +113,12 @@ func decodeNodes(c *cursor, t *Table) {
 	for range c.count(6) {
 		t.Nodes = append(t.Nodes, decodeNode(c))
 	}
+	t.Removed = decodeStrings(c)
+}
+
+func decodeStrings(c *cursor) (list []string) {
 	for range c.count(1) {
-		t.Removed = append(t.Removed, c.string())
+		list = append(list, c.string())
 	}
+	return list
 }
