@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -58,8 +59,8 @@ type Config struct {
 	// bounds the connections of clients to this process; nil: as many as it has files for
 	Connections *httpserver.ConnectionLimiter
 
-	Timing  Timing // zero fields: those of DefaultTiming
-	Tuning  controller.Tuning
+	Timing  Timing            // zero fields: those of DefaultTiming
+	Tuning  controller.Tuning // zero: DefaultTuning; to change a field, begin with that
 	Logger  *slog.Logger
 	Metrics []prometheus.Collector // of the process, shown beside the node's own
 	Version string
@@ -115,6 +116,35 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// check returns all that is missing or wrong. Replicas are opened later, when nobody may be waiting
+// for their errors.
+func (c Config) check() error {
+	errs := []error{required("--cluster", c.Cluster), required("--name", c.Node), c.checkAddresses(), c.checkStorage(), c.Timing.withDefaults().Validate()}
+	if c.ShardCount < 1 || c.ShardCount > MaxShards {
+		errs = append(errs, fmt.Errorf("--shards is %d: give 1 to %d", c.ShardCount, MaxShards))
+	}
+	return errors.Join(errs...)
+}
+
+// checkStorage checks DataDir, SlotFunction and Tuning.
+func (c Config) checkStorage() error {
+	errs := []error{required("--data", c.DataDir)}
+	if _, err := ParseSlotFunction(c.SlotFunction.String()); err != nil && c.SlotFunction != 0 {
+		errs = append(errs, err)
+	}
+	if err := cmp.Or(c.Tuning, DefaultTuning()).Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("leave Tuning out, or begin with DefaultTuning: %w", err))
+	}
+	return errors.Join(errs...)
+}
+
+func required(what, value string) error {
+	if value == "" {
+		return fmt.Errorf("%s is empty: give a value", what)
+	}
+	return nil
+}
+
 // checkAddresses checks only the form of names and addresses. Whether anybody is there shows later,
 // and may change.
 func (c Config) checkAddresses() error {
@@ -148,3 +178,6 @@ type (
 
 // ParseSlotFunction reads the flag --slot-function: last-byte or hash.
 func ParseSlotFunction(name string) (SlotFunction, error) { return store.ParseSlotFunction(name) }
+
+// DefaultTuning is what the flags default to.
+func DefaultTuning() Tuning { return controller.DefaultTuning() }

@@ -27,7 +27,7 @@ type DevConfig struct {
 	Shards       int // of a new cluster
 	Nodes        int
 	SlotFunction store.SlotFunction
-	Tuning       controller.Tuning
+	Tuning       controller.Tuning // see Config
 	// MaxValueBytes, MemoryQuota (of the whole process), IdempotencyBytes, AllowedHosts,
 	// RequestTimeout, MaxRequests, MaxRequestBytes, Budget, DrainTime, ReplaceAfter, Timing,
 	// Metrics
@@ -71,6 +71,10 @@ type Dev struct {
 func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if cfg.Shards < 1 || cfg.Shards > store.SlotCount || cfg.Nodes < 1 || cfg.Nodes > 9 {
 		return nil, fmt.Errorf("%d shards on %d nodes: give 1-%d shards and 1-9 nodes", cfg.Shards, cfg.Nodes, store.SlotCount)
+	}
+	storage := Config{DataDir: cfg.DataDir, SlotFunction: cfg.SlotFunction, Tuning: cfg.Tuning}
+	if err := errors.Join(checkAddress("--listen", cfg.Listen), storage.checkStorage(), cfg.Limits.Timing.withDefaults().Validate()); err != nil {
+		return nil, err
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

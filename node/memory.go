@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"math"
 	"os"
 	"runtime/debug"
@@ -77,7 +78,7 @@ func (c Config) withMemory(p MemoryPlan, nodes uint64) Config {
 	if c.MemoryQuota == 0 {
 		c.MemoryQuota = rows - c.IdempotencyBytes
 	}
-	c.Tuning = c.Tuning.WithMemory(p.Replication / nodes)
+	c.Tuning = cmp.Or(c.Tuning, DefaultTuning()).WithMemory(p.Replication / nodes)
 	return c
 }
 

@@ -60,7 +60,7 @@ type Node struct {
 // Open starts a node. Errors name what is wrong and what to do about it; nothing is written to a
 // data folder that the flags disagree with.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
-	if err := errors.Join(cfg.checkAddresses(), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
+	if err := errors.Join(cfg.check(), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
 		return nil, err
 	}
 	peers, err := network.Listen(ctx, cfg.PeerListen)

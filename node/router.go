@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,6 +61,9 @@ type Router struct {
 func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	limits := Config{Listen: cfg.Listen, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger}.withDefaults()
 	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name), checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(required("--cluster", cfg.Cluster), required("--seeds", strings.Join(cfg.Seeds, ",")), limits.Timing.Validate()); err != nil {
 		return nil, err
 	}
 	if cfg.Name == "" {

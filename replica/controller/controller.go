@@ -79,6 +79,9 @@ func (cfg *Config) validate() error {
 	if cfg.ShardCount < 1 || cfg.ShardCount > store.SlotCount {
 		errs = append(errs, fmt.Errorf("shard-count %d is not between 1 and %d", cfg.ShardCount, store.SlotCount))
 	}
+	if _, err := store.ParseSlotFunction(cfg.SlotFunction.String()); err != nil {
+		errs = append(errs, err)
+	}
 	seen := map[string]bool{}
 	for _, m := range cfg.Members {
 		if seen[m.ID] {
