@@ -136,8 +136,8 @@ func (b *batch) missing() {
 	b.fresh = nil // the next attempt may not even get to a reply
 }
 
-// includeEarlierCalls marks writes under the caller's own idempotency keys as unknown, if nobody has
-// looked these keys up. failure may be nil.
+// includeEarlierCalls marks writes under the caller's own idempotency keys as unknown, if nobody
+// has looked these keys up. failure may be nil.
 func (b *batch) includeEarlierCalls(given []wire.BatchOperation, failure *Error) {
 	for i, operation := range given {
 		result := &b.results[i]

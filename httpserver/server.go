@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Options of a Server. All times must be above zero.
+// Options of a Server. Handler is needed, and all times must be above zero: Serve refuses others.
 type Options struct {
 	Handler  http.Handler
 	ErrorLog *log.Logger
@@ -44,6 +44,7 @@ type Server struct {
 	linger  lingeringConns
 	last    lastRequests
 	cancel  context.CancelFunc // of all requests
+	invalid error              // what is wrong with the Options
 }
 
 // New makes a server; Serve starts it.
@@ -54,6 +55,9 @@ func New(o Options) *Server {
 	protocols.SetHTTP1(true)
 	requests, cancel := context.WithCancel(context.Background())
 	s := &Server{limiter: o.Limiter, cancel: cancel}
+	if o.Handler == nil || min(o.HeaderTimeout, o.BodyTimeout, o.IdleTimeout) <= 0 {
+		s.invalid = errors.New("httpserver: Options need a Handler, and three timeouts above zero")
+	}
 	s.http = http.Server{
 		Handler:                      s.last.handler(withRequestChecks(o.Handler)),
 		Protocols:                    &protocols,
@@ -76,6 +80,9 @@ func New(o Options) *Server {
 // Serve accepts connections until Shutdown or Close; then it returns http.ErrServerClosed. The
 // server closes the listener.
 func (s *Server) Serve(l net.Listener) error {
+	if s.invalid != nil {
+		return errors.Join(s.invalid, l.Close())
+	}
 	accepting := listener{l, s, sync.OnceValue(l.Close)}
 	s.last.add(accepting)
 	err := s.http.Serve(accepting)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,5 +52,16 @@ func TestShutdownWaitsForRequestsOnly(t *testing.T) {
 	begun.ended()
 	if counts := s.limiter.Counts(); counts.Evicted > 0 {
 		t.Errorf("the stop counts as a lack of room for connections: %+v", counts)
+	}
+}
+
+func TestEmptyOptionsAreRefused(t *testing.T) {
+	l, err := new(memnet.Network).Listen(t.Context(), "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close() // or a server that does not refuse would run for ever
+	if err := New(Options{}).Serve(l); !strings.Contains(err.Error(), "need a Handler") {
+		t.Error(err)
 	}
 }

@@ -76,6 +76,9 @@ type Member struct {
 
 // Open opens the node's record, or makes a new one in an empty data folder.
 func Open(cfg Config) (*Member, error) {
+	if cfg.Folder == "" || cfg.Cluster == "" || cfg.Name == "" || cfg.Network == nil || cfg.Logger == nil {
+		return nil, errors.New("membership: Config needs Folder, Cluster, Name, Network and Logger")
+	}
 	r, err := openRecord(cfg.Folder, cfg.Cluster, cfg.Name)
 	if err != nil {
 		return nil, err

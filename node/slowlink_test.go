@@ -167,7 +167,7 @@ func TestNextSlowLeaderIsReplacedToo(t *testing.T) {
 }
 
 func TestLeadersStayIfNoOtherIsBetter(t *testing.T) {
-	const fullQueue = 450 * time.Millisecond
+	const fullQueue = 300 * time.Millisecond
 	for name, test := range map[string]struct {
 		link          memnet.Link
 		writers, size int
@@ -212,5 +212,15 @@ func TestSlowFollowerChangesNoLeader(t *testing.T) {
 		if _, now := c.leader(0); now != term || !strings.Contains(fmt.Sprint(err), "very slow") {
 			t.Errorf("term %d has become %d; the transfer says %v", term, now, err)
 		}
+	})
+}
+
+func TestBusyLeaderStays(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newShapedCluster(t)
+		leader, _ := c.leader(0)
+		c.keepWriting(4, 100_000)
+		c.shaper.Set(c.hosts[leader], memnet.Link{Delay: 260 * time.Millisecond})
+		c.keepsLeaders(10 * time.Second)
 	})
 }

@@ -25,7 +25,7 @@ const (
 	findingTimeouts  = 3   // a finding is told to others for so long
 	refusalTimeouts  = 4   // a slow member's messages are refused for so long
 	recoveryTimeouts = 5   // a change has helped if the next leader is prompt for so long
-	allSlowTimeouts  = 30  // pause after the other links were slow, too
+	allSlowTimeouts  = 30  // longest pause after the other links were slow, too
 	uselessTimeouts  = 600 // pause after a change that has not helped
 )
 
@@ -47,8 +47,9 @@ type slowLeaderCheck struct {
 	replaced                 atomic.Value // id of the last leader that was refused
 
 	// These belong to run.
-	uselessUntil time.Time // zero once the last change has helped
-	lastLate     time.Time // when a leader was last suspected
+	uselessUntil time.Time     // zero once the last change has helped
+	lastLate     time.Time     // when a leader was last suspected
+	pause        time.Duration // the last one after the other links were slow, too
 }
 
 // timedTerm holds a term for some time. The zero value holds none.
@@ -113,18 +114,26 @@ func (s *slowLeaderCheck) answer(f controlFrame) controlFrame {
 
 // run checks each leader that this replica follows, until the controller closes.
 func (s *slowLeaderCheck) run() {
+	var leader string
+	var term uint64
 	for sleep(s.c.ctx, untilBeat(s.timeout*2/5)) {
 		r, all := s.c.raft(), voters(s.c.servers())
 		if r == nil || len(all) < 3 || !slices.Contains(all, s.c.cfg.ID) {
 			continue
 		}
-		term, leader := r.CurrentTerm(), string(followedLeader(r))
+		// A follower that has missed some heartbeats names no leader, but the others may need it.
+		if now, named := r.CurrentTerm(), string(followedLeader(r)); named != "" || now != term {
+			term, leader = now, named
+		}
+		if leader == s.c.cfg.ID {
+			s.uselessUntil = time.Time{} // the followers judge whether that has helped
+		}
 		if leader == "" || leader == s.c.cfg.ID || s.refused.is(term) {
 			continue
 		}
 		if s.isPrompt(leader, term) {
 			if time.Since(s.lastLate) > recoveryTimeouts*s.timeout {
-				s.uselessUntil = time.Time{}
+				s.uselessUntil, s.pause = time.Time{}, 0
 			}
 			continue
 		}
@@ -151,7 +160,8 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 	}
 	limit, ok := probe.limit(s.c.ctx)
 	if !ok {
-		sleep(s.c.ctx, allSlowTimeouts*s.timeout)
+		s.pause = min(2*s.pause+promptTime(s.timeout), allSlowTimeouts*s.timeout)
+		sleep(s.c.ctx, s.pause)
 		return
 	}
 	start, before := time.Now(), s.received.Load()
@@ -159,25 +169,28 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 		return
 	}
 	isBusy := float64(s.received.Load()-before) > busyLinkRate*time.Since(start).Seconds()
-	isGone := r.CurrentTerm() != term || !r.LastContact().After(start)
-	if isBusy || isGone || !s.c.isFitToLead(r) {
+	isAlive := r.LastContact().After(start)
+	if isBusy || r.CurrentTerm() != term || !s.c.isFitToLead(r) {
 		return
 	}
 	s.slow.set(term, findingTimeouts*s.timeout)
-	if s.awaitMajority(probe, term, answersAtLeast(linkSlow), 2*s.timeout) {
-		s.replace(r, probe, term)
+	if !s.awaitMajority(probe, term, answersAtLeast(linkSlow), 2*s.timeout) {
+		return
 	}
+	if isAlive { // a node that has only restarted may lead again
+		s.c.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", NodeOf(leader), "term", term)
+		s.avoided.add(leader)
+		s.uselessUntil = time.Now().Add(uselessTimeouts * s.timeout)
+	}
+	s.replace(r, probe, term)
 }
 
 // replace refuses the leader, and calls an election if this replica can win it. If none does,
 // raft's own timeout follows.
 func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
 	leader, self := probe.suspect.id, s.c.cfg.ID
-	s.c.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", NodeOf(leader), "term", term)
-	s.avoided.add(leader)
 	s.replaced.Store(leader)
 	s.refused.set(term, refusalTimeouts*s.timeout)
-	s.uselessUntil = time.Now().Add(uselessTimeouts * s.timeout)
 	wouldVote := func(id string, reply controlFrame) bool {
 		return reply.answer == linkRefused && cmp.Or(cmp.Compare(reply.index, r.LastIndex()), cmp.Compare(self, id)) < 0
 	}
@@ -185,6 +198,10 @@ func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
 		return
 	}
 	if g := s.c.group.Load(); g != nil && g.raft().CurrentTerm() == term {
+		// A candidate whose pre-votes were refused would wait for its timeout. This heartbeat makes
+		// it a follower again.
+		g.transport.giveToMainLoop((&commitPoint{leader: leader, term: term}).message())
+		g.transport.awaitMainLoop()
 		s.c.callElection(s.c.ctx, g)
 	}
 }

@@ -67,10 +67,7 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 		case <-stop:
 			return
 		case rpc := <-inner:
-			if t.refuseNonsense(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
-				continue
-			}
-			if t.g.c.slowLeader.refuse(rpc) {
+			if t.refuseNonsense(rpc) || t.g.c.slowLeader.refuse(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
@@ -90,7 +87,8 @@ func (t *raftTransport) relay(stop <-chan struct{}) {
 }
 
 // awaitMainLoop waits until raft has finished the message before this one, or has stopped. Raft
-// takes one message at a time, and refuses one without a header silently. Only relay may call it.
+// takes one message at a time, and refuses one without a header silently. The caller must have
+// given it that message.
 func (t *raftTransport) awaitMainLoop() { t.giveToMainLoop(nil) }
 
 // giveToMainLoop gives raft a message whose answer nobody reads, unless raft has stopped.
