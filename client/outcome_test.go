@@ -20,7 +20,7 @@ func put(ctx context.Context, c *Client) error {
 }
 
 func keyedPut(ctx context.Context, c *Client) error {
-	_, err := c.Put(ctx, "k", []byte("v"), IdempotencyKey("id-1"))
+	_, err := c.Put(ctx, "k", []byte("v"), IdempotencyKey("id-1"), OnlyThisCall())
 	return err
 }
 

@@ -156,7 +156,7 @@ func TestBatchOutcomes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, s := serve(t, nil, test.steps...)
-			results, err := c.Batch(testContext(t), test.operations)
+			results, err := c.Batch(testContext(t), test.operations, OnlyThisCall())
 			var outcomes []wire.Outcome
 			for _, r := range results {
 				outcomes = append(outcomes, r.Outcome)

@@ -56,7 +56,7 @@ func TestShutdownWaitsForRequestsOnly(t *testing.T) {
 }
 
 func TestEmptyOptionsAreRefused(t *testing.T) {
-	l, err := new(memnet.Network).Listen(t.Context(), "127.0.0.1:0")
+	l, err := network.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

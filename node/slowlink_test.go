@@ -167,7 +167,7 @@ func TestNextSlowLeaderIsReplacedToo(t *testing.T) {
 }
 
 func TestLeadersStayIfNoOtherIsBetter(t *testing.T) {
-	const fullQueue = 300 * time.Millisecond
+	const fullQueue = 200 * time.Millisecond
 	for name, test := range map[string]struct {
 		link          memnet.Link
 		writers, size int

@@ -54,7 +54,7 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 		operations[i] = wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: l.milliseconds(), IfRevision: owned.revision,
 			IdempotencyKey: owned.idempotencyKey, IdempotencyNumber: owned.renewals}
 	}
-	results, err := l.client.Batch(ctx, operations)
+	results, err := l.client.Batch(ctx, operations, client.OnlyThisCall())
 	for i, result := range results {
 		key := keys[i]
 		switch {
