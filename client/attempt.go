@@ -30,6 +30,7 @@ type request struct {
 	// may be sent again even if an earlier attempt took effect
 	repeatable bool
 	needsBody  bool // a write whose reply has more to tell than its headers
+	longReply  bool // once the reply has begun, only Config.AttemptTimeout ends it
 	// nil: the body is read whole into reply.body
 	consume func(*http.Response, *watchdog.Watchdog) error
 	// nil, or called after each attempt that may have taken effect
@@ -79,6 +80,7 @@ func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 		return nil, r.noReply(cause(ctx, err), endpoint, connected)
 	}
 	defer response.Body.Close()
+	c.probes.noteReply(endpoint, response.StatusCode)
 	if c.config.Session {
 		c.session.merge(response.Header.Get(wire.HeaderSession))
 	}

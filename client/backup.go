@@ -35,6 +35,7 @@ func (c *Client) backup(ctx context.Context, query string, read func(io.Reader) 
 		failed = read(patientReader{response.Body, silence})
 		return nil // an error would make the client send the request again
 	}}
+	r.longReply = true
 	if _, failure := c.doUnbounded(ctx, r); failure != nil {
 		return failure
 	}

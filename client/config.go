@@ -18,7 +18,9 @@ import (
 // Config says how to reach a cluster. Only Endpoints is needed.
 type Config struct {
 	// Endpoints are base URLs of nodes, routers or load balancers: http://host:port, or
-	// https://user:password@host:port. Names are resolved at each dial.
+	// https://user:password@host:port. Names are resolved at each dial. With several, calls leave
+	// one that hangs within 2 s. Exceptions, which wait for AttemptTimeout: a watch or backup whose
+	// reply has begun, and a write without an idempotency key that was sent already.
 	Endpoints []string
 	// Token proves who the client is. Neither it nor a password is sent over plain HTTP, except to
 	// this machine.
@@ -90,6 +92,7 @@ type Client struct {
 	routes    routes
 	session   session
 	packer    packer
+	probes    *prober
 }
 
 // New checks config and makes a Client. It does not connect.
@@ -113,6 +116,7 @@ func New(config Config) (*Client, error) {
 		c.endpoints = append(c.endpoints, u)
 	}
 	c.transport = newTransport(config)
+	c.probes = newProber(c.askReady)
 	return c, nil
 }
 

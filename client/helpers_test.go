@@ -19,7 +19,11 @@ type script struct {
 	mu    sync.Mutex
 	steps []http.HandlerFunc
 	seen  []seen
+
+	skipsProbes bool // they get 200, and are not recorded
 }
+
+func isProbe(r *http.Request) bool { return r.URL.Path == "/v1/health/ready" }
 
 type seen struct {
 	method, uri string
@@ -28,6 +32,9 @@ type seen struct {
 }
 
 func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.skipsProbes && isProbe(r) {
+		return
+	}
 	body, _ := io.ReadAll(r.Body)
 	s.mu.Lock()
 	step := s.steps[min(len(s.seen), len(s.steps)-1)]

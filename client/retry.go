@@ -32,13 +32,21 @@ func (c *Client) do(ctx context.Context, r *request) (*reply, *Error) {
 func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 	past := &attempts{request: r, policy: c.config.Retry, start: time.Now()}
 	var endpoints []*url.URL
+	untried, triedAll := 0, false // of this round; in any round
 	for n := 0; ; n++ {
-		if n == 0 || n%len(endpoints) == 0 { // all were tried: by now another may be the best
+		if untried <= 0 { // by now another may be the best
 			endpoints = c.candidates(ctx, r)
+			untried = len(endpoints)
+		} else {
+			endpoints = startingAt(endpoints, 1)
 		}
-		endpoint, next := endpoints[n%len(endpoints)], endpoints[(n+1)%len(endpoints)]
-		begun, hadTime := time.Now(), ctx.Err() == nil
-		result, failure := c.attemptShared(ctx, r, endpoint)
+		hadTime := ctx.Err() == nil
+		skipped := c.chooseEndpoint(ctx, r, endpoints)
+		endpoints, untried = startingAt(endpoints, skipped), untried-skipped-1
+		triedAll = triedAll || untried <= 0
+		endpoint, begun := endpoints[0], time.Now()
+		mayRepeat := (!r.write || r.repeatable) && n+1 != c.config.Retry.MaxAttempts
+		result, failure := c.attemptMonitored(ctx, r, endpoints, mayRepeat)
 		if failure == nil {
 			c.answered(r, endpoint, result.receipt)
 			return result, nil
@@ -49,7 +57,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 			c.avoid(endpoint) // or calls with a short deadline would never get to another one
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
-			failure: failure, took: time.Since(begun), otherNext: next != endpoint, triedAll: n+1 >= len(endpoints),
+			failure: failure, took: time.Since(begun), otherNext: len(endpoints) > 1, triedAll: triedAll,
 		})
 		if final != nil {
 			return nil, final

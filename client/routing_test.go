@@ -17,7 +17,7 @@ import (
 // TestDirectRoutingAsksTheShard: a shard has two nodes, of which n1 leads. The configured endpoint
 // only gets the request for the slot table.
 func TestDirectRoutingAsksTheShard(t *testing.T) {
-	follower, leader := &script{steps: []http.HandlerFunc{done(200)}}, &script{steps: []http.HandlerFunc{done(200)}}
+	follower, leader := &script{steps: []http.HandlerFunc{done(200)}, skipsProbes: true}, &script{steps: []http.HandlerFunc{done(200)}, skipsProbes: true}
 	one, two := httptest.NewServer(follower), httptest.NewServer(leader)
 	defer one.Close()
 	defer two.Close()
@@ -57,6 +57,7 @@ func TestDirectRoutingLeavesASilentMember(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	healthy := httptest.NewServer(done(200))
 	defer silent.Close()
+	defer silent.CloseClientConnections() // of a probe
 	defer healthy.Close()
 	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256), Shards: map[uint32][]wire.Member{
 		0: {{ID: "n0", APIAddress: silent.Listener.Addr().String()}, {ID: "n1", APIAddress: healthy.Listener.Addr().String()}},
@@ -227,6 +228,7 @@ func testRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
 func TestShortCallsLeaveASilentEndpoint(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()
+	defer silent.CloseClientConnections() // of a probe
 	good := httptest.NewServer(&script{steps: []http.HandlerFunc{value("v")}})
 	defer good.Close()
 	c := connect(t, nil, silent.URL, good.URL)

@@ -32,7 +32,7 @@ func dialled(answer func(n int) error) (count *int, dial func(context.Context, s
 func TestOperationEndsEarlyWithoutListener(t *testing.T) {
 	unknownName := &net.DNSError{Err: "no such host", IsNotFound: true}
 	for name, test := range map[string]struct {
-		answer func(n int) error
+		answer func(endpoint int) error
 		bound  time.Duration
 		want   int
 	}{
@@ -44,13 +44,15 @@ func TestOperationEndsEarlyWithoutListener(t *testing.T) {
 		"repeated like any":     {func(int) error { return syscall.ECONNREFUSED }, 0, 9},
 		"within the bound, too": {func(int) error { return syscall.ECONNREFUSED }, time.Hour, 9},
 	} {
-		count, dial := dialled(test.answer)
+		dial := func(_ context.Context, address string) (net.Conn, error) {
+			return nil, &net.OpError{Op: "dial", Err: test.answer(map[string]int{"a:1": 1, "b:1": 2}[address])}
+		}
 		c := connect(t, func(config *Config) {
 			config.Dial, config.Retry.UnreachableTimeout, config.Retry.MaxAttempts = dial, test.bound, 9
 		}, "http://a:1", "http://b:1")
 		_, err := c.Put(t.Context(), "k", nil)
-		if *count != test.want || !errors.Is(err, ErrNotApplied) || !errors.Is(err, ErrUnavailable) {
-			t.Errorf("%s: %d attempts, want %d: %v", name, *count, test.want, err)
+		if attempts := err.(*Error).Attempts; attempts != test.want || !errors.Is(err, ErrNotApplied) || !errors.Is(err, ErrUnavailable) {
+			t.Errorf("%s: %d attempts, want %d: %v", name, attempts, test.want, err)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 		if o.Previous {
 			query.Set("previous", "true")
 		}
-		r := &request{operation: "watch", key: o.Key + o.Prefix, method: http.MethodGet, path: wire.PathWatch, query: query.Encode()}
+		r := &request{operation: "watch", key: o.Key + o.Prefix, method: http.MethodGet, path: wire.PathWatch, query: query.Encode(), longReply: true}
 		r.consume = func(response *http.Response, silence *watchdog.Watchdog) error {
 			err := w.read(response, silence)
 			if w.told && w.after == "" && !w.stopped { // a key that was yielded may be gone before a new connection begins

@@ -88,7 +88,7 @@ func TestWatchGoesOnAfterAnyCut(t *testing.T) {
 }
 
 func TestWatchLeavesANodeThatEndsItAtOnce(t *testing.T) {
-	full := &script{steps: []http.HandlerFunc{value("event: end\ndata: {\"code\":\"overloaded\"}\n\n")}}
+	full := &script{steps: []http.HandlerFunc{value("event: end\ndata: {\"code\":\"overloaded\"}\n\n")}, skipsProbes: true}
 	first, second := httptest.NewServer(full), httptest.NewServer(value("event: ready\nid: x\ndata: {}\n\n"))
 	defer first.Close()
 	defer second.Close()
@@ -106,6 +106,9 @@ func TestWatchLeavesANodeThatFallsSilent(t *testing.T) {
 	ready := value("event: ready\nid: x\ndata: {}\n\n")
 	var asked atomic.Int32
 	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if isProbe(req) {
+			return
+		}
 		asked.Add(1)
 		ready(w, req)
 		_ = http.NewResponseController(w).Flush()

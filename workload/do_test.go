@@ -41,6 +41,9 @@ func (unheard) Returned(uint64, *lin.Operation) {}
 func TestShortAttemptTimeoutRepeatsTheWrite(t *testing.T) {
 	for number, hasty := range map[int]bool{1: true, 2: false} {
 		silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet { // the client asks whether it is ready
+				return
+			}
 			// A server notices a closed connection only after it has read the body.
 			_, _ = io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()

@@ -1,0 +1,156 @@
+package client
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// fakeEndpoint counts what it gets, also while it hangs.
+type fakeEndpoint struct {
+	hangs, isNotReady atomic.Bool
+	delay             atomic.Int64 // of replies other than to probes, in ns
+	probes, requests  atomic.Int32
+}
+
+func (e *fakeEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	if isProbe(r) {
+		e.probes.Add(1)
+	} else {
+		e.requests.Add(1)
+		time.Sleep(time.Duration(e.delay.Load()))
+	}
+	switch {
+	case e.hangs.Load():
+		<-r.Context().Done()
+	case isProbe(r) && e.isNotReady.Load():
+		problem(wire.CodeNotReady)(w, r)
+	case r.URL.Path == wire.PathWatch:
+		value("event: ready\nid: x\ndata: {}\n\n")(w, r)
+	default:
+		value(`{"complete":true}`)(w, r)
+	}
+}
+
+func threeEndpoints(t *testing.T) (*Client, *[3]fakeEndpoint) {
+	memory, endpoints := new(memnet.Network), new([3]fakeEndpoint)
+	var urls []string
+	for i := range endpoints {
+		urls = append(urls, memory.Serve(t, "127.0.0.1", &endpoints[i]).URL)
+	}
+	return connect(t, func(c *Config) { c.Dial, c.Timeout = memory.Dial, 0 }, urls...), endpoints
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func firstError[T any](all func(func(T, error) bool)) error {
+	for _, err := range all {
+		return err
+	}
+	return nil
+}
+
+func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
+	change := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: []byte("k")}}}
+	for name, test := range map[string]struct {
+		isRepeatable bool
+		call         func(context.Context, *Client) error
+	}{
+		"get":            {true, get},
+		"put":            {false, put},
+		"put with a key": {true, func(ctx context.Context, c *Client) error { return errorOf(c.Put(ctx, "k", nil, IdempotencyKey("i"))) }},
+		"transaction":    {false, func(ctx context.Context, c *Client) error { return errorOf(c.Transact(ctx, change)) }},
+		"split":          {false, func(ctx context.Context, c *Client) error { return errorOf(c.SplitShard(ctx, 0)) }},
+		"status":         {true, func(ctx context.Context, c *Client) error { return errorOf(c.ClusterStatus(ctx)) }},
+		"list":           {true, func(ctx context.Context, c *Client) error { return firstError(c.List(ctx, ListOptions{})) }},
+		"watch":          {true, func(ctx context.Context, c *Client) error { return firstError(c.Watch(ctx, WatchOptions{Key: "k"})) }},
+		"backup":         {true, func(ctx context.Context, c *Client) error { return c.Backup(ctx, func(io.Reader) error { return nil }) }},
+	} {
+		for _, state := range []string{"new", "idle", "busy"} {
+			memnet.Run(t, name+", "+state+" client", func(t *testing.T) {
+				c, endpoints := threeEndpoints(t)
+				if state != "new" && get(t.Context(), c) != nil {
+					t.Fatal("the first endpoint does not serve")
+				}
+				if state == "idle" {
+					time.Sleep(writeTrust)
+				}
+				endpoints[0].hangs.Store(true)
+				endpoints[1].hangs.Store(true)
+				start := time.Now()
+				err := test.call(t.Context(), c)
+				if state == "busy" && !test.isRepeatable {
+					if again := endpoints[2].requests.Load(); OutcomeOf(err) != wire.Unknown || again != 0 {
+						t.Fatalf("a write that may be applied was sent %d more times: %v", again, err)
+					}
+					start = time.Now()
+					err = test.call(t.Context(), c)
+				}
+				if err != nil || time.Since(start) > 2*time.Second || endpoints[1].requests.Load() != 0 {
+					t.Errorf("%v after %s, with %d requests to the second endpoint", err, time.Since(start), endpoints[1].requests.Load())
+				}
+			})
+		}
+	}
+}
+
+// TestSlowRepliesAreAwaited: the node may be waiting for an election. The calls share their probes.
+func TestSlowRepliesAreAwaited(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c, endpoints := threeEndpoints(t)
+		if err := get(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+		endpoints[0].delay.Store(int64(8 * time.Second))
+		var calls sync.WaitGroup
+		for range 50 {
+			calls.Go(func() {
+				if _, err := c.ClusterStatus(t.Context()); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(time.Millisecond)
+		}
+		calls.Wait()
+		if probes, moved := endpoints[0].probes.Load(), endpoints[1].requests.Load(); probes > 20 || moved > 0 {
+			t.Errorf("%d probes, and %d requests to another endpoint", probes, moved)
+		}
+	})
+}
+
+func TestEndpointThatIsNotReadyIsUsedLast(t *testing.T) {
+	for want, thirdHangs := range map[int]bool{2: false, 1: true} {
+		memnet.Test(t, func(t *testing.T) {
+			c, endpoints := threeEndpoints(t)
+			endpoints[0].hangs.Store(true)
+			endpoints[1].isNotReady.Store(true)
+			endpoints[2].hangs.Store(thirdHangs)
+			if err := put(t.Context(), c); err != nil || endpoints[want].requests.Load() != 1 {
+				t.Errorf("endpoint %d did not get the write: %v", want, err)
+			}
+		})
+	}
+}
+
+// TestBegunBackupIsNotLeft: it cannot go on at another endpoint.
+func TestBegunBackupIsNotLeft(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c, endpoints := threeEndpoints(t)
+		err := c.Backup(t.Context(), func(io.Reader) error {
+			endpoints[0].hangs.Store(true)
+			time.Sleep(5 * time.Second)
+			return nil
+		})
+		if err != nil || endpoints[1].probes.Load() > 0 {
+			t.Errorf("%d probes of another endpoint: %v", endpoints[1].probes.Load(), err)
+		}
+	})
+}
