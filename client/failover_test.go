@@ -46,6 +46,7 @@ func threeEndpoints(t *testing.T) (*Client, *[3]fakeEndpoint) {
 	for i := range endpoints {
 		urls = append(urls, memory.Serve(t, "127.0.0.1", &endpoints[i]).URL)
 	}
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // for probes to end
 	return connect(t, func(c *Config) { c.Dial, c.Timeout = memory.Dial, 0 }, urls...), endpoints
 }
 

@@ -15,12 +15,11 @@ import (
 )
 
 // script answers the n-th request with its n-th step, the last step for good. It records what came.
+// Probes get 200, and do not count.
 type script struct {
 	mu    sync.Mutex
 	steps []http.HandlerFunc
 	seen  []seen
-
-	skipsProbes bool // they get 200, and are not recorded
 }
 
 func isProbe(r *http.Request) bool { return r.URL.Path == "/v1/health/ready" }
@@ -32,7 +31,7 @@ type seen struct {
 }
 
 func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if s.skipsProbes && isProbe(r) {
+	if isProbe(r) {
 		return
 	}
 	body, _ := io.ReadAll(r.Body)

@@ -50,7 +50,7 @@ func TestMethodsSendTheirRequests(t *testing.T) {
 		"get at":         {func(ctx context.Context, c *Client) error { _, err := c.Get(ctx, "k", IfRevision(3)); return err }, "GET /v1/kv/k", `If-Match: "3"`, ""},
 		"get if there":   {func(ctx context.Context, c *Client) error { _, err := c.Get(ctx, "k", IfPresent()); return err }, "GET /v1/kv/k", `If-Match: *`, ""},
 		"plain get":      {get, "GET /v1/kv/k", "", ""},
-		"health":         {func(ctx context.Context, c *Client) error { return c.Health(ctx, "ready") }, "GET /v1/health/ready", "", ""},
+		"health":         {func(ctx context.Context, c *Client) error { return c.Health(ctx, "live") }, "GET /v1/health/live", "", ""},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {

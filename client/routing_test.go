@@ -17,7 +17,7 @@ import (
 // TestDirectRoutingAsksTheShard: a shard has two nodes, of which n1 leads. The configured endpoint
 // only gets the request for the slot table.
 func TestDirectRoutingAsksTheShard(t *testing.T) {
-	follower, leader := &script{steps: []http.HandlerFunc{done(200)}, skipsProbes: true}, &script{steps: []http.HandlerFunc{done(200)}, skipsProbes: true}
+	follower, leader := &script{steps: []http.HandlerFunc{done(200)}}, &script{steps: []http.HandlerFunc{done(200)}}
 	one, two := httptest.NewServer(follower), httptest.NewServer(leader)
 	defer one.Close()
 	defer two.Close()
@@ -62,7 +62,7 @@ func TestDirectRoutingLeavesASilentMember(t *testing.T) {
 	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256), Shards: map[uint32][]wire.Member{
 		0: {{ID: "n0", APIAddress: silent.Listener.Addr().String()}, {ID: "n1", APIAddress: healthy.Listener.Addr().String()}},
 	}}
-	c, _ := serve(t, func(c *Config) { c.DirectRouting = true })
+	c, _ := serve(t, func(c *Config) { c.DirectRouting = true }, bare(http.StatusNotFound))
 	c.routes.table.Store(&table)
 	var err error
 	for range 20 { // on a slow machine, calls at the healthy member can fail too

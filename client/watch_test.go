@@ -88,7 +88,7 @@ func TestWatchGoesOnAfterAnyCut(t *testing.T) {
 }
 
 func TestWatchLeavesANodeThatEndsItAtOnce(t *testing.T) {
-	full := &script{steps: []http.HandlerFunc{value("event: end\ndata: {\"code\":\"overloaded\"}\n\n")}, skipsProbes: true}
+	full := &script{steps: []http.HandlerFunc{value("event: end\ndata: {\"code\":\"overloaded\"}\n\n")}}
 	first, second := httptest.NewServer(full), httptest.NewServer(value("event: ready\nid: x\ndata: {}\n\n"))
 	defer first.Close()
 	defer second.Close()

@@ -79,6 +79,9 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Fin
 		case Starting:
 			all = append(all, Finding{ID: "starting/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s is starting: its log says what it waits for", n.Name)})
 		case NotReady:
+			for _, reason := range n.ownReasons {
+				all = append(all, Finding{ID: IDNotReady(n.Name), Severity: Failure, Text: fmt.Sprintf("node %s is not ready: %s", n.Name, reason)})
+			}
 			for _, reason := range n.reasons.texts {
 				where := ""
 				if shards := n.reasons.shards[reason]; len(shards) < n.Replicas {

@@ -33,9 +33,10 @@ type Node struct {
 	Disk      string    `json:"disk"`  // ok, full or stalled
 	Version   string    `json:"version"`
 
-	whySilent string
-	lostData  bool
-	reasons   byReason // why replicas are not ready, or could not be asked
+	whySilent  string
+	lostData   bool
+	ownReasons []string // why the node as a whole is not ready
+	reasons    byReason // why replicas are not ready, or could not be asked
 }
 
 // Nodes lists the nodes of a cluster by name: those of its table, and members of shards that are
@@ -65,6 +66,8 @@ func Nodes(status wire.ClusterStatus) []*Node {
 			n.Ready, n.whySilent = Silent, state.Error
 		case !state.Joined:
 			n.Ready = Starting
+		case len(state.NotReady) > 0:
+			n.Ready, n.ownReasons = NotReady, state.NotReady
 		}
 	}
 	slices.SortStableFunc(nodes, func(a, b *Node) int {

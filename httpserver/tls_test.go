@@ -19,17 +19,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/access"
 	"github.com/kvorum/kvorum/network"
 )
 
-// writeCertificate writes a certificate with this serial number, and its key.
-func writeCertificate(t *testing.T, folder string, serial int64) (certificate, key string) {
+// writeCertificate writes a certificate and its key.
+func writeCertificate(t *testing.T, folder string) (certificate, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(serial), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
 		t.Fatal(err)
@@ -47,10 +48,10 @@ func writeCertificate(t *testing.T, folder string, serial int64) (certificate, k
 	return certificate, key
 }
 
-func loadCertificate(t *testing.T, folder string) *Certificate {
+func loadCertificate(t *testing.T, folder string) *access.Certificate {
 	t.Helper()
-	certFile, keyFile := writeCertificate(t, folder, 1)
-	certificate, err := LoadCertificate(certFile, keyFile, nil)
+	certFile, keyFile := writeCertificate(t, folder)
+	certificate, err := access.LoadCertificate(certFile, keyFile, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,31 +114,6 @@ func TestPlainRequestToTLSPortIsExplained(t *testing.T) {
 	defer response.Body.Close()
 	if body, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusBadRequest || !strings.Contains(string(body), "https://") {
 		t.Errorf("got %s: %s", response.Status, body)
-	}
-}
-
-func TestCertificateIsReadAgain(t *testing.T) {
-	folder := t.TempDir()
-	certificate := loadCertificate(t, folder)
-	address := serve(t, Options{Handler: echo, Certificate: certificate.Get})
-	serial := func() int64 {
-		certificate.mu.Lock()
-		certificate.checked = time.Time{} // as if time had passed
-		certificate.mu.Unlock()
-		return dialTLS(t, address).ConnectionState().PeerCertificates[0].SerialNumber.Int64()
-	}
-	if got := serial(); got != 1 {
-		t.Errorf("certificate %d, want 1", got)
-	}
-	writeCertificate(t, folder, 22)
-	if got := serial(); got != 22 {
-		t.Errorf("after a change: certificate %d, want 22", got)
-	}
-	if err := os.WriteFile(filepath.Join(folder, "key.pem"), []byte("broken"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got := serial(); got != 22 {
-		t.Errorf("with a broken key file: certificate %d, want 22", got)
 	}
 }
 

@@ -88,6 +88,11 @@ func (r record) save(folder string) error {
 	return nil
 }
 
+// CheckRecord returns an error if the file of the record is gone.
+func (m *Member) CheckRecord() error {
+	return raftstore.CheckInPlace(filepath.Join(m.cfg.Folder, recordFile), nil)
+}
+
 // openRecord reads the record of a data folder, or makes a new one in an empty folder. It changes
 // no folder that belongs to another node or program.
 func openRecord(folder, cluster, name string) (record, error) {

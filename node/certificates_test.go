@@ -35,9 +35,9 @@ func TestNodesUseCertificatesOfTheUser(t *testing.T) {
 		admin.TLS.RootCAs.AddCert(api.parsed)
 		c.whileWriting(admin, func() {})
 
-		member, err := peer.NewCertificateSecurity(other.file, other.keyFile, authority.file)
+		member, err := access.LoadCertificate(other.file, other.keyFile, authority.file)
 		c.must(err)
-		conn, _, err := member.Dial(t.Context(), peer.Identity{Cluster: "virtual"}, peer.API, peer.Target{Address: c.nodes[0].PeerAddress(), Dial: c.network.Dial})
+		conn, _, err := peer.NewCertificateSecurity(member).Dial(t.Context(), peer.Identity{Cluster: "virtual"}, peer.API, peer.Target{Address: c.nodes[0].PeerAddress(), Dial: c.network.Dial})
 		c.must(err)
 		conn.Close()
 		c.refuses(client.Config{TLS: admin.TLS}, peer.NewSecurity([]access.Secret{secret}))
@@ -53,8 +53,13 @@ type testCertificate struct {
 // newCertificate makes a certificate for threeMachines. Without a signer it is an authority.
 func newCertificate(t *testing.T, signer *testCertificate) *testCertificate {
 	t.Helper()
+	return newCertificateFor(t, signer, time.Hour)
+}
+
+func newCertificateFor(t *testing.T, signer *testCertificate, validity time.Duration) *testCertificate {
+	t.Helper()
 	public, key, _ := ed25519.GenerateKey(nil) // never fails
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: signer == nil, BasicConstraintsValid: true}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(validity), IsCA: signer == nil, BasicConstraintsValid: true}
 	for _, host := range threeMachines {
 		template.IPAddresses = append(template.IPAddresses, net.ParseIP(host))
 	}

@@ -109,6 +109,9 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+	if c.dial == nil {
+		c.dial = network.NewDialer().Dial
+	}
 	c = c.withMemory(PlanMemory(AvailableMemory()), 1)
 	if c.Connections == nil {
 		c.Connections = newConnectionLimiter(network.OpenFiles(), 1, c.Budget, c.Logger)

@@ -24,7 +24,9 @@ import (
 func TestCutOffNodesRefuseTokensAfterAMinute(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		c := newVirtualCluster(t, withSecrets(secret), append(threeMachines, "192.0.2.4")...)
+		strict := withSecrets(secret)
+		strict.StrictRevocation = true
+		c := newVirtualCluster(t, strict, append(threeMachines, "192.0.2.4")...)
 		admin := client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)}
 		app := client.Config{Token: c.createToken(admin), TLS: admin.TLS}
 		c.await(0, "given a replica to the fourth node", c.isBalanced)
@@ -83,6 +85,7 @@ type links struct {
 	minority []string // hosts that reach only each other
 	all      []link
 	slow     atomic.Value // host that sends with a delay on the connections that it has opened
+	hanging  atomic.Value // host whose connections stay open, and carry no more requests
 }
 
 type link struct {
@@ -119,17 +122,20 @@ func (c *virtualCluster) dialFrom(from string) peer.DialFunc {
 			return nil, err
 		}
 		c.links.all = append(c.links.all, link{from, to, conn})
-		return delayedConn{conn, from, &c.links}, nil
+		return delayedConn{conn, from, to, &c.links}, nil
 	}
 }
 
 type delayedConn struct {
 	net.Conn
-	from  string
-	links *links
+	from, to string
+	links    *links
 }
 
 func (c delayedConn) Write(p []byte) (int, error) {
+	if host := c.links.hanging.Load(); host == c.from || host == c.to {
+		return len(p), nil
+	}
 	if c.links.slow.Load() != c.from {
 		return c.Conn.Write(p)
 	}

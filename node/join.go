@@ -152,10 +152,23 @@ func (n *Node) rememberTable(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		select { // several changes often come together
-		case <-time.After(tableInterval):
-		case <-ctx.Done():
+		n.pauseUnlessTokensChange(ctx, table.Tokens)
+	}
+}
+
+// pauseUnlessTokensChange waits for tableInterval, as several changes often come together. Tokens
+// are stored at once: after a restart without shard 0, the stored ones count.
+func (n *Node) pauseUnlessTokensChange(ctx context.Context, stored []wire.Token) {
+	ctx, cancel := context.WithTimeout(ctx, tableInterval)
+	defer cancel()
+	for ctx.Err() == nil {
+		table, changed := n.router.Table()
+		if !slices.EqualFunc(table.Tokens, stored, func(a, b wire.Token) bool { return a.ID == b.ID }) {
 			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
 }

@@ -49,7 +49,8 @@ type Node struct {
 	closing       bool           // no replica is made any more; guarded by making
 	snapshotting  chan struct{}  // full while the first snapshot of a new shard is taken
 	hasJoined     atomic.Bool    // join has opened all replicas
-	hasUnrecorded atomic.Bool    // a folder may be left that the record does not have
+	isStopping    atomic.Bool
+	hasUnrecorded atomic.Bool // a folder may be left that the record does not have
 	// one token: see wakeParts
 	partsChanged chan struct{}
 	once         sync.Once
@@ -85,13 +86,11 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 		cfg.AdvertiseAPI = api.Addr().String()
 	}
 	n := &Node{cfg: cfg, registry: newRegistry(cfg.Metrics), apiAddress: api.Addr().String(), peerAddr: peers.Addr().String(), fatal: make(chan error, 3), partsChanged: make(chan struct{}, 1), snapshotting: make(chan struct{}, 1)}
-	certificate, err := cfg.Security.certificate(api, cfg.Logger)
-	if err == nil {
-		n.security, err = cfg.Security.peers()
-	}
+	protection, err := newProtection(cfg.Security, api, n.registry)
 	if err != nil {
 		return nil, errors.Join(err, api.Close(), peers.Close())
 	}
+	n.security = protection.peers
 	n.disk = raftstore.NewDisk(cfg.DataDir, cfg.Tuning.DiskReserveBytes, cfg.Tuning.DiskStallTimeout)
 	n.SetDrainTime(cfg.DrainTime)
 	if err := n.openMember(); err != nil {
@@ -109,12 +108,21 @@ func open(cfg Config, api, peers net.Listener) (*Node, error) {
 		MaxValueBytes: cfg.MaxValueBytes, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget, RequestTimeout: cfg.RequestTimeout,
 		LeaderWait: cfg.Timing.LeaderWait, ReadAttempt: cfg.Timing.ReadAttempt, AllowedHosts: cfg.AllowedHosts, OwnHosts: cfg.ownHosts(),
 		Logger: cfg.Logger, Registerer: n.registry, Gatherer: n.registry, Security: n.security, Dial: cfg.dial, Access: cfg.Security.access(),
+		NotReady: func() []string { return append(protection.notReady(), n.notReady()...) },
 	})
 	if alone {
 		registerConnections(n.registry, cfg.Connections)
 	}
-	n.start(api, certificate)
+	n.start(api, protection)
 	return n, nil
+}
+
+// notReady also covers a node without replicas, which would say that they are draining.
+func (n *Node) notReady() []string {
+	if n.isStopping.Load() {
+		return []string{"it is stopping"}
+	}
+	return nil
 }
 
 func (n *Node) storage() (quota uint64, diskState string) {
@@ -134,15 +142,20 @@ func newRegistry(process []prometheus.Collector) *prometheus.Registry {
 	return r
 }
 
-func (n *Node) start(api net.Listener, certificate certificateFunc) {
+func (n *Node) start(api net.Listener, protection *protection) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
+	protection.startReloading(ctx, n.cfg.Logger)
+	if protection.peerFiles != nil && !n.cfg.Security.Insecure {
+		n.joined.Go(func() { n.suspendWhileRefused(ctx, protection.peerFiles) })
+	}
+	n.joined.Go(func() { n.keepCheckingData(ctx) })
 	n.joining.Add(1)
 	n.run(func() error {
 		defer n.joining.Done()
 		return n.join(ctx)
 	})
-	n.api = newServer(n.router.Handler(), n.cfg, n.cfg.Connections, certificate)
+	n.api = newServer(n.router.Handler(), n.cfg, n.cfg.Connections, protection.api)
 	n.api.OnShutdown(n.router.EndWatches)
 	n.peers = newServer(n.member.Handler(n.newReplicaHandler(n.router.PeerHandler())), n.cfg, nil, nil)
 	n.run(func() error { return n.router.Run(ctx) })
@@ -207,6 +220,7 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 func (n *Node) close(ctx context.Context) error {
+	n.isStopping.Store(true)
 	for _, r := range n.replicas.All() {
 		r.Controller().StartDraining()
 	}

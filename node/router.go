@@ -73,24 +73,21 @@ func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	if err != nil {
 		return nil, portError("listen", cfg.Listen, err)
 	}
-	certificate, err := cfg.Security.certificate(front, limits.Logger)
-	var security *peer.Security
-	if err == nil {
-		security, err = cfg.Security.peers()
-	}
+	registry := newRegistry(cfg.Metrics)
+	protection, err := newProtection(cfg.Security, front, registry)
 	if err = errors.Join(err, cfg.Security.check(front, nil)); err != nil {
 		return nil, errors.Join(err, front.Close())
 	}
-	registry := newRegistry(cfg.Metrics)
 	router := shardrouter.New(shardrouter.Config{
 		Self: peer.Identity{Cluster: cfg.Cluster, Node: "router-" + cfg.Name}, Seeds: cfg.Seeds,
 		MaxValueBytes: limits.MaxValueBytes, MaxRequests: limits.MaxRequests, Budget: limits.Budget, RequestTimeout: limits.RequestTimeout,
 		LeaderWait: limits.Timing.LeaderWait, ReadAttempt: limits.Timing.ReadAttempt, AllowedHosts: cfg.AllowedHosts, OwnHosts: limits.ownHosts(),
-		Logger: limits.Logger, Registerer: registry, Gatherer: registry, Security: security, Access: cfg.Security.access(),
+		Logger: limits.Logger, Registerer: registry, Gatherer: registry, Security: protection.peers, NotReady: protection.notReady, Dial: limits.dial, Access: cfg.Security.access(),
 	})
 	registerConnections(registry, limits.Connections)
 	running, stop := context.WithCancel(context.Background())
-	r := &Router{router: router, server: newServer(router.Handler(), limits, limits.Connections, certificate), address: front.Addr().String(), fatal: make(chan error, 3), stop: stop}
+	r := &Router{router: router, server: newServer(router.Handler(), limits, limits.Connections, protection.api), address: front.Addr().String(), fatal: make(chan error, 3), stop: stop}
+	protection.startReloading(running, limits.Logger)
 	r.server.OnShutdown(router.EndWatches)
 	r.run(func() error { return router.Run(running) })
 	r.run(func() error { return r.server.Serve(front) })

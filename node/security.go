@@ -1,17 +1,12 @@
 package node
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 
 	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/httpserver"
-	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -29,60 +24,26 @@ type Security struct {
 	// Insecure: nodes and clients may connect without protection, also from other machines.
 	Insecure bool
 
-	// Certificate and Key are files in PEM format for the API: see httpserver.Certificate.
+	// Certificate and Key are files in PEM format for the API: see access.Certificate.
 	Certificate, Key string
 	PlainHTTP        bool // no TLS for clients on other machines
 	// Anonymous are the rights of clients without a token.
 	Anonymous                   wire.Rights
 	PublicHealth, PublicMetrics bool // for clients without any right
+	// StrictRevocation refuses tokens after a minute without the leader of shard 0.
+	StrictRevocation bool
 }
 
 // ReadSecrets reads the file of --secret-file.
 func ReadSecrets(path string) ([]access.Secret, error) { return access.ReadSecrets(path) }
 
-// peers makes the protection of connections between nodes; nil: there is none.
-func (s *Security) peers() (security *peer.Security, err error) {
-	switch {
-	case s.PeerCertificate != "":
-		security, err = peer.NewCertificateSecurity(s.PeerCertificate, s.PeerKey, s.PeerAuthority)
-	case len(s.Secrets) > 0:
-		security = peer.NewSecurity(s.Secrets)
-	}
-	if err == nil && security != nil && s.Insecure {
-		security = security.Optional()
-	}
-	if err == nil && security != nil && s.LogPeerKeys {
-		security.LogKeys(os.Stderr) // at once: a key that comes after its data is of no use
-	}
-	return security, err
-}
-
 // access are the rules of the API.
 func (s *Security) access() shardrouter.Access {
-	rules := shardrouter.Access{Anonymous: s.Anonymous, PublicHealth: s.PublicHealth, PublicMetrics: s.PublicMetrics}
+	rules := shardrouter.Access{Anonymous: s.Anonymous, PublicHealth: s.PublicHealth, PublicMetrics: s.PublicMetrics, StrictRevocation: s.StrictRevocation}
 	for _, secret := range s.Secrets {
 		rules.AdminTokens = append(rules.AdminTokens, secret.AdminToken())
 	}
 	return rules
-}
-
-// certificateFunc returns the certificate for a client.
-type certificateFunc = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-
-// certificate returns the certificates of the API; nil: it has no TLS. Without a certificate of the
-// user, one that is signed by the secret protects tokens that come from other machines.
-func (s *Security) certificate(api net.Listener, log *slog.Logger) (certificateFunc, error) {
-	switch {
-	case s.Certificate != "":
-		certificate, err := httpserver.LoadCertificate(s.Certificate, s.Key, log)
-		if err != nil {
-			return nil, err
-		}
-		return certificate.Get, nil
-	case len(s.Secrets) > 0 && !s.PlainHTTP && !s.Insecure && !isLoopback(api.Addr()):
-		return access.NewAuthority(s.Secrets[0]).Sign, nil
-	}
-	return nil, nil
 }
 
 const secretAdvice = "make a secret with 'kvorum secret new FILE', copy the file to all nodes, and start them with --secret-file FILE"

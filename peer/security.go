@@ -13,7 +13,7 @@ import (
 	"math"
 	"math/big"
 	"net"
-	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -24,8 +24,9 @@ import (
 // belong to the cluster. Until then neither says anything about itself. A nil Security stands for
 // connections without protection.
 type Security struct {
-	config   tls.Config
-	optional bool
+	config    tls.Config
+	optional  bool
+	suspended atomic.Bool
 }
 
 // NewSecurity makes the Security of nodes that share a secret. All of them have the same key pair,
@@ -57,36 +58,16 @@ func NewSecurity(secrets []access.Secret) *Security {
 }
 
 // NewCertificateSecurity makes a Security from a certificate of the user. Other nodes need one that
-// the authority in the file ca has signed. Names in certificates do not count, as nodes move.
-func NewCertificateSecurity(certificate, key, ca string) (*Security, error) {
-	own, err := tls.LoadX509KeyPair(certificate, key)
-	if err != nil {
-		return nil, err
-	}
-	text, err := os.ReadFile(ca)
-	if err != nil {
-		return nil, err
-	}
-	authorities := x509.NewCertPool()
-	if !authorities.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no certificate in PEM format", ca)
-	}
+// one of its authorities has signed. Names in certificates do not count, as nodes move. Each new
+// connection uses what own has loaded last.
+func NewCertificateSecurity(own *access.Certificate) *Security {
 	s := &Security{config: basicConfig()}
-	s.config.Certificates = []tls.Certificate{own}
+	s.config.GetCertificate = own.Get
+	s.config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own.Get(nil) }
 	s.config.ClientAuth = tls.RequireAnyClientCert
 	s.config.InsecureSkipVerify = true // VerifyConnection checks all but the name
-	s.config.VerifyConnection = func(state tls.ConnectionState) error {
-		if len(state.PeerCertificates) == 0 {
-			return errors.New("the other node has no certificate")
-		}
-		between := x509.NewCertPool()
-		for _, c := range state.PeerCertificates[1:] {
-			between.AddCert(c)
-		}
-		_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: authorities, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-		return err
-	}
-	return s, nil
+	s.config.VerifyConnection = func(state tls.ConnectionState) error { return own.Verify(state.PeerCertificates) }
+	return s
 }
 
 // Optional returns a Security that also accepts and dials nodes without protection. With it TLS can
@@ -94,6 +75,28 @@ func NewCertificateSecurity(certificate, key, ca string) (*Security, error) {
 func (s *Security) Optional() *Security {
 	changed := &Security{config: *s.config.Clone(), optional: true}
 	return changed
+}
+
+// Suspend sets whether protected connections, old and new, are closed at their next write.
+func (s *Security) Suspend(on bool) { s.suspended.Store(on) }
+
+// IsRefusedBy reports whether a node with a valid certificate refuses that of this one. It takes at
+// most a second. to.Dial must be set.
+func (s *Security) IsRefusedBy(ctx context.Context, to Target) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	bare, err := to.Dial(ctx, to.Address)
+	if err != nil {
+		return false
+	}
+	context.AfterFunc(ctx, func() { bare.Close() })
+	conn, err := s.connect(ctx, bare)
+	if err != nil {
+		return false
+	}
+	_, err = conn.Read(make([]byte, 1)) // in TLS 1.3 the refusal follows the client's handshake
+	var alert *net.OpError
+	return errors.As(err, &alert) && alert.Op == "remote error"
 }
 
 // LogKeys has the keys of all connections written to w, in the format that Wireshark reads. Whoever
@@ -141,14 +144,24 @@ func (s *Security) accept(conn net.Conn) (net.Conn, error) {
 		return nil, fmt.Errorf("%w: %w", errTLS, err)
 	}
 	bounded.left = math.MaxInt // it is a node
-	return securedConn{secured, conn}, nil
+	return securedConn{secured, conn, &s.suspended}, nil
 }
 
 // securedConn closes its connection at once. tls.Conn would first send a message, for which it
 // waits up to 5 s. All protocols between nodes notice by themselves when something is missing.
 type securedConn struct {
 	net.Conn
-	bare net.Conn
+	bare      net.Conn
+	suspended *atomic.Bool
+}
+
+var errSuspended = errors.New("most nodes refuse the certificate of this one")
+
+func (c securedConn) Write(p []byte) (int, error) {
+	if c.suspended.Load() {
+		return 0, errors.Join(errSuspended, c.Close())
+	}
+	return c.Conn.Write(p)
 }
 
 func (c securedConn) Close() error { return c.bare.Close() }
@@ -165,7 +178,7 @@ func (s *Security) connect(ctx context.Context, conn net.Conn) (net.Conn, error)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	return securedConn{secured, conn}, nil
+	return securedConn{secured, conn, &s.suspended}, nil
 }
 
 // explain adds what is most likely wrong when a node hangs up in the middle of the handshake.

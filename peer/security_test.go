@@ -152,11 +152,11 @@ func TestUserCertificates(t *testing.T) {
 	ca, other := newAuthority(t), newAuthority(t)
 	one, two, foreign := ca.sign(t), ca.sign(t), other.sign(t)
 	own := func(c files, authority string) *Security {
-		s, err := NewCertificateSecurity(c.certificate, c.key, authority)
+		loaded, err := access.LoadCertificate(c.certificate, c.key, authority)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s
+		return NewCertificateSecurity(loaded)
 	}
 	server := own(one, ca.certificate)
 	if err := exchangeBytes(t, serveSecured(t, server), own(two, ca.certificate)); err != nil {
@@ -168,7 +168,7 @@ func TestUserCertificates(t *testing.T) {
 	if err := exchangeBytes(t, serveSecured(t, server), own(two, other.certificate)); err == nil {
 		t.Error("a server with a certificate of another authority is accepted")
 	}
-	if _, err := NewCertificateSecurity(one.certificate, one.key, one.key); err == nil {
+	if _, err := access.LoadCertificate(one.certificate, one.key, one.key); err == nil {
 		t.Error("a key is accepted as an authority")
 	}
 	if err := exchangeBytes(t, serveSecured(t, server), nil); errors.Is(err, nil) {

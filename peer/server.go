@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kvorum/kvorum/network"
 )
 
 // maxHandshakes bounds how many connections may be in the handshake at once. If there are more, the
@@ -15,9 +17,19 @@ import (
 // client that sends nothing cannot keep a node out.
 const maxHandshakes = 256
 
+// handshakeLimit keeps unknown clients from using up a low limit of open files (0: not known).
+func handshakeLimit(files uint64) int {
+	if files == 0 {
+		return maxHandshakes
+	}
+	return int(min(maxHandshakes, files/8))
+}
+
 // Server owns the peer port of a node. Its goroutines, one that accepts and about maxHandshakes at
 // most in handshakes, start in Serve and end with Close, which waits for them.
 type Server struct {
+	handshakeLimit int
+
 	port     net.Listener
 	security *Security
 	log      *slog.Logger
@@ -40,7 +52,7 @@ func Serve(l net.Listener, self func() Identity, security *Security, log *slog.L
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{port: l, security: security, log: log, done: make(chan struct{})}
+	s := &Server{port: l, security: security, log: log, done: make(chan struct{}), handshakeLimit: handshakeLimit(network.OpenFiles())}
 	s.api = newEndpoint(s, self, nil, API)
 	s.mu.replicas, s.mu.failures = map[uint32]*Endpoint{}, map[Reason]failures{}
 	s.running.Add(1)
@@ -137,7 +149,7 @@ func (s *Server) beginHandshake(conn net.Conn) *pending {
 	if s.mu.closed || conn.SetDeadline(time.Now().Add(handshakeTimeout)) != nil {
 		return nil
 	}
-	if len(s.mu.handshaking) >= maxHandshakes {
+	if len(s.mu.handshaking) >= s.handshakeLimit {
 		if i := s.leastWelcome(); i >= 0 {
 			oldest := s.mu.handshaking[i]
 			oldest.ended = true

@@ -354,3 +354,11 @@ func TestCloseDuringManyHandshakes(t *testing.T) {
 		t.Errorf("%d handshakes are left after Close", n)
 	}
 }
+
+func TestHandshakesLeaveMostFiles(t *testing.T) {
+	for files, want := range map[uint64]int{0: maxHandshakes, 256: 32, 1 << 20: maxHandshakes} {
+		if got := handshakeLimit(files); got != want {
+			t.Errorf("%d files: %d handshakes, want %d", files, got, want)
+		}
+	}
+}

@@ -18,16 +18,11 @@ type Access struct {
 	Anonymous   wire.Rights // of clients without a token
 	// PublicHealth and PublicMetrics are for everybody, whatever Anonymous says.
 	PublicHealth, PublicMetrics bool
+	// StrictRevocation refuses tokens after a minute without the leader of shard 0.
+	StrictRevocation bool
 }
 
 func (a *Access) isLimited() bool { return len(a.AdminTokens) > 0 }
-
-const (
-	// confirmInterval is how often a node makes sure that it knows all revoked tokens.
-	confirmInterval = 5 * time.Second
-	// maxUnconfirmed is how long a node that can't do so still accepts tokens.
-	maxUnconfirmed = time.Minute
-)
 
 // caller is who sent a request. nil stands for a server on which everybody may do everything.
 type caller struct {
@@ -75,10 +70,13 @@ func (r *Router) identify(h http.Header) (*caller, error) {
 		}
 		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is derived from another secret than that of this cluster")
 	}
-	if !r.knowsRevoked() {
-		return nil, wire.Errorf(wire.CodeNotReady, "this node has not reached the leader of shard 0 for %s, so it does not know whether the token was revoked: ask another node", maxUnconfirmed)
+	if err := r.auth.freshness.check(); err != nil {
+		return nil, err
 	}
 	who := r.routing().callers[access.TokenID(token)]
+	if who == nil && r.auth.freshness.inMinority.Load() { // a client takes 401 as final
+		return nil, wire.Errorf(wire.CodeNotReady, "this node does not know the token, and is cut off from most others, where it may be new: ask another node")
+	}
 	if who == nil || !access.Matches(token, who.hash) {
 		return nil, wire.Errorf(wire.CodeUnauthorized, "the token is unknown or was revoked: 'kvorum token list' shows those that there are")
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"time"
 
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
@@ -42,7 +43,8 @@ type heldWrites struct {
 // holdWrites has the leaders of all shards hold new writes. Where that fails, the backup goes on:
 // it finds out by itself whether something was written. release must follow.
 func (r *Router) holdWrites(ctx context.Context, shards []uint32) *heldWrites {
-	ctx, cancel := context.WithTimeout(ctx, holdTimeout)
+	deadline := time.Now().Add(holdTimeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	held := &heldWrites{router: r, id: rand.Text(), by: make([]target, len(shards))}
 	_ = forAll(shards, func(i int, shard uint32) error {
@@ -51,7 +53,11 @@ func (r *Router) holdWrites(ctx context.Context, shards []uint32) *heldWrites {
 			if to.local != nil {
 				return to.local.Controller().HoldWrites(ctx, held.id)
 			}
-			return r.ask(ctx, to, http.MethodPost, replica.PathHoldWrites, replica.HoldRequest{ID: held.id}, nil)
+			err := r.ask(ctx, to, http.MethodPost, replica.PathHoldWrites, replica.HoldRequest{ID: held.id}, nil)
+			if err != nil && !time.Now().Before(deadline) {
+				held.by[i] = target{} // it may hang, and a hold ends by itself about now
+			}
+			return err
 		})
 	})
 	return held

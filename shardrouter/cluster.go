@@ -59,7 +59,8 @@ func (r *Router) clusterStatus(ctx context.Context) (wire.ClusterStatus, error) 
 func (r *Router) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 	state := wire.NodeState{Name: n.Name}
 	if r.cfg.Local != nil && n.Name == r.cfg.Self.Node && n.Disk == r.cfg.Self.Disk {
-		state.Joined = r.report().Joined
+		own := r.report()
+		state.Joined, state.NotReady = own.Joined, own.NotReady
 		return state
 	}
 	report, err := r.reportOf(ctx, n)
@@ -67,7 +68,7 @@ func (r *Router) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 		state.Error, state.LostData = err.Error(), err == errBlank || err == errOtherDisk
 		return state
 	}
-	state.Joined = report.Joined
+	state.Joined, state.NotReady = report.Joined, report.NotReady
 	return state
 }
 
@@ -259,7 +260,9 @@ func (r *Router) snapshot(ctx context.Context, to target) (uint64, error) {
 	if to.local != nil {
 		taken, err = to.local.Snapshot(ctx)
 	} else {
-		err = r.ask(ctx, to, http.MethodPost, replica.PathSnapshot, nil, &taken)
+		err = r.hangs.attempt(ctx, to, func(ctx context.Context, to target) error {
+			return r.ask(ctx, to, http.MethodPost, replica.PathSnapshot, nil, &taken)
+		})
 	}
 	return taken.Index, err
 }

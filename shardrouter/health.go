@@ -1,12 +1,10 @@
 package shardrouter
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/httpapi"
@@ -39,82 +37,6 @@ func (r *Router) health(check string, reasons func(*http.Request) []string) http
 
 // notLive never gives reasons: a process that answers is alive.
 func (r *Router) notLive(*http.Request) []string { return nil }
-
-// notReady says why a node cannot serve requests. Having no leader is no reason: otherwise an
-// election would empty a load balancer's pool. A standalone router is ready when every shard has a
-// leader and a majority of ready replicas.
-func (r *Router) notReady(req *http.Request) []string {
-	if r.cfg.Local != nil {
-		return r.nodeNotReady()
-	}
-	routing := r.routing()
-	if routing.table.Version == 0 {
-		return []string{"the slot table is not known yet"}
-	}
-	ctx, cancel := context.WithTimeout(req.Context(), probeTimeout)
-	defer cancel()
-	shards := routing.shards()
-	reasons := make([]string, len(shards))
-	var asking sync.WaitGroup
-	for i, shard := range shards {
-		asking.Go(func() { reasons[i] = r.shardNotReady(ctx, shard) })
-	}
-	asking.Wait()
-	return nonEmpty(reasons)
-}
-
-// shardNotReady is "" when the shard has a leader and a majority of ready replicas.
-func (r *Router) shardNotReady(ctx context.Context, shard uint32) string {
-	status := r.shardStatus(ctx, shard)
-	ready := 0
-	for _, replica := range status.Replicas {
-		if replica.Status != nil && replica.Status.Ready {
-			ready++
-		}
-	}
-	switch {
-	case len(status.Replicas) == 0:
-		return fmt.Sprintf("shard %d has not registered yet", shard)
-	case status.Leader == "":
-		return fmt.Sprintf("shard %d has no leader", shard)
-	case 2*ready <= len(status.Replicas), r.cfg.ReadyWhenAll && ready < len(status.Replicas):
-		return fmt.Sprintf("shard %d has %d of %d replicas ready", shard, ready, len(status.Replicas))
-	}
-	return ""
-}
-
-func nonEmpty(list []string) []string {
-	var kept []string
-	for _, s := range list {
-		if s != "" {
-			kept = append(kept, s)
-		}
-	}
-	return kept
-}
-
-// nodeNotReady says why a node cannot serve requests: one of its replicas cannot.
-func (r *Router) nodeNotReady() []string {
-	if r.cfg.Waiting != nil {
-		if reason := r.cfg.Waiting(); reason != "" {
-			return []string{reason}
-		}
-	}
-	locals := r.locals()
-	if len(locals) == 0 && r.routing().table.Version == 0 {
-		return []string{"the slot table is not known yet"}
-	}
-	var all []string
-	for _, local := range locals {
-		for _, reason := range local.NotReady() {
-			if len(locals) > 1 {
-				reason = fmt.Sprintf("shard %d: %s", local.Controller().Shard(), reason)
-			}
-			all = append(all, reason)
-		}
-	}
-	return all
-}
 
 // notLeader says why the node does not lead the shard that the query names, or any shard without
 // one. A leader must have applied an entry of its term.

@@ -47,6 +47,7 @@ func (r *Router) report() wire.NodeReport {
 	if self := r.self.Load(); self != nil {
 		report.PeerAddress, report.APIAddress = self.PeerAddress, self.APIAddress
 	}
+	report.NotReady = r.readiness.ofServer()
 	if r.cfg.Has != nil {
 		report.Has = r.cfg.Has()
 	}

@@ -46,7 +46,7 @@ func (r *Router) readUntil(ctx context.Context, shard uint32, spread, localFaile
 func (r *Router) askInOrder(ctx context.Context, shard uint32, order []target, try attempt) (reached bool, last error) {
 	for _, to := range order {
 		began := time.Now()
-		err := try(ctx, to)
+		err := r.hangs.attempt(ctx, to, try)
 		r.unresponsive.noteRead(to.node, err, began)
 		if err == nil || !canRetryRead(err) {
 			return true, err

@@ -2,13 +2,9 @@ package shardrouter
 
 import (
 	"context"
-	"net/http"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -17,9 +13,8 @@ type authentication struct {
 	anonymous   caller
 	adminHashes []string // of Access.AdminTokens
 	cookies     access.CookieSigner
-	// confirmed is when the node last made sure that its table has all changes; nil: never.
-	confirmed atomic.Pointer[time.Time]
-	mu        sync.Mutex
+	freshness   tokenFreshness
+	mu          sync.Mutex
 	// streams are the requests that go on for as long as their token is valid, by its id.
 	streams map[string]map[*stream]struct{}
 }
@@ -87,9 +82,6 @@ func (r *Router) isRevoked(ctx context.Context) error {
 // errRevoked ends streams.
 var errRevoked = wire.Errorf(wire.CodeUnauthorized, "the token was revoked, or its cookie has expired")
 
-// errUnconfirmed ends streams whose token may still be valid.
-var errUnconfirmed = wire.Errorf(wire.CodeNotReady, "this node does not reach the leader of shard 0, so it does not know whether the token was revoked: ask another node")
-
 // endedByToken returns why a context of whileValid was ended, or nil.
 func endedByToken(ctx context.Context) *wire.Error {
 	if cause := context.Cause(ctx); cause == error(errRevoked) || cause == error(errUnconfirmed) {
@@ -118,7 +110,7 @@ func (r *Router) keepRevoking(ctx context.Context) {
 	for ctx.Err() == nil {
 		news := r.tableChanged() // before routing: a change in between is not missed
 		r.auth.endStreams(r.routing().callers, errRevoked)
-		if !r.knowsRevoked() {
+		if r.auth.freshness.check() != nil {
 			r.auth.endStreams(nil, errUnconfirmed)
 		}
 		waiting, cancel := context.WithTimeout(ctx, confirmInterval)
@@ -127,39 +119,5 @@ func (r *Router) keepRevoking(ctx context.Context) {
 		case <-waiting.Done():
 		}
 		cancel()
-	}
-}
-
-// knowsRevoked reports whether the node has made sure lately that it knows all revoked tokens.
-func (r *Router) knowsRevoked() bool {
-	confirmed := r.auth.confirmed.Load()
-	return confirmed != nil && time.Since(*confirmed) <= maxUnconfirmed
-}
-
-// keepConfirmed makes sure, as long as ctx lives, that the router knows all revoked tokens. The
-// table comes by itself, but perhaps from a replica that is cut off from the others.
-func (r *Router) keepConfirmed(ctx context.Context) {
-	for ctx.Err() == nil {
-		began := time.Now()
-		var table wire.Table
-		asking, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
-		err := r.read(asking, 0, false, func(ctx context.Context, to target) (err error) {
-			ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
-			defer cancel()
-			if to.local != nil {
-				table, err = to.local.ConfirmedTable(ctx)
-				return err
-			}
-			return r.ask(ctx, to, http.MethodGet, replica.PathConfirmed, nil, &table)
-		})
-		cancel()
-		if err == nil {
-			r.install(table)
-			r.auth.confirmed.Store(&began)
-			sleep(ctx, confirmInterval)
-			continue
-		}
-		r.log.Debug("it is not known whether tokens were revoked", "error", err)
-		sleep(ctx, tableRetryPause)
 	}
 }

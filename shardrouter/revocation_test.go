@@ -12,10 +12,10 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// TestCutOffNodeRefusesTokens: it can't know whether they were revoked.
+// TestCutOffNodeRefusesTokens: under the strict rule, as they may have been revoked.
 func TestCutOffNodeRefusesTokens(t *testing.T) {
 	admin := access.NewSecret().AdminToken()
-	r := New(Config{Self: peer.Identity{Cluster: "c"}, Access: Access{AdminTokens: []string{admin}}})
+	r := New(Config{Self: peer.Identity{Cluster: "c"}, Access: Access{AdminTokens: []string{admin}, StrictRevocation: true}})
 	id, token := access.NewToken()
 	r.install(wire.Table{Cluster: "c", Version: 1, SlotFunction: "last-byte", Slots: make([]uint32, store.SlotCount),
 		Tokens: []wire.Token{{ID: id, Name: "app", Hash: access.HashToken(token), Rights: wire.Rights{Read: []string{""}}}}})
@@ -27,10 +27,10 @@ func TestCutOffNodeRefusesTokens(t *testing.T) {
 		{0, token, wire.CodeNotReady}, {0, admin, ""}, {time.Second, token, ""}, {time.Second, token + "x", wire.CodeUnauthorized},
 		{maxUnconfirmed + time.Second, token, wire.CodeNotReady}, {maxUnconfirmed + time.Second, admin, ""},
 	} {
-		r.auth.confirmed.Store(nil)
+		r.auth.freshness.confirmed.Store(nil)
 		if test.confirmed > 0 {
 			at := time.Now().Add(-test.confirmed)
-			r.auth.confirmed.Store(&at)
+			r.auth.freshness.confirmed.Store(&at)
 		}
 		_, err := r.identify(http.Header{"Authorization": {"Bearer " + test.token}})
 		code := wire.Code("")
@@ -45,7 +45,7 @@ func TestCutOffNodeRefusesTokens(t *testing.T) {
 
 // TestCutOffNodeDoesNotCallTokensRevoked: the client of a watch should go on at another node.
 func TestCutOffNodeDoesNotCallTokensRevoked(t *testing.T) {
-	r := New(Config{Self: peer.Identity{Cluster: "c"}, Access: Access{AdminTokens: []string{"admin"}}})
+	r := New(Config{Self: peer.Identity{Cluster: "c"}, Access: Access{AdminTokens: []string{"admin"}, StrictRevocation: true}})
 	r.install(wire.Table{Cluster: "c", Version: 1, SlotFunction: "last-byte", Slots: make([]uint32, store.SlotCount), Tokens: []wire.Token{{ID: "a"}}})
 	watch, end := r.auth.whileValid(context.WithValue(t.Context(), callerKey{}, &caller{id: "a"}))
 	defer end()

@@ -25,6 +25,8 @@ type Config struct {
 	Local *replica.Set
 	// Waiting says what the local node waits for before it belongs to a cluster; nil: nothing.
 	Waiting func() string
+	// NotReady gives further reasons why the server should get no requests; nil: none.
+	NotReady func() []string
 	// Has gives the Raft ids of all replicas that the local node has, by shard; nil: see Local.
 	Has func() map[uint32]string
 	// StaleJoin gives wire.NodeReport.StaleJoin of the local node; nil: none.
@@ -126,7 +128,8 @@ func setDefault[T int64 | time.Duration](field *T, value T) {
 }
 
 // Router is the public API of a node, or of a standalone router. Its handlers join all goroutines
-// that they start, except those of forwardGroups. What goes on between requests runs in Run.
+// that they start, except those of forwardGroups and short probes of other nodes. What goes on
+// between requests runs in Run.
 type Router struct {
 	cfg        Config
 	log        *slog.Logger
@@ -155,6 +158,8 @@ type Router struct {
 	self         atomic.Pointer[wire.Node] // as the local node registers; nil before it has joined
 
 	commitDeadlines commitDeadlines
+	hangs           hangDetector
+	readiness       readiness
 
 	finished chan finishedTransaction
 	stopping context.Context // ends with EndWatches
@@ -174,6 +179,7 @@ func New(cfg Config) *Router {
 	r.stopping, r.stop = context.WithCancel(context.Background())
 	r.directory.init(cfg)
 	r.auth.init(cfg.Access)
+	r.hangs.router, r.readiness.router, r.auth.freshness.router = r, r, r
 	r.leaders.init()
 	r.unresponsive.init()
 	r.streams.open = r.openWriteStream

@@ -60,7 +60,7 @@ func (r *Router) routes() http.Handler {
 	m.Path(pathSnapshot).Handler(r.administer("snapshot", http.MethodPost, r.serveSnapshot))
 	m.Path(pathTokens).Handler(r.serveTokens())
 	m.Path(pathToken).Handler(r.administer("revoke-token", http.MethodDelete, r.serveRevokeToken))
-	for check, reasons := range map[string]func(*http.Request) []string{"live": r.notLive, "ready": r.notReady, "leader": r.notLeader} {
+	for check, reasons := range map[string]func(*http.Request) []string{"live": r.notLive, "ready": r.readiness.reasons, "leader": r.notLeader} {
 		m.Path(pathHealth + check).Handler(r.health(check, reasons))
 	}
 	m.Path(pathOpenAPI).Handler(r.serve("openapi", http.MethodGet, r.serveOpenAPI))

@@ -29,7 +29,7 @@ func (r *Router) Run(ctx context.Context) error {
 	running.Go(func() { r.followTable(ctx) })
 	running.Go(func() { r.forgetFinished(ctx) })
 	if r.cfg.Access.isLimited() {
-		running.Go(func() { r.keepConfirmed(ctx) })
+		running.Go(func() { r.auth.freshness.run(ctx) })
 		running.Go(func() { r.keepRevoking(ctx) })
 	}
 	if r.cfg.Local != nil {

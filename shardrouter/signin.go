@@ -74,7 +74,7 @@ func (r *Router) signedIn(req *http.Request) *caller {
 	}
 	owner := holderOfSecret()
 	if cookie.TokenID != "" {
-		if owner = r.routing().callers[cookie.TokenID]; owner == nil || !r.knowsRevoked() {
+		if owner = r.routing().callers[cookie.TokenID]; owner == nil || r.auth.freshness.check() != nil {
 			return nil
 		}
 	}

@@ -47,8 +47,7 @@ func TestReplicaThatKeptAReadWaitingIsAskedLast(t *testing.T) {
 		"it answered slowly":         {time.Second, nil, "first"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var r Router
-			r.unresponsive.init()
+			r := New(Config{})
 			replicas := []target{{node: "first"}, {node: "second"}}
 			_, _ = r.askInOrder(t.Context(), 0, replicas[:1], func(context.Context, target) error {
 				time.Sleep(c.took)

@@ -84,7 +84,7 @@ const suspectAfter = time.Second
 func (r *Router) tryLeader(ctx context.Context, shard uint32, to target, try attempt) error {
 	suspect := time.AfterFunc(suspectAfter, func() { r.leaders.forget(shard, to.node) })
 	defer suspect.Stop()
-	return try(ctx, to)
+	return r.hangs.attempt(ctx, to, try)
 }
 
 // writeRetry is what a write remembers between its attempts.

@@ -168,6 +168,8 @@ type NodeReport struct {
 	// The addresses that the node registers. Older releases leave them out.
 	PeerAddress string `json:"peer_address,omitempty"`
 	APIAddress  string `json:"api_address,omitempty"`
+	// NotReady has the reasons that concern no single replica, such as an expired certificate.
+	NotReady []string `json:"not_ready,omitempty"`
 }
 
 // PathNewReplica is where a node is asked on its peer port to make a replica.
@@ -200,63 +202,6 @@ func (d *DrainRequest) UnmarshalJSON(b []byte) error {
 	}
 	d.Cancel = *body.Cancel
 	return nil
-}
-
-// PlacementPlan is the reply of GET /v1/cluster/plan: where replicas are, and how they and leaders
-// will move.
-type PlacementPlan struct {
-	Nodes   []PlacementNode  `json:"nodes"`
-	Shards  []PlacementShard `json:"shards"` // those that have a leader
-	Steps   []PlacementStep  `json:"steps"`
-	Blocked []string         `json:"blocked,omitempty"` // what is not as it should be, and would help
-	Bytes   int64            `json:"bytes"`             // to be copied between nodes
-	Copies  []ReplicaCopy    `json:"copies,omitempty"`  // that are under way
-}
-
-// ReplicaCopy is a new replica that does not vote yet. It gets a snapshot, unless the leader still
-// has the whole log, and then the log entries that it lacks.
-type ReplicaCopy struct {
-	Shard uint32 `json:"shard"`
-	Node  string `json:"node"`
-	// Both are 0 unless a snapshot is being sent or loaded.
-	SnapshotSentBytes int64 `json:"snapshot_sent_bytes,omitempty"`
-	SnapshotBytes     int64 `json:"snapshot_bytes,omitempty"`
-	// EntriesBehind counts the committed log entries that it has not applied; nil: no answer.
-	EntriesBehind *uint64 `json:"entries_behind,omitempty"`
-}
-
-// PlacementNode is a node in a PlacementPlan.
-type PlacementNode struct {
-	Name          string     `json:"name"`
-	Zone          string     `json:"zone,omitempty"`
-	Replicas      int        `json:"replicas"`
-	Leads         int        `json:"leads"` // shards
-	Draining      bool       `json:"draining,omitempty"`
-	SilentSeconds float64    `json:"silent_seconds,omitempty"` // 0: it answers
-	Version       string     `json:"version,omitempty"`        // of its program
-	Started       *time.Time `json:"started,omitempty"`
-	// MayNotStop says why a shard would lose its majority if the node stopped now, and what to do
-	// first; "": it may stop.
-	MayNotStop string `json:"may_not_stop,omitempty"`
-	// StaleJoin are the addresses in its --join of first nodes that have left the cluster.
-	StaleJoin []string `json:"stale_join,omitempty"`
-}
-
-// PlacementShard is a shard in a PlacementPlan.
-type PlacementShard struct {
-	Shard uint32 `json:"shard"`
-	Bytes int64  `json:"bytes"`
-	// OperationsPerSecond is what the leader did, on average over about a minute.
-	OperationsPerSecond int64 `json:"operations_per_second"`
-}
-
-// PlacementStep is one step of a PlacementPlan.
-type PlacementStep struct {
-	Step   string `json:"step"`
-	Shard  uint32 `json:"shard"`
-	Node   string `json:"node"`
-	Bytes  int64  `json:"bytes"`
-	Reason string `json:"reason"`
 }
 
 // ShardMembers has the members of a shard by their Raft ids, as a committed log entry made them.
@@ -347,6 +292,8 @@ type NodeState struct {
 	Error  string `json:"error,omitempty"` // why it could not be asked
 	// LostData: the node answers, but with another data folder than the cluster knows.
 	LostData bool `json:"lost_data,omitempty"`
+	// NotReady has the reasons that concern no single replica, such as an expired certificate.
+	NotReady []string `json:"not_ready,omitempty"`
 }
 
 // ShardStatus is one shard as the answering node sees it.

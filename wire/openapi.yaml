@@ -1052,8 +1052,9 @@ paths:
       tags: [health]
       summary: The node may be sent requests
       description: |
-        Of a node: it has caught up once since its start, its disk is healthy, it is not shutting down. The loss of a leader does
-        not count. Of a router: every shard has a leader and a majority of ready replicas.
+        It reaches a shard that has a majority, its certificates are valid, and it accepts tokens. A node has also caught up once
+        since its start, has a healthy disk, and is not shutting down. Elections do not count. Nor do shards without a majority,
+        except in the first 5 s after the start.
       responses: *healthResponses
     head:
       operationId: headReady
@@ -1796,6 +1797,7 @@ components:
             properties:
               name: {type: string}
               joined: {type: boolean, description: It has opened its replicas}
+              not_ready: {type: array, items: {type: string}, description: Reasons that concern no single replica}
               lost_data: {type: boolean, description: "It answers, but with another data folder than the cluster knows"}
               error: {type: string, description: Why the node could not be asked}
         shards:

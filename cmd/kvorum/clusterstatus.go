@@ -37,11 +37,13 @@ func (c *statusCmd) Run(p *program) error {
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(status)
 	}
+	checked := make(chan error, 1) // at the same time: each waits a second for a node that hangs
+	go func() { checked <- c.checkEndpoints(p, status.Table) }()
 	plan, err := kv.Plan(p.ctx)
 	if err != nil {
 		return err
 	}
-	return errors.Join(printStatus(p.stdout, status, plan), c.checkEndpoints(p, status.Table))
+	return errors.Join(printStatus(p.stdout, status, plan), <-checked)
 }
 
 // checkEndpoints returns an error if an endpoint belongs to another cluster: a node that was

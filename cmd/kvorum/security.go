@@ -26,12 +26,14 @@ type security struct {
 	PeerCA       string `name:"peer-ca" placeholder:"FILE" group:"security" help:"Authority that has signed the certificates of all nodes."`
 	LogPeerKeys  bool   `group:"security" help:"Write the keys of connections between nodes to standard error, so that Wireshark can decrypt them. Only for debugging: whoever has them can read the traffic."`
 	Insecure     bool   `group:"security" help:"Accept nodes without TLS, and clients without a token, also from other machines. With --secret-file, nodes still use TLS where both ends can."`
+
+	StrictRevocation bool `group:"security" help:"Refuse tokens after a minute without the leader of shard 0, which knows whether they were revoked. Default: go on with the newest tokens that any node in reach knows."`
 }
 
 func (s *security) config() (node.Security, error) {
 	config := node.Security{
 		LogPeerKeys: s.LogPeerKeys, Insecure: s.Insecure, PlainHTTP: s.PlainHTTP, Certificate: s.TLSCert, Key: s.TLSKey,
-		PeerCertificate: s.PeerCert, PeerKey: s.PeerKey, PeerAuthority: s.PeerCA,
+		PeerCertificate: s.PeerCert, PeerKey: s.PeerKey, PeerAuthority: s.PeerCA, StrictRevocation: s.StrictRevocation,
 		PublicHealth: s.Public == "health" || s.Public == "all", PublicMetrics: s.Public == "metrics" || s.Public == "all",
 	}
 	if (s.TLSCert == "") != (s.TLSKey == "") {

@@ -35,6 +35,8 @@ groups:
         for: 1m
       - alert: RaftRepaired
         expr: increase(kvorum_raft_repairs_total[1h]) > 0
+      - alert: CertificateExpires
+        expr: kvorum_certificate_remaining_seconds < 7 * 24 * 3600
       - alert: LogLinesDropped
         expr: rate(kvorum_log_dropped_lines_total[5m]) > 0
       - alert: HAProxyOutOfStep

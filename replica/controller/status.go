@@ -29,6 +29,12 @@ func (c *Controller) FromPart() bool { return c.fromPart }
 // replica was its first leader; 0 otherwise.
 func (c *Controller) Handover() time.Duration { return time.Duration(c.handover.Load()) }
 
+// CheckFiles returns an error if files of the replica were deleted or replaced since it was opened.
+func (c *Controller) CheckFiles() error { return c.stores.CheckInPlace() }
+
+// NotCaughtUp is the reason of NotReady that lasts for as long as the shard has no majority.
+const NotCaughtUp = "has not caught up since its start"
+
 // NotReady returns the reasons why this node should get no requests; none if it is ready. A missing
 // leader is no reason: an election would empty the pool of every load balancer.
 func (c *Controller) NotReady() []string {
@@ -42,7 +48,7 @@ func (c *Controller) NotReady() []string {
 	case c.group.Load() == nil:
 		reasons = append(reasons, c.notStartedDetail())
 	case !c.caughtUp.Load():
-		reasons = append(reasons, "has not caught up since its start")
+		reasons = append(reasons, NotCaughtUp)
 	}
 	if s := c.disk.State(); s != raftstore.DiskOK {
 		reasons = append(reasons, "disk "+s.String())

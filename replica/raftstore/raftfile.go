@@ -35,7 +35,8 @@ type raftFile struct {
 	reading sync.RWMutex // held by reads; locked, together with writing, while store changes
 	store   *raftboltdb.BoltStore
 
-	damaged atomic.Pointer[error] // see guarded
+	damaged atomic.Pointer[error]       // see guarded
+	opened  atomic.Pointer[fs.FileInfo] // of the file of store; nil while shrink replaces it
 }
 
 func openRaftFile(path string) (*raftFile, error) {
@@ -47,7 +48,9 @@ func openRaftFile(path string) (*raftFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &raftFile{path: path, busy: make(chan struct{}, 1), store: store}, nil
+	f := &raftFile{path: path, busy: make(chan struct{}, 1), store: store}
+	f.noteOpened()
+	return f, nil
 }
 
 func openBolt(path string) (*raftboltdb.BoltStore, error) {

@@ -66,6 +66,8 @@ func (f *raftFile) copyWhileWriting(ctx context.Context, to raft.LogStore) (next
 func (f *raftFile) finish(ctx context.Context, to *raftboltdb.BoltStore, next uint64, retry func(step func() error) error) (old *raftboltdb.BoltStore, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
+	f.opened.Store(nil)
+	defer f.noteOpened()
 	if err := f.complete(ctx, to, next); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,110 @@
+package access
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// Certificate is a certificate of the user with its key, from files that may be replaced while a
+// server runs. It is safe for concurrent use. Only LoadCertificate and Reload use the disk.
+type Certificate struct {
+	file, keyFile, authorityFile string
+	present                      atomic.Pointer[loadedCertificate]
+}
+
+type loadedCertificate struct {
+	pair        tls.Certificate
+	chain       []*x509.Certificate // the own one first
+	authorities *x509.CertPool      // empty without their file
+}
+
+// LoadCertificate reads files in PEM format. authorityFile has the authorities that Verify accepts,
+// and may be "".
+func LoadCertificate(file, keyFile, authorityFile string) (*Certificate, error) {
+	c := &Certificate{file: file, keyFile: keyFile, authorityFile: authorityFile}
+	if _, err := c.Reload(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Reload reads the files again. After an error the old ones stay in use. It is an error if the new
+// ones fail Check and the old ones pass it.
+func (c *Certificate) Reload() (changed bool, err error) {
+	next, err := c.read()
+	if err != nil {
+		return false, fmt.Errorf("certificate %s with key %s: %w", c.file, c.keyFile, err)
+	}
+	if old := c.present.Load(); old != nil {
+		if slices.EqualFunc(old.chain, next.chain, (*x509.Certificate).Equal) && old.authorities.Equal(next.authorities) {
+			return false, nil
+		}
+		if err := c.check(next); err != nil && c.check(old) == nil {
+			return false, err
+		}
+	}
+	c.present.Store(next)
+	return true, nil
+}
+
+func (c *Certificate) read() (*loadedCertificate, error) {
+	pair, err := tls.LoadX509KeyPair(c.file, c.keyFile)
+	if err != nil {
+		return nil, err
+	}
+	loaded := &loadedCertificate{pair: pair, authorities: x509.NewCertPool()}
+	if loaded.chain, err = x509.ParseCertificates(slices.Concat(pair.Certificate...)); err != nil || c.authorityFile == "" {
+		return loaded, err
+	}
+	text, err := os.ReadFile(c.authorityFile)
+	if err == nil && !loaded.authorities.AppendCertsFromPEM(text) {
+		err = fmt.Errorf("%s has no certificate in PEM format", c.authorityFile)
+	}
+	return loaded, err
+}
+
+// Get returns the present certificate, for tls.Config.GetCertificate. It never fails.
+func (c *Certificate) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	return &c.present.Load().pair, nil
+}
+
+// Expires is the end of the present certificate's validity.
+func (c *Certificate) Expires() time.Time { return c.present.Load().chain[0].NotAfter }
+
+// Check returns an error if the certificate is not valid now, or if its own authorities refuse it.
+func (c *Certificate) Check() error { return c.check(c.present.Load()) }
+
+func (c *Certificate) check(l *loadedCertificate) error {
+	if own, now := l.chain[0], time.Now(); now.Before(own.NotBefore) || now.After(own.NotAfter) {
+		return fmt.Errorf("the certificate %s is valid only from %s to %s: renew it, or correct the clock", c.file, own.NotBefore.Format(time.RFC3339), own.NotAfter.Format(time.RFC3339))
+	}
+	if c.authorityFile == "" {
+		return nil
+	}
+	if err := l.verify(l.chain); err != nil {
+		return fmt.Errorf("the certificate %s is not valid under the authority %s: %w", c.file, c.authorityFile, err)
+	}
+	return nil
+}
+
+// Verify returns an error unless one of the authorities has signed the first certificate of the
+// chain, directly or through the others. Names do not count.
+func (c *Certificate) Verify(chain []*x509.Certificate) error { return c.present.Load().verify(chain) }
+
+func (l *loadedCertificate) verify(chain []*x509.Certificate) error {
+	if len(chain) == 0 {
+		return errors.New("the other end has no certificate")
+	}
+	between := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		between.AddCert(c)
+	}
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: l.authorities, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	return err
+}

@@ -1,0 +1,113 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	// lookupPatience is how long a dial waits for DNS if it has an earlier answer.
+	lookupPatience = 250 * time.Millisecond
+	// lookupTimeout leaves a resolver the time to try three servers.
+	lookupTimeout = 15 * time.Second
+)
+
+// Dialer is Dial for a fixed set of peers that must stay connected while DNS is down or slow. Then
+// it uses the last answer for a name, as in RFC 8767 (serve-stale). The address may have another
+// owner by now, so the caller must check who answers.
+type Dialer struct {
+	dial   func(ctx context.Context, address string) (net.Conn, error)
+	lookup func(ctx context.Context, host string) ([]string, error)
+
+	mu      sync.Mutex          // guards the rest
+	last    map[string][]string // IP addresses by name
+	running map[string]*lookup  // by name
+}
+
+type lookup struct {
+	began time.Time
+	done  chan struct{} // closed when err is set
+	err   error
+}
+
+// NewDialer returns a Dialer that knows no name yet.
+func NewDialer() *Dialer {
+	return &Dialer{dial: dial, lookup: lookupHost, last: map[string][]string{}, running: map[string]*lookup{}}
+}
+
+// Dial opens a stream to host:port. A lookup may go on after it returns, for at most 15 s.
+func (d *Dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(address)
+	if _, notIP := netip.ParseAddr(host); err != nil || notIP == nil || host == "" {
+		return d.dial(ctx, address)
+	}
+	l, known := d.start(host)
+	if len(known) == 0 || l.isAnswered(ctx) {
+		return d.dial(ctx, address) // by name, so that IPv4 and IPv6 are tried in parallel
+	}
+	var errs []error
+	for i, ip := range known {
+		conn, err := d.dialOneOf(ctx, net.JoinHostPort(ip, port), len(known)-i)
+		if err == nil {
+			return conn, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, errors.Join(errs...)
+}
+
+// dialOneOf dials with an equal share of the time that is left for so many addresses.
+func (d *Dialer) dialOneOf(ctx context.Context, address string, addresses int) (net.Conn, error) {
+	if deadline, has := ctx.Deadline(); has {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/time.Duration(addresses))
+		defer cancel()
+	}
+	return d.dial(ctx, address)
+}
+
+// start returns the running lookup of a name, or a new one, and the last answer.
+func (d *Dialer) start(host string) (l *lookup, known []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if l = d.running[host]; l == nil {
+		l = &lookup{began: time.Now(), done: make(chan struct{})}
+		d.running[host] = l
+		go d.resolve(host, l)
+	}
+	return l, d.last[host]
+}
+
+func (d *Dialer) resolve(host string, l *lookup) {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	found, err := d.lookup(ctx, host)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var failure *net.DNSError
+	switch {
+	case err == nil:
+		d.last[host] = found
+	case errors.As(err, &failure) && failure.IsNotFound: // an answer, too
+		delete(d.last, host)
+	default:
+		l.err = err
+	}
+	delete(d.running, host)
+	close(l.done)
+}
+
+// isAnswered reports whether DNS answers within lookupPatience.
+func (l *lookup) isAnswered(ctx context.Context) bool {
+	select {
+	case <-l.done:
+		return l.err == nil
+	case <-time.After(lookupPatience - time.Since(l.began)):
+	case <-ctx.Done():
+	}
+	return false
+}
