@@ -81,6 +81,9 @@ func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	}
 	defer response.Body.Close()
 	c.probes.noteReply(endpoint, response.StatusCode)
+	if !c.cluster.accepts(response) {
+		return nil, r.noReply(ErrWrongCluster, endpoint, true)
+	}
 	if c.config.Session {
 		c.session.merge(response.Header.Get(wire.HeaderSession))
 	}
@@ -113,6 +116,7 @@ func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 func (c *Client) newRequest(ctx context.Context, r *request, endpoint *url.URL) *http.Request {
 	h := http.Header{"User-Agent": {c.config.UserAgent}}
 	c.config.authorize(h, endpoint)
+	c.cluster.addTo(h)
 	for _, line := range r.header {
 		h.Set(line[0], line[1])
 	}

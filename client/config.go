@@ -84,12 +84,16 @@ type RetryPolicy struct {
 
 // Client is safe for concurrent use. Share one: see Config.DisablePacking. Its goroutines end by
 // themselves, seconds after the last call at the latest. Close it to let go of idle connections.
+//
+// A Client stays with the first cluster that answers it. If its endpoints lead only to another one,
+// as after a restore, calls fail with ErrWrongCluster: make a new Client to use that cluster.
 type Client struct {
 	config    Config
 	endpoints []*url.URL
 	transport *http.Transport
 	preferred atomic.Uint32 // endpoint that answered last, or the one after one that failed
 	routes    routes
+	cluster   knownCluster
 	session   session
 	packer    packer
 	probes    *prober

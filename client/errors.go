@@ -20,6 +20,7 @@ var (
 	ErrInvalidRequest      = errors.New("invalid request")
 	ErrTooLarge            = errors.New("key or value too large")
 	ErrSessionUnknown      = errors.New("session is not of this cluster's data")
+	ErrWrongCluster        = errors.New("another cluster answers than before")
 	ErrConflict            = errors.New("conflict with the state of the cluster")
 	ErrOverloaded          = errors.New("overloaded")
 	ErrUnavailable         = errors.New("unavailable")
@@ -108,6 +109,8 @@ func (e *Error) Is(target error) bool {
 		return e.Code == wire.CodeTransactionConflict
 	case ErrWatchGap:
 		return e.Code == wire.CodeWatchGap
+	case ErrWrongCluster:
+		return e.Problem != nil && e.Problem.Code == wire.CodeWrongCluster
 	case ErrConflict:
 		return e.Code == wire.CodeConflict
 	case ErrInvalidRequest:
@@ -117,7 +120,7 @@ func (e *Error) Is(target error) bool {
 	case ErrOverloaded:
 		return e.Status == http.StatusTooManyRequests
 	case ErrUnavailable:
-		return e.Status == http.StatusServiceUnavailable || (e.Status == 0 && e.notConnected)
+		return (e.Status == http.StatusServiceUnavailable && !e.Is(ErrWrongCluster)) || (e.Status == 0 && e.notConnected)
 	case ErrNotAllowed:
 		return e.Code == wire.CodeUnauthorized || e.Code == wire.CodeForbidden
 	case ErrStorageFull:

@@ -20,6 +20,10 @@ import (
 // load; the rest allows for clocks that differ.
 const keyProofTime = 100 * time.Second
 
+// wrongClusterRounds is how often each endpoint is tried while all lead to another cluster. A load
+// balancer may have only one such server.
+const wrongClusterRounds = 3
+
 // do sends r until it has a definite answer, may not be sent again, or Config.Timeout is over.
 func (c *Client) do(ctx context.Context, r *request) (*reply, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
@@ -57,7 +61,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 			c.avoid(endpoint) // or calls with a short deadline would never get to another one
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
-			failure: failure, took: time.Since(begun), otherNext: len(endpoints) > 1, triedAll: triedAll,
+			failure: failure, took: time.Since(begun), otherNext: len(endpoints) > 1, triedAll: triedAll, endpoints: len(endpoints),
 		})
 		if final != nil {
 			return nil, final
@@ -72,6 +76,7 @@ type attempts struct {
 	start         time.Time
 	mayBeApplied  bool   // one of them may have taken effect
 	foundListener bool   // one of them found a listener, or an address that is only silent
+	wrongClusters int    // how many in a row have reached another cluster
 	reason        *Error // the last one that a server gave a reason for
 }
 
@@ -80,6 +85,7 @@ type failedAttempt struct {
 	failure   *Error
 	took      time.Duration
 	otherNext bool // the next attempt would go to another endpoint
+	endpoints int  // how many are tried in turn
 	triedAll  bool // no endpoint is left that was not tried
 }
 
@@ -94,7 +100,7 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 	if failure.Code == wire.CodeOverloaded && wait == failure.retryAfter {
 		wait = min(wait, longestOverloadWait(ctx, last))
 	}
-	if last.triedAll && s.unreachable(wait) {
+	if last.triedAll && s.unreachable(wait) || s.wrongClusters >= wrongClusterRounds*last.endpoints {
 		again = false
 	}
 	failure = failure.withReason(s.reason)
@@ -136,6 +142,11 @@ func (s *attempts) provedBy(failure *Error) bool {
 }
 
 func (s *attempts) record(failure *Error) {
+	if failure.Code == wire.CodeWrongCluster {
+		s.wrongClusters++
+	} else {
+		s.wrongClusters = 0
+	}
 	s.foundListener = s.foundListener || !noListener(failure)
 	if failure.Outcome == wire.Unknown {
 		s.mayBeApplied = true
@@ -244,7 +255,7 @@ func (p RetryPolicy) wait(n int, e *Error, otherNode bool) time.Duration {
 // onlyThisNode reports whether another node may succeed where this one failed.
 func onlyThisNode(e *Error) bool {
 	switch e.Code {
-	case wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled, wire.CodeReadTimeout, wire.CodeUnreachable, wire.CodeMisdirected:
+	case wire.CodeWrongCluster, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled, wire.CodeReadTimeout, wire.CodeUnreachable, wire.CodeMisdirected:
 		return true
 	}
 	return e.notConnected

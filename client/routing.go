@@ -144,7 +144,7 @@ func (c *Client) answered(r *request, endpoint *url.URL, receipt Receipt) {
 
 // failed learns from a failed attempt that the table may be out of date.
 func (c *Client) failed(e *Error) {
-	if e.notConnected || e.Code == wire.CodeNoLeader || e.Code == wire.CodeMisdirected {
+	if e.notConnected || e.Code == wire.CodeWrongCluster || e.Code == wire.CodeNoLeader || e.Code == wire.CodeMisdirected {
 		c.routes.stale.Store(true)
 	}
 }

@@ -107,7 +107,7 @@ func TestSlotDependsOnTheSlotFunction(t *testing.T) {
 
 func TestSessionTokensAreMerged(t *testing.T) {
 	sealed := func(cluster, marks string) string {
-		return string(wire.SealSession([]byte(marks), 0, wire.FingerprintOf(cluster, "")))
+		return string(wire.SealSession([]byte(marks), 0, wire.FingerprintOf(cluster)))
 	}
 	say := func(token string, next http.HandlerFunc) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {

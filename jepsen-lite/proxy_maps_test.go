@@ -86,9 +86,9 @@ func checkMap(ctx context.Context, h *cluster.HAProxy) error {
 			return fmt.Errorf("the row of slot %d is missing in %.100s", slot, text)
 		}
 	}
-	// Each shard has a leader, three replicas, and their number.
-	if rows := strings.Count(strings.TrimSpace(text), "\n") + 1; rows != 256+3*5 {
-		return fmt.Errorf("%d rows, want %d", rows, 256+3*5)
+	// Each shard has a leader, three replicas, and their number. One row names the cluster.
+	if rows := strings.Count(strings.TrimSpace(text), "\n") + 1; rows != 256+3*5+1 {
+		return fmt.Errorf("%d rows, want %d", rows, 256+3*5+1)
 	}
 	return nil
 }

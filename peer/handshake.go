@@ -18,6 +18,7 @@ func (s *Server) handshake(bare net.Conn) {
 	}
 	var l *listener
 	var from Identity
+	hadCluster := s.api.self().ClusterID != ""
 	conn, err := s.security.accept(bare)
 	if err == nil {
 		l, from, err = s.answer(p, conn)
@@ -25,6 +26,9 @@ func (s *Server) handshake(bare net.Conn) {
 	open := s.endHandshake(p)
 	switch {
 	case l != nil && open && err == nil:
+		if !hadCluster && from.ClusterID != "" {
+			conn = &uncheckedConn{Conn: conn, self: s.api.self, from: from}
+		}
 		l.put(&Conn{Conn: conn, Peer: from})
 		return
 	case l != nil:

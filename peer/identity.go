@@ -1,6 +1,9 @@
 package peer
 
-import "fmt"
+import (
+	"fmt"
+	"net"
+)
 
 // Kind is the protocol that a connection carries after the handshake. Numbers are format: never
 // reorder.
@@ -33,7 +36,7 @@ type Identity struct {
 	Node string
 	Disk string // random id of the data folder, made once; "" for a router, which has none
 	// random, made with the cluster: it tells clusters of one name apart; "" before a node has
-	// joined one, and for a router
+	// joined one, or a router has found one
 	ClusterID string
 }
 
@@ -48,6 +51,30 @@ func (id Identity) checkCluster(other Identity) *Refusal {
 		return nil
 	}
 	return &Refusal{WrongCluster, fmt.Sprintf("%s and %s are of different clusters with the same name: check --join, and the peer addresses; a node that has lost its data joins again when it is started with an empty --data and --join", id, other)}
+}
+
+// uncheckedConn was accepted before this node had a cluster. The dialer may keep it, so it fails
+// once the node has joined another cluster than the dialer's.
+type uncheckedConn struct {
+	net.Conn
+	self func() Identity
+	from Identity
+
+	isChecked bool // only Read uses it
+}
+
+func (c *uncheckedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.isChecked {
+		return n, err
+	}
+	self := c.self()
+	if refusal := self.checkCluster(c.from); refusal != nil {
+		c.Close()
+		return 0, refusal
+	}
+	c.isChecked = self.ClusterID != ""
+	return n, err
 }
 
 // Target is the node that a dialer wants to reach. If Node is "", any node of the cluster will do:

@@ -27,7 +27,7 @@ type routingTable struct {
 }
 
 func newRoutingTable(table wire.Table, function store.SlotFunction) *routingTable {
-	return &routingTable{table: table, function: function, fingerprint: wire.FingerprintOf(table.Cluster, table.ID), callers: callersOf(&table)}
+	return &routingTable{table: table, function: function, fingerprint: wire.FingerprintOf(table.ID), callers: callersOf(&table)}
 }
 
 // shardOf is the shard that owns the key according to this table.
@@ -129,6 +129,7 @@ func (r *Router) awaitTable(ctx context.Context, has func(*routingTable) bool) b
 // these that has them: what a node said of its own shard since the slot table last changed for that
 // shard; the slot table; how the cluster was created.
 type directory struct {
+	identity  *identity
 	addresses map[string]wire.Member // Config.Addresses
 	current   atomic.Pointer[routingTable]
 	refresh   chan struct{} // one token: the table may be out of date, fetch it now
@@ -144,7 +145,7 @@ type directory struct {
 }
 
 func (d *directory) init(cfg Config) {
-	d.addresses = cfg.Addresses
+	d.identity, d.addresses = newIdentity(cfg), cfg.Addresses
 	d.refresh = make(chan struct{}, 1)
 	d.mu.reported = map[uint32][]wire.Member{}
 	next := newRoutingTable(derivedTable(cfg), cfg.SlotFunction)
@@ -154,7 +155,7 @@ func (d *directory) init(cfg Config) {
 
 // derivedTable is the slot table of a new cluster.
 func derivedTable(cfg Config) wire.Table {
-	t := wire.Table{Cluster: cfg.Self.Cluster, SlotFunction: cfg.SlotFunction.String(), ShardCount: cfg.ShardCount, Slots: []uint32{}, Shards: map[uint32][]wire.Member{}}
+	t := wire.Table{Cluster: cfg.Self.Cluster, ID: cfg.Self.ClusterID, SlotFunction: cfg.SlotFunction.String(), ShardCount: cfg.ShardCount, Slots: []uint32{}, Shards: map[uint32][]wire.Member{}}
 	if cfg.ShardCount == 0 {
 		return t
 	}
@@ -168,14 +169,14 @@ func derivedTable(cfg Config) wire.Table {
 // SetCluster tells the router how the cluster was created, and its random id. Shard count, function
 // and members count until the slot table is known.
 func (r *Router) SetCluster(id string, shardCount uint32, function store.SlotFunction, members map[uint32][]wire.Member) {
-	r.clusterID.Store(&id)
+	r.identity.adopt(id)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.routing().table.Version > 0 {
 		return
 	}
 	cfg := r.cfg
-	cfg.ShardCount, cfg.SlotFunction = shardCount, function
+	cfg.Self.ClusterID, cfg.ShardCount, cfg.SlotFunction = id, shardCount, function
 	table := derivedTable(cfg)
 	r.mu.first = members
 	next := newRoutingTable(table, function)
@@ -198,7 +199,7 @@ func (d *directory) install(table wire.Table) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.routing()
-	if table.Version <= old.table.Version || table.Cluster != old.table.Cluster {
+	if table.Version <= old.table.Version || table.Cluster != old.table.Cluster || !d.identity.adopt(table.ID) {
 		return false
 	}
 	for shard, members := range table.Shards {

@@ -46,6 +46,9 @@ func (r *Router) checkRequest(w http.ResponseWriter, req *http.Request) error {
 	if err := r.origins.check(req); err != nil {
 		return err
 	}
+	if err := r.identity.checkRequest(w, req); err != nil {
+		return err
+	}
 	if strings.IndexByte(req.RequestURI, '#') >= 0 {
 		return wire.Invalid("the address has a #, which begins what browsers keep to themselves: write %%23 for a key with this character")
 	}

@@ -28,7 +28,7 @@ func testSlowNodeGetsFewHandshakes(t *testing.T) {
 		accepted <- n
 	}()
 	const requests = 100
-	transport := newTransport(func() peer.Identity { return peer.Identity{} }, peer.NewSecurity([]access.Secret{access.NewSecret()}), memory.Dial)
+	transport := newTransport(newIdentity(Config{Security: peer.NewSecurity([]access.Secret{access.NewSecret()}), Dial: memory.Dial}))
 	var dials sync.WaitGroup
 	for range requests {
 		dials.Go(func() { _, _ = transport.DialContext(t.Context(), "tcp", target{address: l.Addr().String()}.host()) })

@@ -365,7 +365,7 @@ func testOnlyKnownHeadersAreForwarded(t *testing.T) {
 		}
 	})
 	// a write with a time to live is forwarded alone
-	f.do(t, "PUT", "/v1/kv/x?ttl=1h", map[string]string{wire.HeaderNode: "s9n9", wire.HeaderIdempotencyKey: "key-1", "If-Match": "*", wire.HeaderRequestID: "me", wire.HeaderSession: sealedFor("fake", "0:3"), "Authorization": "secret", "Connection": "keep-alive"})
+	f.do(t, "PUT", "/v1/kv/x?ttl=1h", map[string]string{wire.HeaderNode: "s9n9", wire.HeaderIdempotencyKey: "key-1", "If-Match": "*", wire.HeaderRequestID: "me", wire.HeaderSession: sealed("0:3"), "Authorization": "secret", "Connection": "keep-alive"})
 	h := *seen.Load()
 	for name, want := range map[string]string{wire.HeaderNode: "", wire.HeaderIdempotencyKey: "key-1", "If-Match": "*", wire.HeaderRequestID: "me", wire.HeaderSession: "0:3", "Authorization": ""} {
 		if got := h.Get(name); got != want {

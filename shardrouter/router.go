@@ -141,7 +141,6 @@ type Router struct {
 	streams    writeStreams
 	directory
 	auth         authentication
-	clusterID    atomic.Pointer[string] // see SetCluster
 	leaders      leaderCache
 	silent       silentNodes
 	failingDisks silentNodes // counts a disk that is not ok as silent
@@ -183,7 +182,7 @@ func New(cfg Config) *Router {
 	r.leaders.init()
 	r.unresponsive.init()
 	r.streams.open = r.openWriteStream
-	first := newTransport(r.identity, cfg.Security, cfg.Dial)
+	first := newTransport(r.identity)
 	for pool := range r.transports {
 		r.transports[pool] = first.Clone() // all share its limit of handshakes
 	}

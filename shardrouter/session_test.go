@@ -9,11 +9,11 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// sealed is the token that a client of the tests' clusters gets for marks.
-func sealed(marks string) string { return sealedFor("dev", marks) }
+// sealed is a token for marks that any cluster takes.
+func sealed(marks string) string { return sealedFor("", marks) }
 
 func sealedFor(cluster, marks string) string {
-	return string(wire.SealSession([]byte(marks), 0, wire.FingerprintOf(cluster, "")))
+	return string(wire.SealSession([]byte(marks), 0, wire.FingerprintOf(cluster)))
 }
 
 // unsealed gives the marks of a token.

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -46,17 +45,8 @@ const (
 	stallTimeout = 15 * time.Second
 )
 
-// identity is what this router says of itself in handshakes.
-func (r *Router) identity() peer.Identity {
-	id := r.cfg.Self
-	if cluster := r.clusterID.Load(); cluster != nil {
-		id.ClusterID = *cluster
-	}
-	return id
-}
-
 // newTransport speaks HTTP/1.1 over connections of the peer protocol.
-func newTransport(self func() peer.Identity, security *peer.Security, dial peer.DialFunc) *http.Transport {
+func newTransport(self *identity) *http.Transport {
 	var limit handshakes
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, host string) (net.Conn, error) {
@@ -66,15 +56,14 @@ func newTransport(self func() peer.Identity, security *peer.Security, dial peer.
 			}
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
-			if security != nil { // other connections are cheap
+			if self.security != nil { // other connections are cheap
 				end, err := limit.begin(to.address)
 				if err != nil {
 					return nil, err
 				}
 				defer end()
 			}
-			conn, _, err := security.Dial(ctx, self(), peer.API, peer.Target{Address: to.address, Node: to.node, Dial: dial})
-			return conn, err
+			return self.dial(ctx, to)
 		},
 		DisableCompression:  true,
 		MaxConnsPerHost:     maxConnections,

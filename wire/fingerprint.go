@@ -3,32 +3,30 @@ package wire
 import (
 	"encoding/base64"
 	"hash/crc32"
-	"strings"
 )
 
 // ClusterFingerprint tells clusters apart in what clients get and send back, session tokens and
-// cursors: 4 characters, half of them for the cluster's name and half for its id.
+// cursors: 4 characters, for 24 bits of a checksum of the cluster's id.
 type ClusterFingerprint string
 
-// unknownID stands in a fingerprint for the id of a cluster that the node did not know yet.
-const unknownID = "--"
+// unknownID is the fingerprint of a server that does not know its cluster yet.
+const unknownID ClusterFingerprint = "----"
 
-// FingerprintOf gives the fingerprint of the cluster with this name and Table.ID, "" while the id
-// is not known.
-func FingerprintOf(name, id string) ClusterFingerprint {
-	of := appendCheck(nil, []byte(name))[:checkLength/2]
+// FingerprintOf gives the fingerprint of the cluster with this Table.ID, which is "" while it is
+// not known.
+func FingerprintOf(id string) ClusterFingerprint {
 	if id == "" {
-		return ClusterFingerprint(append(of, unknownID...))
+		return unknownID
 	}
-	return ClusterFingerprint(append(of, appendCheck(nil, []byte(id))[:checkLength/2]...))
+	return ClusterFingerprint(appendCheck(nil, []byte(id)))
 }
 
 // HasID reports whether the cluster's id was known.
-func (c ClusterFingerprint) HasID() bool { return !strings.HasSuffix(string(c), unknownID) }
+func (c ClusterFingerprint) HasID() bool { return c != unknownID }
 
 // Matches reports whether both may be of the same cluster: an id that was not known matches any.
 func (c ClusterFingerprint) Matches(other ClusterFingerprint) bool {
-	return c == other || len(c) == checkLength && len(other) == checkLength && c[:checkLength/2] == other[:checkLength/2] && !(c.HasID() && other.HasID())
+	return c == other || len(c) == len(other) && !(c.HasID() && other.HasID())
 }
 
 const checkLength = 4 // characters for 24 bits

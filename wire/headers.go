@@ -18,6 +18,7 @@ const (
 	// "linearizable; leader", "linearizable; follower", "bounded; follower", "stale; leader", ...
 	HeaderConsistency = "Kvorum-Consistency"
 	// read-your-writes token: send back what the last reply carried
+	HeaderCluster        = "Kvorum-Cluster" // its id; in a request: no other may answer
 	HeaderSession        = "Kvorum-Session"
 	HeaderIdempotencyKey = "Idempotency-Key" // 1-255 visible ASCII characters, unquoted
 	// "true": first reply given again for a repeated Idempotency-Key

@@ -15,6 +15,8 @@ info:
     A reply that one replica executed carries a receipt: the headers `Kvorum-Node` to `Kvorum-Session`. Listings and batches
     span shards: of these they carry `Kvorum-Session` only, besides `Kvorum-Outcome`.
 
+    Any request may carry the `Kvorum-Cluster` of an earlier reply. Another cluster then refuses it with 503 `wrong-cluster`.
+
     No reply may be kept by a cache (`Cache-Control: no-store`). OPTIONS tells the methods of each path.
 
     Failures are RFC 9457 problem bodies; `code` names the row of the table below, `detail` says what to do.
@@ -68,6 +70,7 @@ paths:
             <<: &receipt
               Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
               X-Request-Id: {$ref: '#/components/headers/RequestID'}
+              Kvorum-Cluster: {$ref: '#/components/headers/Cluster'}
               Kvorum-Node: {$ref: '#/components/headers/Node'}
               Kvorum-Shard: {$ref: '#/components/headers/Shard'}
               Kvorum-Epoch: {$ref: '#/components/headers/Epoch'}
@@ -279,6 +282,7 @@ paths:
           headers: &mayBeRefused
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
+            Kvorum-Cluster: {$ref: '#/components/headers/Cluster'}
             Kvorum-Node: &optional {description: As in other replies; not if no replica was asked, schema: {type: string}}
             Kvorum-Shard: *optional
             Kvorum-Epoch: *optional
@@ -365,6 +369,7 @@ paths:
           headers: &streamed
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
+            Kvorum-Cluster: {$ref: '#/components/headers/Cluster'}
             Kvorum-Session: {$ref: '#/components/headers/Session'}
           content:
             application/x-ndjson:
@@ -405,6 +410,7 @@ paths:
           headers: &plain
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
+            Kvorum-Cluster: {$ref: '#/components/headers/Cluster'}
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PrefixDeleted'}
@@ -448,6 +454,7 @@ paths:
           headers: &failed
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
+            Kvorum-Cluster: {$ref: '#/components/headers/Cluster'}
           content: *problem
         '411': {$ref: '#/components/responses/LengthRequired'}
         '413': {$ref: '#/components/responses/TooLarge'}
@@ -489,6 +496,7 @@ paths:
           headers: &events
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
+            Kvorum-Cluster: {$ref: '#/components/headers/Cluster'}
           content:
             text/event-stream:
               schema: {type: string}
@@ -1202,6 +1210,9 @@ components:
         or that was given by another cluster gets 409 session-unknown, one that was cut or changed 400: leave it out and start a new one
       schema: {type: string}
   headers:
+    Cluster:
+      description: The id of the cluster, once the server has one
+      schema: {type: string}
     Outcome:
       description: What became of the request
       required: true
@@ -1354,6 +1365,7 @@ components:
             - value-too-large
             - key-too-long
             - session-unknown
+            - wrong-cluster
             - idempotency-key-reused
             - idempotency-store-full
             - idempotency-number-passed

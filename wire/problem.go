@@ -32,6 +32,7 @@ const (
 	CodeInternal            Code = "internal"
 	CodeNoLeader            Code = "no-leader"
 	CodeNotReady            Code = "not-ready"
+	CodeWrongCluster        Code = "wrong-cluster"
 	CodeDraining            Code = "draining"
 	CodeDiskStalled         Code = "disk-stalled"
 	CodeReadTimeout         Code = "read-timeout"
@@ -92,6 +93,7 @@ var Codes = map[Code]CodeRow{
 	CodeInternal:            {http.StatusInternalServerError, Unknown, "The server failed", 0},
 	CodeNoLeader:            {http.StatusServiceUnavailable, NotApplied, "The shard has no leader at the moment", 1},
 	CodeNotReady:            {http.StatusServiceUnavailable, NotApplied, "The replica is not ready", 1},
+	CodeWrongCluster:        {http.StatusServiceUnavailable, NotApplied, "The request is for another cluster", 1},
 	CodeDraining:            {http.StatusServiceUnavailable, NotApplied, "The node is shutting down", 1},
 	CodeDiskStalled:         {http.StatusServiceUnavailable, NotApplied, "The disk does not answer", 1},
 	CodeReadTimeout:         {http.StatusServiceUnavailable, NotApplied, "The read could not be confirmed in time", 1},

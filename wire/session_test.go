@@ -4,7 +4,7 @@ import "testing"
 
 // TestDamagedSessionsAreRefused: every part of a token, and every token with one changed character.
 func TestDamagedSessionsAreRefused(t *testing.T) {
-	cluster := FingerprintOf("a", "")
+	cluster := FingerprintOf("a")
 	for _, marks := range []string{"", "1:4", "0:18446744073709551615,1:45,255:7"} {
 		token := string(SealSession([]byte("before"+marks), len("before"), cluster))[len("before"):]
 		if got, of, rest, err := OpenSession(token); got != marks || of != cluster || rest != "" || err != nil {
@@ -27,7 +27,7 @@ func TestDamagedSessionsAreRefused(t *testing.T) {
 }
 
 func TestJoinedSessionTokensAreSeparated(t *testing.T) {
-	seal := func(marks string) string { return string(SealSession([]byte(marks), 0, FingerprintOf("a", ""))) }
+	seal := func(marks string) string { return string(SealSession([]byte(marks), 0, FingerprintOf("a"))) }
 	for _, between := range []string{",", ", ", " ,\t"} {
 		marks, _, rest, err := OpenSession(seal("1:4,2:5") + between + seal("3:6"))
 		if marks != "1:4,2:5" || rest != seal("3:6") || err != nil {

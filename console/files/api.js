@@ -52,16 +52,21 @@ function errorOf(problem, isChange) {
   return Object.assign(new Error(message), { code: problem.code })
 }
 
+// The id of the cluster that this page shows. Another one refuses its requests.
+let cluster = ''
+
 // send returns the body of the reply, or throws.
 async function send(method, path, { body, headers, timeout = requestTimeout } = {}) {
   let problem = { detail: 'there was no reply from kvorum' }
   try {
-    const response = await fetch(path, { method, body, headers: { 'Kvorum-Console': '1', ...headers }, signal: AbortSignal.timeout(timeout) })
+    const response = await fetch(path, { method, body, headers: { 'Kvorum-Console': '1', 'Kvorum-Cluster': cluster, ...headers }, signal: AbortSignal.timeout(timeout) })
+    cluster ||= response.headers.get('Kvorum-Cluster') ?? ''
     if (response.ok) return await response.text()
     if (response.headers.has('Kvorum-Outcome')) problem = await response.json()
   } catch {
     // No usable reply: problem keeps its first value.
   }
+  if (problem.code === 'wrong-cluster') problem.detail = 'another cluster answers at this address now: load the page again to use it'
   if (problem.code === 'token-needed' && path !== signInPath) loadUser().catch(() => {})
   throw errorOf(problem, method !== 'GET' && path !== signInPath)
 }

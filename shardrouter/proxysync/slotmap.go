@@ -15,7 +15,8 @@ import (
 // rows are the lines of the slot map. "97 s1:42" says that slot 97 belongs to shard 1 since epoch
 // 42; both stand in one row, so that one look-up gives an answer that belongs together. Then come
 // HAProxy's servers of each shard: "s1/leader server2", "s1/replicas 3" (their number), and
-// "s1/0 server1" and so on. Nodes without a server are left out: others forward to them.
+// "s1/0 server1" and so on. Nodes without a server are left out: others forward to them. The
+// last row, "cluster ID", makes nodes of other clusters refuse HAProxy's requests and checks.
 func rows(table wire.Table, leaders map[uint32]string, serverOf map[string]string) []string {
 	lines := make([]string, len(table.Slots))
 	for slot, shard := range table.Slots {
@@ -35,6 +36,9 @@ func rows(table wire.Table, leaders map[uint32]string, serverOf map[string]strin
 		if replicas > 0 {
 			lines = append(lines, fmt.Sprintf("s%d/replicas %d", shard, replicas))
 		}
+	}
+	if table.ID != "" {
+		lines = append(lines, "cluster "+table.ID)
 	}
 	return lines
 }
