@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,10 @@ func startCluster(t *testing.T, config node.Config) *cluster {
 	config.DrainTime, config.Tuning = 1, controller.DefaultTuning()
 	config.Tuning.DiskReserveBytes = 64 << 10
 	c := &cluster{t: t, config: config, nodes: map[string]*node.Node{}}
+	c.config.DataDir = t.TempDir()
+	c.start("n1") // it creates the cluster
+	c.stop("n1")
+	c.config.Join = []string{"127.0.0.1:1"} // or the console warns when others join
 	c.start("n1")
 	c.url, c.config.Join = "http://"+c.nodes["n1"].APIAddress(), []string{c.nodes["n1"].PeerAddress()}
 	settings := client.Config{Endpoints: []string{c.url}, Timeout: time.Minute, AutoIdempotency: true}
@@ -51,7 +56,7 @@ func startSecured(t *testing.T) *cluster {
 
 func (c *cluster) start(name string) {
 	config := c.config
-	config.Node, config.DataDir = name, c.t.TempDir()
+	config.Node, config.DataDir = name, filepath.Join(config.DataDir, name)
 	n, err := node.Open(c.t.Context(), config)
 	check(c.t, err)
 	c.nodes[name] = n

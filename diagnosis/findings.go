@@ -64,7 +64,7 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 			failedNodes[i].Remedies = nil
 		}
 	}
-	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status))
+	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofMemory(nodes), ofKeys(status), ofJoin(plan), ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Finding) {
@@ -212,7 +212,7 @@ func ofKeys(status wire.ClusterStatus) []Finding {
 }
 
 // ofJoin finds addresses in --join whose nodes have left. If new nodes get all of these addresses,
-// they create a second cluster.
+// 'kvorum cluster init' creates a second cluster.
 func ofJoin(plan wire.PlacementPlan) []Finding {
 	var nodes, addresses []string
 	for _, n := range plan.Nodes {
@@ -226,6 +226,17 @@ func ofJoin(plan wire.PlacementPlan) []Finding {
 	slices.Sort(addresses)
 	text := fmt.Sprintf("--join of %s names %s, where the cluster has no node any more: give the addresses of present nodes at the next start", strings.Join(nodes, ", "), strings.Join(slices.Compact(addresses), ", "))
 	return []Finding{{ID: "stale-join", Severity: Warning, Text: text}}
+}
+
+// ofMissingJoin finds nodes that have peers, and would know none of them after losing their disk.
+func ofMissingJoin(plan wire.PlacementPlan) (all []Finding) {
+	for _, n := range plan.Nodes {
+		if n.LacksJoin && len(plan.Nodes) > 1 {
+			text := fmt.Sprintf("node %s has no other node in --join, so it could become a second cluster if it loses its data: start it with the peer addresses of the others in --join", n.Name)
+			all = append(all, Finding{ID: "missing-join/" + n.Name, Severity: Warning, Text: text})
+		}
+	}
+	return all
 }
 
 // ofPlan says what cannot move, which nodes are drained, and what moves next.

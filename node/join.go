@@ -120,12 +120,29 @@ func (n *Node) stayMember(ctx context.Context) error {
 	running.Go(func() { n.makeParts(ctx) })
 	running.Go(func() { n.dropRemoved(ctx) })
 	running.Go(func() { n.rememberTable(ctx) })
+	running.Go(func() { n.warnWithoutJoin(ctx) })
 	err := n.router.KeepNodeRegistered(ctx, n.asMember())
 	if err != nil {
 		cancel()
 	}
 	running.Wait()
 	return err
+}
+
+// warnWithoutJoin logs a warning as soon as a node without Config.Join has peers.
+func (n *Node) warnWithoutJoin(ctx context.Context) {
+	for len(n.cfg.Join) == 0 {
+		table, changed := n.router.Table()
+		if len(table.Nodes) > 1 {
+			n.cfg.Logger.Warn("this node has peers but runs without --join, so it creates a second cluster if it loses its data: start it with their peer addresses in --join")
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // tableInterval is the least time between two writes of the slot table.

@@ -116,3 +116,23 @@ func TestOneOfSeveralAddressesLeadsToAnotherCluster(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeWithPeersNeedsJoin(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		warned := make(chan struct{}, 1)
+		c := (&growingCluster{t: t, network: new(memnet.Network), log: loggerThatSignals("runs without --join", warned)}).begin(0)
+		c.start("n1")
+		c.connect("n1")
+		c.awaitStoredTable()
+		if text := c.finding("missing-join/n1"); text != "" || len(warned) > 0 {
+			t.Errorf("a single node: %q, %d warnings", text, len(warned))
+		}
+		c.join = []string{c.nodes["n1"].PeerAddress()}
+		c.start("n2")
+		c.awaitStoredTable()
+		time.Sleep(5 * time.Second) // findings are shared for a moment
+		if first, second := c.finding("missing-join/n1"), c.finding("missing-join/n2"); first == "" || second != "" || len(warned) == 0 {
+			t.Errorf("n1: %q, n2: %q, %d warnings", first, second, len(warned))
+		}
+	})
+}

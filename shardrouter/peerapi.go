@@ -46,6 +46,7 @@ func (r *Router) report() wire.NodeReport {
 	report := wire.NodeReport{TableVersion: r.routing().table.Version, Name: r.cfg.Self.Node, Disk: r.cfg.Self.Disk, Version: r.cfg.Version, Started: r.started, Has: map[uint32]string{}, Joined: r.cfg.Waiting == nil || r.cfg.Waiting() == ""}
 	if self := r.self.Load(); self != nil {
 		report.PeerAddress, report.APIAddress = self.PeerAddress, self.APIAddress
+		report.LacksJoin = len(r.cfg.Seeds) == 0 || len(r.cfg.Seeds) == 1 && r.cfg.Seeds[0] == self.PeerAddress
 	}
 	report.NotReady = r.readiness.ofServer()
 	if r.cfg.Has != nil {

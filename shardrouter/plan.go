@@ -59,6 +59,7 @@ func (r *Router) plan(ctx context.Context) wire.PlacementPlan {
 		node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, SilentSeconds: n.SilentFor.Seconds()}
 		if report := o.reports[n.Name]; report != nil {
 			node.Version, node.Started, node.StaleJoin = report.Version, &report.Started, report.StaleJoin
+			node.LacksJoin = report.LacksJoin
 		}
 		for _, shard := range r.routing().shards() {
 			leader, led := o.leaders[shard]

@@ -162,6 +162,7 @@ type NodeReport struct {
 	Has map[uint32]string `json:"has"`
 	// StaleJoin: see PlacementNode.
 	StaleJoin []string `json:"stale_join,omitempty"`
+	LacksJoin bool     `json:"lacks_join,omitempty"` // its --join names no other node
 	// As in NodeStatus, also for a node without replicas. Older releases leave them out.
 	Quota     uint64 `json:"quota_bytes,omitempty"`
 	DiskState string `json:"disk_state,omitempty"`

@@ -1658,6 +1658,7 @@ components:
               version: {type: string, description: Of its program}
               started: {type: string, format: date-time}
               may_not_stop: {type: string, description: 'Why a shard would lose its majority if the node stopped now, and what to do first; left out: it may stop'}
+              lacks_join: {type: boolean, description: Its --join is missing or names no other node}
               stale_join: {type: array, items: {type: string}, description: The addresses in its --join of first nodes that have left the cluster}
         shards:
           type: array

@@ -40,6 +40,7 @@ type PlacementNode struct {
 	MayNotStop string `json:"may_not_stop,omitempty"`
 	// StaleJoin are the addresses in its --join of first nodes that have left the cluster.
 	StaleJoin []string `json:"stale_join,omitempty"`
+	LacksJoin bool     `json:"lacks_join,omitempty"` // its --join names no other node
 }
 
 // PlacementShard is a shard in a PlacementPlan.
