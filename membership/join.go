@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -114,6 +115,10 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 // belong to another cluster: the node was probably started once without Join.
 func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	plan, _ := m.Plan()
+	// Mostly it is the address in the plan. Then the node need not wait for others that are down.
+	if first, _ := plan.node(m.cfg.Name); slices.Contains(m.cfg.Join, first.PeerAddress) && m.ask(ctx, first.PeerAddress)[0].info.Disk == m.Disk() {
+		return first.PeerAddress
+	}
 	for _, a := range m.askAll(ctx) {
 		switch {
 		case a.err != nil:
@@ -126,12 +131,14 @@ func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	return own
 }
 
-func (m *Member) askAll(ctx context.Context) []answer {
+func (m *Member) askAll(ctx context.Context) []answer { return m.ask(ctx, m.cfg.Join...) }
+
+func (m *Member) ask(ctx context.Context, addresses ...string) []answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers := make([]answer, len(m.cfg.Join))
+	answers := make([]answer, len(addresses))
 	var asking sync.WaitGroup
-	for i, address := range m.cfg.Join {
+	for i, address := range addresses {
 		asking.Go(func() {
 			info, err := m.cfg.Network.Info(ctx, address)
 			answers[i] = answer{address, info, err}

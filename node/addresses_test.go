@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -57,30 +58,51 @@ func (c *growingCluster) openSecond(name, folder string) *Node {
 	return other.nodes[name]
 }
 
+// move gives the new peer address and --join of node i, from all old addresses and as many unused
+// ones.
+type move func(i int, old, unused []string) (address string, join []string)
+
 func TestAllNodesMoveToNewAddresses(t *testing.T) {
-	memnet.Test(t, testAllNodesMoveToNewAddresses)
+	for name, to := range map[string]move{
+		"all know all":       func(i int, _, unused []string) (string, []string) { return unused[i], unused },
+		"all know the first": func(i int, _, unused []string) (string, []string) { return unused[i], unused[:1] },
+		"each knows the next": func(i int, _, unused []string) (string, []string) {
+			return unused[i], unused[i+1 : min(i+2, len(unused))]
+		},
+		"exchanged": func(i int, old, _ []string) (string, []string) { return old[(i+1)%len(old)], old },
+		"only the last stays": func(i int, old, unused []string) (string, []string) {
+			if i == len(old)-1 {
+				return old[i], old
+			}
+			return unused[i], old
+		},
+	} {
+		t.Run(name, func(t *testing.T) { memnet.Test(t, func(t *testing.T) { testAllNodesMove(t, to) }) })
+	}
 }
 
-func testAllNodesMoveToNewAddresses(t *testing.T) {
-	c := newClusterInMemory(t, 3, 0)
+func testAllNodesMove(t *testing.T, to move) {
+	names := []string{"n1", "n2", "n3", "n4", "n5", "n6", "n7"} // one has no replica
+	c := newClusterInMemory(t, len(names), 0)
 	if _, err := c.client.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitStoredTable()
-	c.join = nil
-	listeners := map[string]devListeners{}
-	for name := range c.nodes {
-		l, err := listenTwoOn(t.Context(), c.network)
-		if err != nil {
-			t.Fatal(err)
-		}
-		listeners[name], c.join = l, append(c.join, l.peers.Addr().String())
-	}
-	for name := range listeners {
+	old, unused := c.join, []string{}
+	for i, name := range names {
 		c.stop(name)
+		unused = append(unused, fmt.Sprintf("127.0.1.%d:7080", i+1))
 	}
-	for name, l := range listeners {
-		c.startOn(name, l)
+	listeners := map[string]devListeners{}
+	for i, name := range names {
+		address, join := to(i, old, unused)
+		peers, err := c.network.Listen(t.Context(), address)
+		api, apiErr := c.network.Listen(t.Context(), "127.0.0.1:0")
+		if err != nil || apiErr != nil {
+			t.Fatal(err, apiErr)
+		}
+		listeners[name], c.join = devListeners{api, peers}, join
+		c.startOn(name, listeners[name])
 	}
 	c.connect("n1")
 	c.eventually("the new addresses in the slot table", func(wire.PlacementPlan) bool {

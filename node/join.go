@@ -217,14 +217,7 @@ func (n *Node) hostInPlan() string {
 // findAddressInJoin finds the address in Config.Join that leads to this node: that by which the
 // others reach it.
 func (n *Node) findAddressInJoin(ctx context.Context) {
-	plan, _ := n.member.Plan()
-	for _, first := range plan.Nodes {
-		if first.Disk == n.member.Disk() && slices.Contains(n.cfg.Join, first.PeerAddress) {
-			n.addressInJoin = first.PeerAddress
-			return
-		}
-	}
-	if len(n.cfg.Join) > 0 && n.cfg.AdvertisePeer == "" { // it joined later, or was a cluster of its own before
+	if n.cfg.AdvertisePeer == "" {
 		n.addressInJoin = n.member.OwnAddress(ctx)
 	}
 }

@@ -133,7 +133,7 @@ type directory struct {
 	addresses map[string]wire.Member // Config.Addresses
 	current   atomic.Pointer[routingTable]
 	refresh   chan struct{} // one token: the table may be out of date, fetch it now
-	// by node; nil: none. See keepFindingNewAddresses.
+	// by node; nil: none. See addressSearch.
 	newAddresses atomic.Pointer[map[string]newAddress]
 
 	mu struct {
@@ -208,6 +208,9 @@ func (d *directory) install(table wire.Table) bool {
 		}
 	}
 	next := newRoutingTable(table, function)
+	if found := d.newAddresses.Load(); found != nil {
+		d.keepUnregistered(*found, next)
+	}
 	next.members = d.mergeMembers(table)
 	if table.Epoch == old.table.Epoch { // no split is in the table that was not in the old one
 		next.moved = old.moved
@@ -269,9 +272,17 @@ func (d *directory) mergeMembers(table wire.Table) map[uint32][]wire.Member {
 	maps.Copy(members, d.mu.first)
 	maps.Copy(members, table.Shards)
 	maps.Copy(members, d.mu.reported)
+	registered := make(map[string]wire.Member, len(table.Nodes))
+	for _, n := range table.Nodes {
+		registered[n.Name] = memberOf(n)
+	}
 	for shard := range members {
 		members[shard] = slices.Clone(members[shard])
 		for i, m := range members[shard] {
+			// A node registers a new address before the leaders of its shards do.
+			if now, known := registered[m.ID]; known && d.identity.isNode {
+				m = now
+			}
 			members[shard][i] = d.locate(m)
 		}
 	}
@@ -284,7 +295,7 @@ func (d *directory) locate(node wire.Member) wire.Member {
 		return now
 	}
 	if all := d.newAddresses.Load(); all != nil {
-		if found, known := (*all)[node.ID]; known && found.old == node.PeerAddress {
+		if found, known := (*all)[node.ID]; known {
 			return found.now
 		}
 	}

@@ -23,7 +23,9 @@ func (r *Router) Node(name string) (wire.Member, bool) {
 		return now, true
 	}
 	n, known := r.routing().node(name)
-	return r.locate(memberOf(n)), known
+	n.Name = name
+	now := r.locate(memberOf(n))
+	return now, known || now.PeerAddress != ""
 }
 
 func memberOf(n wire.Node) wire.Member {

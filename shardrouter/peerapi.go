@@ -35,6 +35,8 @@ func (r *Router) PeerHandler() http.Handler {
 			_ = httpapi.WriteJSON(w, r.plan(req.Context()))
 		case req.Method == http.MethodGet && req.URL.Path == pathDetails:
 			_ = httpapi.WriteJSON(w, r.details())
+		case req.Method == http.MethodPost && req.URL.Path == pathAddresses:
+			r.search.serve(w, req)
 		default:
 			httpapi.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s without the header %s", httpapi.Quote(req.URL.Path), wire.HeaderShard))
 		}

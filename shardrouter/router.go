@@ -149,6 +149,7 @@ type Router struct {
 	overviews    overviews
 	started      time.Time
 	unresponsive unresponsiveNodes
+	search       *addressSearch
 	seeds        sharedAnswer[struct{}]
 	nextReplica  atomic.Uint32 // spreads reads that any replica may answer
 	hosts        hostRule
@@ -179,6 +180,7 @@ func New(cfg Config) *Router {
 	r.directory.init(cfg)
 	r.auth.init(cfg.Access)
 	r.hangs.router, r.readiness.router, r.auth.freshness.router = r, r, r
+	r.search = newAddressSearch(r)
 	r.leaders.init()
 	r.unresponsive.init()
 	r.streams.open = r.openWriteStream

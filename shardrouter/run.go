@@ -34,7 +34,7 @@ func (r *Router) Run(ctx context.Context) error {
 	}
 	if r.cfg.Local != nil {
 		running.Go(func() { r.keepRegistered(ctx) })
-		running.Go(func() { r.keepFindingNewAddresses(ctx) })
+		running.Go(func() { r.search.run(ctx) })
 		running.Go(func() { r.keepSplitting(ctx) })
 		running.Go(func() { r.keepBalanced(ctx) })
 		running.Go(func() { r.keepTransactions(ctx) })
