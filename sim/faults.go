@@ -103,7 +103,7 @@ func DrawFault(id string, d *schedule.Drawer) (schedule.Fault, bool) {
 func classes() map[string]class {
 	all := map[string]class{}
 	for _, family := range []map[string]class{
-		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(), damageFaults(), clockFaults(), operations(), growth(), eventFaults(),
+		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(), damageFaults(), creationFaults(), clockFaults(), operations(), growth(), eventFaults(),
 	} {
 		maps.Copy(all, family)
 	}

@@ -175,6 +175,10 @@ func damageObservations() map[string]observation {
 			starts := p.starts("n2")
 			want(t, len(starts) == 2 && starts[1].text(1) == "0 0 false", "found: %v", starts)
 		}},
+		"wiped-first-node": {schedule.Fault{For: 2 * second}, func(t *testing.T, p *probed) {
+			starts := p.starts("n1")
+			want(t, len(starts) == 3 && starts[1].text(1) == "0 0 false", "found: %v", starts)
+		}},
 		"swapped-disks": {schedule.Fault{Nodes: []string{"n2", "n3"}, For: 3 * second}, func(t *testing.T, p *probed) {
 			for _, n := range []string{"n2", "n3"} {
 				want(t, count(p.during(n, "probe:"), "identity") > 0, "%s takes a foreign disk", n)

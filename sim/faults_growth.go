@@ -123,7 +123,11 @@ func DrawGrowth(d *schedule.Drawer) (list []schedule.Fault) {
 		}
 	}
 	if d.IntN(3) == 0 {
-		add("wiped-disk", schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Between(100*time.Millisecond, 4*time.Second)}, 0.1, 0.6)
+		id, f := "wiped-disk", schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Between(100*time.Millisecond, 4*time.Second)}
+		if f.Nodes[0] == schedule.NodeName(0) {
+			id, f.For = wipedFirstNode, f.For+schedule.Duration(6*time.Second)
+		}
+		add(id, f, 0.1, 0.6)
 	}
 	for range d.IntN(4) {
 		f := schedule.Fault{On: drawGrowthStep(d), For: d.Between(50*time.Millisecond, 4*time.Second), Mode: d.Of(byKill, byPower, byPower)}
@@ -152,7 +156,7 @@ func drawGrowthStep(d *schedule.Drawer) *schedule.Event {
 // grows reports whether the number of shards or the places of replicas change in the schedule.
 func (w *Simulation) grows() bool {
 	for i := range w.Faults {
-		if _, ok := growth()[w.Faults[i].ID]; ok || w.Faults[i].ID == "wiped-disk" {
+		if _, ok := growth()[w.Faults[i].ID]; ok || w.Faults[i].ID == "wiped-disk" || w.Faults[i].ID == wipedFirstNode {
 			return true
 		}
 	}

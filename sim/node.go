@@ -58,6 +58,8 @@ type Node struct {
 	leaves         bool   // it was asked to leave the cluster for good
 	lost           bool   // it has died for good, and the cluster must replace it
 	beyondRaft     bool   // its disk has damage that Raft does not tolerate
+
+	joinsOnlyItself bool // its --join names no other node
 }
 
 // hasLostDisk reports whether the data on the node's disk can no longer be relied on.
@@ -69,11 +71,13 @@ const (
 	sigTERM  = 15
 )
 
-// peerAddresses lists the addresses of the first nodes, for --join.
-func (w *Simulation) peerAddresses() string {
+// join is the value of --join: normally the addresses of the first nodes.
+func (n *Node) join() string {
 	var list []string
-	for _, n := range w.founders() {
-		list = append(list, fmt.Sprintf("%s:%d", n.Name, peerPort))
+	for _, first := range n.simulation.founders() {
+		if first == n || !n.joinsOnlyItself {
+			list = append(list, fmt.Sprintf("%s:%d", first.Name, peerPort))
+		}
 	}
 	return strings.Join(list, ",")
 }
@@ -110,7 +114,7 @@ func (w *Simulation) endpoints(nodes []*Node) string {
 
 func (n *Node) args() []string {
 	w := n.simulation
-	args := []string{"kvorum", "serve", "--data=/data", "--name=" + n.Name, "--join=" + w.peerAddresses(), fmt.Sprintf("--shards=%d", w.Shards), "--cluster=sim",
+	args := []string{"kvorum", "serve", "--data=/data", "--name=" + n.Name, "--join=" + n.join(), fmt.Sprintf("--shards=%d", w.Shards), "--cluster=sim",
 		fmt.Sprintf("--listen=0.0.0.0:%d", apiPort), fmt.Sprintf("--peer-listen=0.0.0.0:%d", peerPort),
 		fmt.Sprintf("--advertise-api=%s:%d", n.Name, apiPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, peerPort), "--memory-quota=64MiB", "--log-format=json", "--log-level=debug"}
 	if w.isSecured() {
@@ -264,6 +268,9 @@ func (n *Node) readLogLine(line []byte) {
 	}
 	if entry.Msg == handlerPanicked && !n.beyondRaft {
 		n.simulation.fail("exit", fmt.Sprintf("%s: %s", n.Name, line))
+	}
+	if entry.Msg == "created a cluster" {
+		n.simulation.createdCluster(n)
 	}
 	if entry.Msg == "serving" && n.mustRefuse {
 		n.simulation.fail("damaged record", fmt.Sprintf("%s serves although its node.json has a wrong bit", n.Name))

@@ -34,6 +34,7 @@ type Simulation struct {
 	clientHost      *vnet.Host // host of all clients
 	history         *history
 	nemesis         *nemesis
+	creation        creation
 	leaders         map[int]*Node // by shard: the node that last became leader
 	failures        []Failure
 	failed          map[string]int // failures by oracle

@@ -95,7 +95,7 @@ func TestUnseenRareFaultsAreListed(t *testing.T) {
 func TestShareOfSeedsWithDetectableFaults(t *testing.T) {
 	// Clusters that heal by themselves lose more disks: see sim/SCHEDULE.md.
 	all := sim.ClassesOf(sim.Detectable)
-	rare, with := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return id == "wiped-disk" }), 0
+	rare, with := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return id == "wiped-disk" || id == "wiped-first-node" }), 0
 	const seeds = 2000
 	for seed := range uint64(seeds) {
 		if slices.ContainsFunc(Draw(seed, schedule.Defaults{}).Faults, func(f schedule.Fault) bool { return slices.Contains(rare, f.ID) }) {
