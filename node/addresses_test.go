@@ -83,7 +83,7 @@ func TestAllNodesMoveToNewAddresses(t *testing.T) {
 
 func testAllNodesMove(t *testing.T, to move) {
 	names := []string{"n1", "n2", "n3", "n4", "n5", "n6", "n7"} // one has no replica
-	c := newClusterInMemory(t, len(names), 0)
+	c := (&growingCluster{t: t, network: new(memnet.Network)}).begin(len(names))
 	if _, err := c.client.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}

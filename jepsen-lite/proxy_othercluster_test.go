@@ -1,0 +1,44 @@
+//go:build deploy
+
+package jepsenlite
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+)
+
+// TestHAProxyAvoidsAnotherCluster: the address of a node goes to a ready node of another cluster.
+func TestHAProxyAvoidsAnotherCluster(t *testing.T) {
+	ctx := within(t, 2*time.Minute)
+	p := startHAProxyCluster(ctx, t)
+	gone := p.Nodes[2]
+	check(t, gone.Kill())
+	check(t, p.WaitReady(ctx))
+	other := exec.Command(binary, "serve", "--cluster=test", "--name=other", "--shards=1", "--data="+t.TempDir(), "--listen="+gone.API, "--peer-listen="+gone.Peer)
+	check(t, other.Start())
+	defer func() { _, _ = other.Process.Kill(), other.Wait() }()
+	check(t, cluster.WaitFor(ctx, "the other cluster", func(ctx context.Context) error { return gone.Health(ctx, "ready") }))
+	_, err := gone.Put(ctx, "owner", "other")
+	check(t, err)
+
+	// This is several times as long as HAProxy needs to use a server again.
+	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
+		if reply, err := p.h.Front.Get(ctx, "owner"); err != nil || reply.Status != http.StatusNotFound && reply.Status != http.StatusServiceUnavailable {
+			t.Fatalf("through HAProxy: %v, %v", reply, err)
+		}
+	}
+	check(t, cluster.WaitFor(ctx, "30 reads in a row at the right cluster", func(ctx context.Context) error {
+		for range 30 {
+			if reply, err := p.h.Front.Get(ctx, "owner"); err != nil || reply.Status != http.StatusNotFound {
+				return fmt.Errorf("%v, %v", reply, err)
+			}
+		}
+		return nil
+	}))
+}
