@@ -22,7 +22,7 @@ const keyProofTime = 100 * time.Second
 
 // wrongClusterRounds is how often each endpoint is tried while all lead to another cluster. A load
 // balancer may have only one such server.
-const wrongClusterRounds = 3
+const wrongClusterRounds = 2
 
 // do sends r until it has a definite answer, may not be sent again, or Config.Timeout is over.
 func (c *Client) do(ctx context.Context, r *request) (*reply, *Error) {
@@ -100,7 +100,7 @@ func (s *attempts) prepareRetry(ctx context.Context, last failedAttempt) *Error 
 	if failure.Code == wire.CodeOverloaded && wait == failure.retryAfter {
 		wait = min(wait, longestOverloadWait(ctx, last))
 	}
-	if last.triedAll && s.unreachable(wait) || s.wrongClusters >= wrongClusterRounds*last.endpoints {
+	if last.triedAll && s.unreachable(wait) || s.wrongClusters > wrongClusterRounds*last.endpoints {
 		again = false
 	}
 	failure = failure.withReason(s.reason)

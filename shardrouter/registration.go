@@ -27,7 +27,8 @@ func (r *Router) KeepNodeRegistered(ctx context.Context, self wire.Node) error {
 	r.self.Store(&self)
 	var taken, warned time.Time // when another node of this name answered last, and was logged
 	for ; ctx.Err() == nil; sleep(ctx, registerInterval) {
-		if r.nodeIsRegistered(self) {
+		// Without the slot table the node cannot tell whether its name is taken.
+		if !r.awaitTable(ctx, func(t *routingTable) bool { return t.table.Version > 0 }) || r.nodeIsRegistered(self) {
 			continue
 		}
 		if err := r.checkCopy(ctx, self, nameAttempts); err != nil {
