@@ -190,15 +190,8 @@ const inheritedTime = 5000
 
 // fastStopwatch finds the first entry in which the timer of the leader shows too much time. It
 // returns when this entry was sent, and an error text. A leader counts at most inheritedTime from
-// before its term, which begins with an entry of Raft.
+// before its election.
 func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
-	began := map[uint64]timeline.Time{} // by term
-	for i := range entries {
-		e := &entries[i]
-		if first, ok := began[e.Term]; !ok || e.Sent < first {
-			began[e.Term] = e.Sent
-		}
-	}
 	for i := range entries {
 		e := &entries[i]
 		if e.Type != 0 {
@@ -208,8 +201,8 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 		if err != nil || decoded.Stopwatch.Term != e.Term { // the machine counts nothing
 			continue
 		}
-		if passed := e.Sent.Sub(began[e.Term]); decoded.Stopwatch.Elapsed > maxCounted(passed)+inheritedTime+coarseClock {
-			return e.Sent, fmt.Sprintf("entry %d was sent %s after the first of its term %d, and the leader's stopwatch showed %d ms", e.Index, passed, e.Term, decoded.Stopwatch.Elapsed)
+		if passed := e.Sent.Sub(e.Election); decoded.Stopwatch.Elapsed > maxCounted(passed)+inheritedTime+coarseClock {
+			return e.Sent, fmt.Sprintf("entry %d was sent %s after the election of its term %d, and the leader's stopwatch showed %d ms", e.Index, passed, e.Term, decoded.Stopwatch.Elapsed)
 		}
 	}
 	return 0, ""

@@ -84,9 +84,9 @@ func TestStopwatchThatRunsTooFastIsReported(t *testing.T) {
 	second := timeline.Time(time.Second)
 	entry := func(term, stopwatchTerm, shown uint64, sent timeline.Time) tap.Entry {
 		data := store.AppendEntry(nil, store.Entry{Stopwatch: store.Reading{Term: stopwatchTerm, Elapsed: shown}})
-		return tap.Entry{Entry: commitlog.Entry{Term: term, Data: data}, Sent: sent}
+		return tap.Entry{Entry: commitlog.Entry{Term: term, Data: data}, Sent: sent, Election: min(sent, 5*second)}
 	}
-	first := tap.Entry{Entry: commitlog.Entry{Term: 2, Type: 1, Data: []byte("raft's own")}, Sent: 5 * second}
+	first := tap.Entry{Entry: commitlog.Entry{Term: 2, Type: 1, Data: []byte("raft's own")}, Sent: 6 * second} // after a slow fsync
 	for name, c := range map[string]struct {
 		entry tap.Entry
 		wrong bool

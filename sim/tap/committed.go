@@ -12,6 +12,8 @@ import (
 type Entry struct {
 	commitlog.Entry
 	Sent timeline.Time // when it was first sent
+	// Election is when a vote was first asked for in its term; 0 if its leader needed none.
+	Election timeline.Time
 }
 
 // CommitIndex is the highest index that a majority is known to have acknowledged.
@@ -70,7 +72,7 @@ func (t *Tap) Committed(shard uint32) []Entry {
 	list := make([]Entry, 0, len(indexes))
 	for _, i := range indexes {
 		k := s.entries[i][s.committed[i].term]
-		list = append(list, Entry{commitlog.Entry{Index: k.entry.Index, Term: k.entry.Term, Type: k.entry.Type, Data: k.entry.Data}, k.at})
+		list = append(list, Entry{commitlog.Entry{Index: k.entry.Index, Term: k.entry.Term, Type: k.entry.Type, Data: k.entry.Data}, k.at, s.elections[k.entry.Term]})
 	}
 	return list
 }

@@ -213,8 +213,9 @@ type shard struct {
 	configurations []*configuration     // all that were sent; the first one is that of the start
 	progress       map[string]*progress // by id of the replica
 
-	entries map[uint64]map[uint64]*sentEntry // by index and term
-	terms   map[uint64]*termState            // by term
+	entries   map[uint64]map[uint64]*sentEntry // by index and term
+	terms     map[uint64]*termState            // by term
+	elections map[uint64]timeline.Time         // by term: when a vote was first asked for
 	// all votes, including those of nodes that have lost their disk since
 	votes         map[voteGiven]bool
 	committed     map[uint64]committedEntry // by index
@@ -257,6 +258,7 @@ func newShard(t *Tap, number uint32) *shard {
 	return &shard{
 		tap: t, number: number, configurations: []*configuration{{voters: t.firstVoters(number)}}, nodes: map[string]*node{}, progress: map[string]*progress{},
 		entries: map[uint64]map[uint64]*sentEntry{}, terms: map[uint64]*termState{}, votes: map[voteGiven]bool{}, committed: map[uint64]committedEntry{},
+		elections: map[uint64]timeline.Time{},
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 func (s *shard) voteRequested(q *request) {
 	n := s.node(q.from)
 	n.candidateIn[q.Term] = true
+	if _, begun := s.elections[q.Term]; !begun {
+		s.elections[q.Term] = s.tap.now
+	}
 	s.tap.reach("vote asked for")
 	if q.LeadershipTransfer {
 		s.tap.reach("vote asked for in a leadership transfer")
