@@ -151,6 +151,9 @@ func TestHAProxyWithoutRouter(t *testing.T) {
 	if problem.Request != "early-1" || reply.Header.Get(wire.HeaderRequestID) != "early-1" || reply.Header.Get("Retry-After") != "1" {
 		t.Errorf("%s, headers %v: want the request id and Retry-After", reply, reply.Header)
 	}
+	repeated, failed := h.Front.Put(ctx, "early", "bird", wire.HeaderIdempotencyKey, "early")
+	check(t, failed)
+	wantProblem(t, repeated, http.StatusServiceUnavailable, wire.Unknown)
 	ops := func(path string, want int) { // waits, because servers count as up until the first health check
 		t.Helper()
 		check(t, cluster.WaitFor(ctx, "HAProxy to answer "+path, func(context.Context) error {

@@ -114,10 +114,10 @@ var (
 )
 
 func TestLeaderBehindSlowLinkIsReplaced(t *testing.T) {
-	for name, link := range map[string]memnet.Link{"small messages pass": narrowLink, "all messages wait": queuedLink, "long delay": longLink} {
+	for name, link := range map[string]memnet.Link{"small messages pass": {BytesPerSecond: 40_000}, "all messages wait": queuedLink, "long delay": longLink} {
 		memnet.Run(t, name, func(t *testing.T) {
 			c := newShapedCluster(t)
-			c.keepWriting(2, 10_000)
+			c.keepWriting(2, 30_000)
 			c.slowDownLeader(link)
 			c.keepsLeaders(80 * time.Second) // longer than the node is avoided
 		})
@@ -140,8 +140,10 @@ func TestSlowNodeIsAvoidedLongerEachTime(t *testing.T) {
 		for _, avoided := range []time.Duration{time.Minute, 2 * time.Minute} {
 			c.must(c.transfer(0, 0))
 			c.shaper.Set(c.hosts[c.slowDownLeader(longLink)], memnet.Link{})
-			time.Sleep(15 * time.Second) // the other two share the shards
-			c.keepsLeaders(avoided - 15*time.Second)
+			time.Sleep(avoided)
+			if c.leadersAreSpread() {
+				t.Fatalf("n1 leads again within %v", avoided)
+			}
 			c.await(0, "become a leader again", c.leadersAreSpread)
 		}
 	})

@@ -24,6 +24,7 @@ func Oracles() []Oracle {
 		{"final reads", "within 30 s after the last fault, every running replica can read every key"},
 		{"final writes", "within 30 s after the last fault, every key can be written"},
 		{"step down", "a leader that cannot exchange messages with a majority steps down within 4 s"},
+		{"slow leader", "a leader behind a very slow link is replaced within 5 s, if there was no other fault"},
 		{"linearizability", "the results of all operations can be explained by some order in which they ran one after the other, and this order respects real time"},
 		{"porcupine", "the same check as linearizability, with the library porcupine"},
 		{"replay", "the same check with the order in the committed log: no acknowledged write is missing, no write is executed twice, and the order respects real time"},

@@ -156,6 +156,7 @@ func (w *Simulation) runFaults() {
 	w.timeline.After(100*time.Millisecond, w.initCluster)
 	w.nemesis.arm()
 	w.watchStepDown()
+	w.watchSlowLeaders()
 	w.watchDigests()
 	w.planDisasters()
 	c, end := w.Workload, w.timeline.Now().Add(time.Duration(w.Duration))
