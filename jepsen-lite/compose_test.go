@@ -82,6 +82,7 @@ func TestCompose(t *testing.T) {
 		{"words", wordsThroughHAProxy},
 		{"down and up", downAndUpKeepsData},
 		{"grow", growsWithoutReload},
+		{"wiped volume", wipedFirstNodeJoinsAgain},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(ctx, t, d) }) {
 			return
@@ -159,15 +160,31 @@ func upFromNothing(ctx context.Context, t *testing.T, d *deployment) {
 	d.administer(ctx, t)
 	d.ready(ctx, t)
 	t.Logf("up -d: %s; from nothing to three ready nodes behind HAProxy: %s (%s)", up.Round(100*time.Millisecond), time.Since(start).Round(100*time.Millisecond), built)
-	states, err := d.States(ctx)
-	check(t, err)
-	var want []string
+	want := []string{"init exited"}
 	for _, service := range d.Services() {
 		want = append(want, service+" running")
 	}
 	slices.Sort(want)
-	if len(want) != 5 || !slices.Equal(states, want) {
-		t.Errorf("there are %d containers, %q; want %d, %q", len(states), states, len(want), want)
+	check(t, cluster.WaitFor(ctx, "init to end, and all others to run", func(ctx context.Context) error {
+		states, err := d.States(ctx)
+		if err == nil && !slices.Equal(states, want) {
+			err = fmt.Errorf("the containers are %q, want %q", states, want)
+		}
+		return err
+	}))
+}
+
+// wipedFirstNodeJoinsAgain: "up" runs init again, at a node that has lost its volume.
+func wipedFirstNodeJoinsAgain(ctx context.Context, t *testing.T, d *deployment) {
+	_, err := d.Do(ctx, "rm", "--stop", "--force", "n1")
+	check(t, err)
+	_, err = d.Docker(ctx, "volume", "rm", d.Project+"_n1")
+	check(t, err)
+	_, err = d.Grow(ctx, "up", "-d")
+	check(t, err)
+	value, err := d.Do(ctx, "exec", "-T", "n1", "/kvorum", "get", "demo:a", "--attempts=0", "--timeout=1m")
+	if err != nil || !strings.Contains(value, "kept demo:a") {
+		t.Errorf("n1 reads %q, %v", value, err)
 	}
 }
 
