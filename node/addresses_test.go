@@ -119,6 +119,37 @@ func testAllNodesMove(t *testing.T, to move) {
 	}
 }
 
+// TestMovedNodesThatGiveTheirOldAddresses: so do nodes that listen on all interfaces. The others
+// must use the host from which they are called.
+func TestMovedNodesThatGiveTheirOldAddresses(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := (&growingCluster{t: t, network: new(memnet.Network)}).begin(0)
+		startAll := func(host string, join ...string) {
+			for i := 1; i <= 3; i++ {
+				peers, err := c.network.Listen(t.Context(), fmt.Sprintf("%s:708%d", host, i))
+				api, apiErr := c.network.Listen(t.Context(), "127.0.0.1:0")
+				if err != nil || apiErr != nil {
+					t.Fatal(err, apiErr)
+				}
+				c.join, c.advertise = join, fmt.Sprintf("127.0.1.1:708%d", i)
+				c.startOn(fmt.Sprint("n", i), devListeners{api, peers})
+			}
+			c.nodes["n1"].initCluster(t.Context())
+			c.connect("n1")
+		}
+		startAll("127.0.1.1", "127.0.1.1:7081", "127.0.1.1:7082", "127.0.1.1:7083")
+		c.setOwner("kept").awaitStoredTable()
+		for name := range c.nodes {
+			c.stop(name)
+		}
+		startAll("127.0.0.1", "127.0.0.1:7081")
+		for name := range c.nodes {
+			c.connect(name)
+			c.wantOwner(c.client, "kept")
+		}
+	})
+}
+
 // TestSecondNodeOfANameWaitsDuringARestart: if it took the place of the first, the shards would
 // lose the votes of that one.
 func TestSecondNodeOfANameWaitsDuringARestart(t *testing.T) {

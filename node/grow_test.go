@@ -23,6 +23,7 @@ type growingCluster struct {
 	t            testing.TB
 	folder       string
 	join         []string
+	advertise    string // Config.AdvertisePeer of the next node
 	replaceAfter time.Duration
 	tune         func(*controller.Tuning) // may be nil
 	network      Network
@@ -100,7 +101,7 @@ func (c *growingCluster) startOn(name string, l devListeners) {
 	if c.tune != nil {
 		c.tune(&tuning)
 	}
-	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: tuning, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
+	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, AdvertisePeer: c.advertise, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: tuning, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func (s *addressSearch) serve(w http.ResponseWriter, req *http.Request) {
 	}
 	own, hasJoined := s.ownContact()
 	if !hasJoined {
-		httpapi.Fail(w, errNoCluster)
+		httpapi.Fail(w, noClusterError())
 		return
 	}
 	if caller.Node.Name != own.Node.Name && (caller.NeedsOthers || own.NeedsOthers || caller.TableVersion > own.TableVersion) {

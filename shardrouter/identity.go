@@ -32,7 +32,9 @@ type identity struct {
 	warned  atomic.Pointer[time.Time] // when another cluster was last logged
 }
 
-var errNoCluster = wire.Errorf(wire.CodeNotReady, "this server does not belong to a cluster yet")
+func noClusterError() error {
+	return wire.Errorf(wire.CodeNotReady, "this server does not belong to a cluster yet")
+}
 
 func newIdentity(cfg Config) *identity {
 	i := &identity{self: cfg.Self, isNode: cfg.Waiting != nil, seeds: cfg.Seeds, security: cfg.Security, dialFunc: cfg.Dial, log: cfg.Logger}
@@ -57,7 +59,7 @@ func (i *identity) adopt(id string) bool {
 // dial connects to a node of the cluster, or to one that has no cluster.
 func (i *identity) dial(ctx context.Context, to target) (net.Conn, error) {
 	if i.isNode && i.clusterID() == "" {
-		return nil, errNoCluster
+		return nil, noClusterError()
 	}
 	conn, theirs, err := i.handshake(ctx, to)
 	if err != nil {
@@ -138,7 +140,7 @@ func (i *identity) checkRequest(w http.ResponseWriter, req *http.Request) error 
 			switch meant = strings.TrimSpace(meant); {
 			case meant == "":
 			case own == nil:
-				return errNoCluster
+				return noClusterError()
 			case meant != own[0]:
 				return wire.Errorf(wire.CodeWrongCluster, "the request is for the cluster with id %s, but this is %q: check the address; if this cluster has replaced that one, as after a restore, start the application and any router again", httpapi.Quote(meant), own[0])
 			}
