@@ -184,3 +184,27 @@ func TestHAProxyWithoutRouter(t *testing.T) {
 		ops(path, 200)
 	}
 }
+
+// TestStaleReadsPassHAProxyWithoutAMajority: no node is ready then.
+func TestStaleReadsPassHAProxyWithoutAMajority(t *testing.T) {
+	ctx := within(t, time.Minute)
+	c := newCluster(t, 1, 3)
+	h := newHAProxy(t, c)
+	check(t, c.Start(ctx))
+	check(t, errors.Join(h.Start(), c.Nodes[1].Kill(), c.Nodes[2].Kill()))
+	await := func(url string, want int) {
+		t.Helper()
+		check(t, cluster.WaitFor(ctx, url, func(context.Context) error {
+			response, err := http.Get(url)
+			if err != nil {
+				return err
+			}
+			if response.Body.Close(); response.StatusCode != want {
+				return fmt.Errorf("%s, want %d", response.Status, want)
+			}
+			return nil
+		}))
+	}
+	await("http://"+h.Ops+"/readyz", http.StatusServiceUnavailable)
+	await(h.Front.URL()+"/v1/kv/absent?consistency=stale", http.StatusNotFound)
+}
