@@ -32,7 +32,7 @@ func TestWrongAddressesAreExplained(t *testing.T) {
 		"somebody else": {func(c *Config) { c.PeerListen = "192.0.2.1:7080" }, "this machine does not have the address: give another address with --peer-listen"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := Config{Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", DataDir: t.TempDir()}
+			cfg := Config{Cluster: "c", Node: "n1", ShardCount: 1, Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", DataDir: t.TempDir()}
 			test.change(&cfg)
 			_, err := Open(t.Context(), cfg)
 			if err == nil || !strings.Contains(err.Error(), test.want) || (name != "in use" && strings.Contains(err.Error(), "another program")) {
