@@ -42,6 +42,8 @@ func TestCutOffNodesRefuseTokensAfterAMinute(t *testing.T) {
 			}
 		}
 
+		accept := func() bool { return c.askForTable(app, minority[0]) == "" && c.askForTable(app, minority[1]) == "" }
+		c.await(with, "accepted the token", accept)
 		c.links.cutOff(minority...)
 		time.Sleep(54 * time.Second) // the last confirmation may be 5 s older than the cut
 		expect("before the minute is over", app, "")
@@ -52,9 +54,7 @@ func TestCutOffNodesRefuseTokensAfterAMinute(t *testing.T) {
 		expect("later", app, wire.CodeNotReady)
 
 		c.links.cutOff()
-		c.await(with, "accepted the token again", func() bool {
-			return c.askForTable(app, minority[0]) == "" && c.askForTable(app, minority[1]) == ""
-		})
+		c.await(with, "accepted the token again", accept)
 	})
 }
 
