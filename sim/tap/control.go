@@ -9,6 +9,7 @@ const (
 	controlFrameBytes = 1 + 4*8
 	controlConfirm    = 1
 	controlReadIndex  = 2
+	controlProbe      = 5    // its last number is the length of the padding that follows
 	controlReply      = 0x80 // added to the kind of the request
 	// its numbers: 1 if a majority has confirmed the leader, the term, and the commit index
 	readIndexReply = controlReadIndex | controlReply
@@ -17,13 +18,14 @@ const (
 // controlled decodes one frame of the node that accepted the connection. It returns its length, or
 // 0 if it is not complete.
 func (c *connection) controlled(b []byte) int {
-	if c.recordControl(b) == 0 {
+	length := c.recordControl(b)
+	if length == 0 {
 		return 0
 	}
 	if b[0] == readIndexReply && controlNumber(b, 1) == 1 {
 		c.tap.shard(c.greeting.shard).checkReadIndex(c.greeting.to, c.greeting.from, controlNumber(b, 2), controlNumber(b, 3))
 	}
-	return controlFrameBytes
+	return length
 }
 
 func controlNumber(frame []byte, i int) uint64 { return binary.BigEndian.Uint64(frame[1+8*i:]) }

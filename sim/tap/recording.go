@@ -68,6 +68,11 @@ func (c *connection) recordControl(b []byte) int {
 	m := film.Message{Reply: b[0]&controlReply != 0}
 	m.Yes = m.Reply && controlNumber(b, 1) == 1
 	switch b[0] &^ controlReply {
+	case controlProbe:
+		if padding := controlNumber(b, 3); padding <= uint64(len(b)-controlFrameBytes) {
+			return controlFrameBytes + int(padding)
+		}
+		return 0
 	case controlConfirm:
 		m.Kind = film.Confirm
 		c.record(m, controlFrameBytes)
