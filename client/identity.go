@@ -13,6 +13,16 @@ type knownCluster struct {
 	id atomic.Pointer[string]
 }
 
+// ClusterID returns the id of the cluster that has answered; "" before the first reply. A program
+// that keeps revisions across restarts should keep it too, and send it in Config.Header as
+// wire.HeaderCluster.
+func (c *Client) ClusterID() string {
+	if id := c.cluster.id.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
 // addTo makes other clusters refuse a request.
 func (k *knownCluster) addTo(h http.Header) {
 	if id := k.id.Load(); id != nil {

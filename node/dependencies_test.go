@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -39,6 +40,9 @@ func wantReadiness(t *testing.T, r *shardrouter.Router, reason string) {
 	reply := askRouter(r, "GET", "/v1/health/ready", "")
 	if (reply.Code == http.StatusOK) != (reason == "") || !strings.Contains(reply.Body.String(), reason) {
 		t.Errorf("ready says %d %s, want the reason %q", reply.Code, reply.Body, reason)
+	}
+	if metrics := askRouter(r, "GET", "/metrics", ""); metrics.Code == http.StatusOK && regexp.MustCompile(`(?m)^kvorum_server_ready\S* 1`).Match(metrics.Body.Bytes()) != (reason == "") {
+		t.Errorf("kvorum_server_ready does not agree with the reason %q", reason)
 	}
 }
 

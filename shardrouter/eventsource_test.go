@@ -44,6 +44,9 @@ func TestOnlyNamedOriginsReadReplies(t *testing.T) {
 			if (h.Get("Access-Control-Allow-Origin") != "") != want || (w.Code < 300) != want {
 				t.Errorf("%s from %s: %d %v", method, origin, w.Code, h)
 			}
+			if want && method == http.MethodOptions && !strings.Contains(h.Get("Access-Control-Allow-Headers"), wire.HeaderCluster) {
+				t.Errorf("%s cannot name its cluster: %v", origin, h)
+			}
 			if h.Get("Access-Control-Allow-Credentials") != "" || strings.Contains(h.Get("Access-Control-Allow-Headers"), "Console") {
 				t.Errorf("%s may use the cookie of the console: %v", origin, h)
 			}

@@ -42,6 +42,7 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 	gauge := func(name, help string, value func() float64) {
 		registerer.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
+	gauge("kvorum_server_ready", "1 if /v1/health/ready answers 200.", r.readiness.gauge)
 	gauge("kvorum_requests_in_flight", "Requests of clients in flight.", func() float64 { return float64(r.limiter.Requests()) })
 	gauge("kvorum_request_bytes", "Memory that clients make this process hold: requests, replies, connections.", func() float64 { return float64(r.cfg.Budget.Used()) })
 	gauge("kvorum_request_bytes_limit", "Most of kvorum_request_bytes; what would exceed it gets 429.", func() float64 { return float64(r.cfg.Budget.Limit()) })

@@ -29,8 +29,18 @@ type readiness struct {
 }
 
 // reasons says why the server is not ready; none if it is.
-func (h *readiness) reasons(req *http.Request) []string {
-	r, ctx := h.router, req.Context()
+func (h *readiness) reasons(req *http.Request) []string { return h.check(req.Context()) }
+
+// gauge is 1 if the server is ready, and 0 otherwise.
+func (h *readiness) gauge() float64 {
+	if len(h.check(context.Background())) > 0 { // each question to another node has its own timeout
+		return 0
+	}
+	return 1
+}
+
+func (h *readiness) check(ctx context.Context) []string {
+	r := h.router
 	if r.cfg.Waiting != nil {
 		if reason := r.cfg.Waiting(); reason != "" {
 			return []string{reason}

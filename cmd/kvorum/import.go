@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,11 @@ func (c *importCmd) Run(p *program) error {
 	if c.Parallel < 1 || c.Parallel > 1000 || c.Batch < 1 || c.Batch > 10000 {
 		return cli.Usagef("--parallel goes from 1 to 1000, --batch from 1 to 10000")
 	}
-	kv, err := c.open(nil)
+	state, err := loadProgress(c.Progress, c.Lines, c.Parallel)
+	if err != nil {
+		return err
+	}
+	kv, err := c.open(state.requireCluster)
 	if err != nil {
 		return err
 	}
@@ -53,8 +58,7 @@ func (c *importCmd) Run(p *program) error {
 		return err
 	}
 	defer in.Close()
-	state, err := loadProgress(c.Progress, c.Lines, c.Parallel)
-	if err != nil {
+	if err := state.checkCluster(p.ctx, kv, c.Progress); err != nil {
 		return err
 	}
 	source := newSource(in, c.Lines)
@@ -214,6 +218,7 @@ func (j *importJob) save() error {
 		return nil
 	}
 	state := j.tracker.state()
+	state.ClusterID = cmp.Or(state.ClusterID, j.kv.ClusterID())
 	size, sum := j.source.headSum(state.Offset)
 	return state.save(j.cmd.Progress, size, sum)
 }

@@ -1,16 +1,19 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // sameKeysFor limits how long after an interruption a resumed import reuses the idempotency keys of
@@ -23,7 +26,8 @@ const sameKeysFor = 5 * time.Minute
 // refused for good.
 type progressState struct {
 	ImportID  string    `json:"import_id"`
-	Lanes     int       `json:"lanes"` // see importLine
+	ClusterID string    `json:"cluster_id"` // has the lines; "": none has answered
+	Lanes     int       `json:"lanes"`      // see importLine
 	AsLines   bool      `json:"lines"`
 	Line      int64     `json:"line"`
 	Offset    int64     `json:"offset"`
@@ -61,6 +65,29 @@ func loadProgress(path string, asLines bool, lanes int) (progressState, error) {
 		state.ImportID, state.Lanes = fresh.ImportID, lanes
 	}
 	return state, nil
+}
+
+// requireCluster makes other clusters refuse the rest of the import.
+func (s progressState) requireCluster(config *client.Config) {
+	if s.ClusterID == "" {
+		return
+	}
+	if config.Header == nil {
+		config.Header = http.Header{}
+	}
+	config.Header.Add(wire.HeaderCluster, s.ClusterID)
+}
+
+// checkCluster tells at once of another cluster, also if no line is left. Any request shows it.
+func (s progressState) checkCluster(ctx context.Context, kv *client.Client, path string) error {
+	if s.ClusterID == "" {
+		return nil
+	}
+	_, err := kv.Get(ctx, s.ImportID)
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == wire.CodeWrongCluster {
+		return fmt.Errorf("progress file %s is of an import into another cluster; check --endpoint, or remove the file to start anew", path)
+	}
+	return nil
 }
 
 // save replaces the progress file atomically.

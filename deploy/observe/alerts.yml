@@ -9,7 +9,7 @@ groups:
         expr: up == 0
         for: 1m
       - alert: NodeNotReady
-        expr: kvorum_ready == 0
+        expr: kvorum_server_ready == 0
         for: 1m
       - alert: DiskWriteFailed
         expr: max by (node) (kvorum_disk_state) == 1

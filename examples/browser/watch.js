@@ -15,7 +15,18 @@ self.onconnect = ({ ports: [tab] }) => {
   tab.postMessage(shown)
 }
 
-function watch() {
+// A watch that starts again has no event id, so the server cannot tell which cluster it means.
+let cluster = null
+async function isSameCluster() {
+  const reply = await fetch(new URL('/v1/health/live', new URL(self.name, location))).catch(() => null)
+  const id = reply?.headers.get('Kvorum-Cluster')
+  cluster ??= id
+  if (id && id !== cluster) show('another cluster answers')
+  return id && id === cluster
+}
+
+async function watch() {
+  if (!await isSameCluster()) return setTimeout(watch, restartPause)
   const source = new EventSource(self.name)
   const keys = new Map()
   let ready = false
