@@ -98,3 +98,16 @@ func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
 		}
 	})
 }
+
+// The shard has split, but the slot table does not say so, as when shard 0 has no majority.
+func TestRepeatedTransactionIsUnknownDuringASplit(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		shards, base := runMachineShards(t)
+		(&cluster{}).transact(t, base, incrementBoth, "Idempotency-Key", "i")
+		for _, s := range shards {
+			s.refuseWrites(wire.CodeSlotMoved)
+		}
+		r, _ := (&cluster{}).transact(t, base, incrementBoth, "Idempotency-Key", "i")
+		wantStatus(t, r, http.StatusServiceUnavailable, wire.Unknown)
+	})
+}

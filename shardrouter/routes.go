@@ -86,7 +86,7 @@ func (r *Router) serve(operation, method string, handle func(http.ResponseWriter
 // fail sends an error as its problem body, and counts and logs it.
 func (r *Router) fail(w http.ResponseWriter, req *http.Request, operation string, err error, start time.Time) {
 	failed := wire.AsError(err)
-	if failed.Code == wire.CodeMisdirected { // clients have nobody else to ask
+	if failed.Code == wire.CodeMisdirected || failed.Code == wire.CodeSlotMoved { // clients have nobody else to ask
 		failed = wire.AsError(wire.Errorf(wire.CodeNoLeader, "%s: try again", failed.Detail))
 	}
 	if failed.Code == wire.CodeMethodNotAllowed {
