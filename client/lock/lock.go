@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -61,6 +62,8 @@ type Lock struct {
 	lost   chan struct{}
 	stop   context.CancelFunc // ends the renewals
 
+	leaving sync.WaitGroup // for the deletion of the ticket
+
 	// Until lost is closed these belong to the goroutine that renews; then they never change.
 	revision uint64    // of the key after the last renewal that is known
 	until    time.Time // when the lock is lost without another renewal
@@ -90,7 +93,6 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 	}
 	a := &attempt{Lock: &Lock{client: c, key: o.Prefix + name, ttl: o.TTL, lost: make(chan struct{})}, holder: o.Value, wait: wait}
 	a.waiter = newWaiter(ctx, c, a.key, o)
-	defer a.waiter.leave(ctx)
 	err := a.create(ctx)
 	for ctx.Err() == nil && (errors.Is(err, errLookAgain) || wait && errors.Is(err, ErrHeld)) {
 		if errors.Is(err, ErrHeld) {
@@ -107,8 +109,10 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 		err = fmt.Errorf("%w: %w", a.held, context.Cause(ctx))
 	}
 	if err != nil {
+		a.waiter.leave(ctx)
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
+	a.leaving.Go(func() { a.waiter.leave(ctx) }) // it can take longer than the lock lasts
 	keeping, stop := context.WithCancel(context.WithoutCancel(ctx))
 	a.stop = stop
 	go a.keep(keeping)
@@ -224,6 +228,7 @@ func (l *Lock) Lost() <-chan struct{} { return l.lost }
 // Release frees the lock. Without an error this process certainly does not have it any more. After
 // an error it is free after the TTL at the latest. A context that has ended frees nothing.
 func (l *Lock) Release(ctx context.Context) error {
+	defer l.leaving.Wait() // a ticket that is left would delay the next waiter
 	l.stop()
 	<-l.lost
 	for revision := l.revision; ; {

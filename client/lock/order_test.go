@@ -1,6 +1,7 @@
 package lock_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -116,4 +117,36 @@ func TestWaitersThatAreGoneDoNotBlock(t *testing.T) {
 			})
 		})
 	}
+}
+
+// lossyConn loses the requests that delete a ticket.
+type lossyConn struct{ net.Conn }
+
+func (c lossyConn) Write(p []byte) (int, error) {
+	if bytes.HasPrefix(p, []byte("DELETE ")) && bytes.Contains(p, []byte("queue")) {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+// The lock could be lost during such a wait, and the caller would begin its work without it.
+func TestAcquireDoesNotWaitForTheDeletionOfItsTicket(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		cluster := testcluster.StartInMemory(t)
+		other := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := cluster.Dial(ctx, address)
+			return lossyConn{conn}, err
+		}})
+		var waiting sync.WaitGroup
+		var acquired time.Time
+		hold(t, testcluster.Connect(t, cluster), func() {
+			waiting.Go(func() { hold(t, other, func() { acquired = time.Now() }) })
+			time.Sleep(time.Second)
+		})
+		released := time.Now()
+		waiting.Wait()
+		if took := acquired.Sub(released); took > 500*time.Millisecond {
+			t.Errorf("Acquire returns %s after the lock became free", took)
+		}
+	})
 }
