@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"math"
 	"time"
 
@@ -92,6 +93,21 @@ func (c *Controller) untilExpiry() time.Duration {
 		return noExpiryWait
 	}
 	return min(time.Duration(min(next-now, uint64(noExpiryWait/time.Millisecond)))*time.Millisecond, untilClockEntry)
+}
+
+// handoverDelay is how much time may be missing in the log at a handover, and how long the leader
+// waits for an entry that adds it.
+const handoverDelay = 50 * time.Millisecond
+
+// writeElapsedTime precedes a handover. A successor that has just started or caught up does not
+// know how old the last entry is.
+func (c *Controller) writeElapsedTime(ctx context.Context) {
+	if c.sinceApplied() < handoverDelay || c.disk.Slow() || c.View().NextExpiry() == math.MaxUint64 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, handoverDelay)
+	defer cancel()
+	_, _ = c.Start(store.Command{Kind: store.CommandTick}).Wait(ctx) // after an error rows only live longer
 }
 
 // noteExpiry makes superviseExpiry look again.

@@ -166,6 +166,15 @@ func TestIdleTimeCountsAfterAChangeOfLeader(t *testing.T) {
 			}
 			return 100 * time.Millisecond
 		},
+		"handover after a restart": func(s *testShard) time.Duration {
+			leader := s.leader()
+			next := (leader + 1) % 3
+			restart(s, next)
+			eventually(s.t, "the handover", func() bool {
+				return s.nodes[leader].TransferLeadership(context.Background(), s.nodes[next].Node()) == nil
+			})
+			return 100 * time.Millisecond
+		},
 		"failover":       func(s *testShard) time.Duration { return restart(s, s.leader()) },
 		"restart of all": func(s *testShard) time.Duration { return restart(s, 0, 1, 2) },
 	} {

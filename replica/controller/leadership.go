@@ -133,6 +133,7 @@ func (c *Controller) TransferLeadership(ctx context.Context, to string) error {
 		c.slowLeader.avoided.add(id)
 		return newError(wire.CodeConflict, fmt.Sprintf("the link of node %s is very slow: repair it, or name another node", to))
 	}
+	c.writeElapsedTime(ctx)
 	defer c.stayAwake()()
 	resume := c.proposer.pauseForTransfer(ctx)
 	defer resume()
