@@ -87,3 +87,23 @@ func testNoRequestSeesAKeyPastItsDeadline(t *testing.T) {
 		}
 	}
 }
+
+// A leader that cannot write, as with a full disk, still answers listings of other keys.
+func TestListingOfOtherKeysNeedsNoEntryAtADeadline(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := memoryCluster(t, 1, 1)
+		leader := c.leader(t, 0)
+		base, deadline := c.base(leader), time.Now().Add(100*time.Millisecond)
+		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: keyPath("code") + "?expires_at=" + wire.FormatDeadline(deadline)}), 201, wire.Applied)
+		if err := leader.Controller().HoldWrites(t.Context(), "test"); err != nil {
+			t.Fatal(err)
+		}
+		defer leader.Controller().ReleaseWrites("test")
+		before := leader.Controller().View().Index()
+		time.Sleep(time.Until(deadline))
+		c.list(t, base, "prefix=settings:")
+		if leader.Controller().View().Index() != before {
+			t.Error("the listing has waited for a log entry")
+		}
+	})
+}

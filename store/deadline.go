@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 )
 
 // A deadline is a time of the wall clock, in ms since 1970. The machine compares it with
@@ -140,36 +141,18 @@ func (v *View) VisibleKeys() uint64 {
 	return keys
 }
 
-// NextDeadlineBound returns a time that is not later than NextDeadline, in O(1).
+// NextDeadlineBound returns a time, in ms since 1970, that is not later than the deadline of any
+// unlocked row.
 func (v *View) NextDeadlineBound() uint64 { return v.nextDeadline }
-
-// NextDeadline returns the earliest deadline of the rows that are visible and not locked, in ms
-// since 1970; the highest number if there is none.
-func (v *View) NextDeadline() uint64 {
-	next := uint64(never)
-	for s := range SlotCount {
-		_, deadline := v.slot(Slot(s)).firstDeadlineAfter(v.hiddenUpTo)
-		next = min(next, deadline)
-	}
-	return next
-}
 
 // HasHiddenRows reports whether the last entry has left rows that are past their deadline.
 func (v *View) HasHiddenRows() bool { return v.hiddenUpTo > 0 }
 
 // ShowsDueRow reports whether the view shows one of the keys although clock, in ms since 1970, has
-// reached its deadline. Without keys it looks at all rows.
+// reached its deadline.
 func (v *View) ShowsDueRow(clock uint64, keys ...[]byte) bool {
 	if clock < v.nextDeadline && v.locks == 0 {
 		return false
-	}
-	if len(keys) == 0 {
-		if v.NextDeadline() <= clock {
-			return true
-		}
-		for _, l := range v.Locks() {
-			keys = append(keys, l.Key)
-		}
 	}
 	for _, key := range keys {
 		if r := v.slot(v.Slot(key)).rows.get(key); r.isDue(clock) && !v.hides(r) {
@@ -177,4 +160,23 @@ func (v *View) ShowsDueRow(clock uint64, keys ...[]byte) bool {
 		}
 	}
 	return false
+}
+
+// ShowsDueRowWhere is ShowsDueRow for all keys that match. It takes time in proportion to the
+// number of rows that are locked, or have become due since the last entry.
+func (v *View) ShowsDueRowWhere(clock uint64, matches func(key []byte) bool) bool {
+	if clock < v.nextDeadline && v.locks == 0 {
+		return false
+	}
+	for s := range SlotCount {
+		for key, deadline := range v.slot(Slot(s)).deadlinesAfter(v.hiddenUpTo) {
+			if deadline > clock {
+				break
+			}
+			if matches(key) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(v.Locks(), func(l Lock) bool { return matches(l.Key) && v.ShowsDueRow(clock, l.Key) })
 }

@@ -14,6 +14,8 @@ func (c Command) until(deadline uint64) Command {
 	return c
 }
 
+func everyKey([]byte) bool { return true }
+
 func visibleDeadlines(v *View) map[string]uint64 {
 	found := map[string]uint64{}
 	v.Scan(nil, nil, func(key []byte, row Row) bool {
@@ -119,7 +121,7 @@ func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {
 	for _, clock := range []uint64{50, 300} {
 		v := m.View()
 		_, found := v.Get(create.Key)
-		if _, refused := v.NoEffect(&create); found || refused || len(visibleDeadlines(v)) != 1 || v.NextDeadline() != 300 {
+		if _, refused := v.NoEffect(&create); found || refused || len(visibleDeadlines(v)) != 1 || v.ShowsDueRowWhere(299, everyKey) || !v.ShowsDueRowWhere(300, everyKey) {
 			t.Errorf("before %d: found %v, refused %v, %d keys", clock, found, refused, v.VisibleKeys())
 		}
 		do(t, m, clock)
@@ -136,7 +138,7 @@ func TestLockedRowExpiresWhenItIsUnlocked(t *testing.T) {
 			Then: []Command{{Kind: CommandSetExpiry, Key: key, Deadline: 300}}, Else: []Command{put("k", "w").until(150)}}
 		do(t, m, 1, put("k", "v").until(100), Command{Kind: CommandPrepare, Key: key, Transaction: txn})
 		do(t, m, 200, del("k"))
-		if v := m.View(); !v.ShowsDueRow(200) || !v.ShowsDueRow(200, key) || v.ShowsDueRow(99) {
+		if v := m.View(); !v.ShowsDueRowWhere(200, everyKey) || !v.ShowsDueRow(200, key) || v.ShowsDueRowWhere(99, everyKey) {
 			t.Fatal("the locked row must stay, and be due from its deadline on")
 		}
 		do(t, m, 200, Command{Kind: CommandFinish, Transaction: &Transaction{ID: txn.ID, Decision: decision, Keys: txn.Keys}})
