@@ -340,3 +340,25 @@ func TestRestoreGoesOnWithHigherRevisions(t *testing.T) {
 	}
 	wantStatus(t, prepare(later+wire.RestoreStep), http.StatusConflict, wire.NotApplied)
 }
+
+// The same backup must not undo what clients have done, even if their slots are empty again.
+func TestRestoreDoesNotGoOnAfterADelete(t *testing.T) {
+	c := ownCluster(t, 2, 1)
+	prepare := func(at uint64) reply {
+		return c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: fmt.Appendf(nil, `{"slot_revision":%d}`, at)})
+	}
+	apply := func(operation wire.BatchOperation) {
+		t.Helper()
+		if r := c.batch(t, c.front(), []wire.BatchOperation{operation}); r[0].Outcome != wire.Applied {
+			t.Fatalf("%s: %+v", operation.Op, r[0])
+		}
+	}
+	wantStatus(t, prepare(1000), http.StatusOK, wire.Applied)
+	for _, key := range []string{"a", "b", "c"} {
+		apply(wire.BatchOperation{Op: "restore", Key: []byte(key), Value: []byte("v"), Revision: 1, SlotRevision: 1000})
+	}
+	for _, key := range []string{"a", "c"} { // then their shard is empty
+		apply(wire.BatchOperation{Op: "delete", Key: []byte(key)})
+		wantStatus(t, prepare(1000+wire.RestoreStep), http.StatusConflict, wire.NotApplied)
+	}
+}

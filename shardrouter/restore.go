@@ -38,7 +38,7 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 		if _, err := r.prepareRestore(ctx, before.raised, request); err != nil {
 			return false, err
 		}
-		for _, group := range [][]uint32{before.used, before.empty} {
+		for _, group := range [][]uint32{before.used, before.empty, before.resumed} {
 			some, err := r.prepareRestore(ctx, group, request)
 			if changed = changed || some; err != nil {
 				return false, err
@@ -60,7 +60,8 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 type shardSurvey struct {
 	raised      []uint32 // with a revision as high as that of the restore: they refuse
 	used        []uint32 // others with keys or locks: they refuse, unless those go meanwhile
-	empty       []uint32 // or with rows of this backup only
+	empty       []uint32 // they refuse if clients have deleted the rows of this backup
+	resumed     []uint32 // prepared for this backup, and not written to since
 	hasAllSlots bool     // no other shard has slots; assumed if an older node does not tell
 }
 
@@ -85,7 +86,7 @@ func (r *Router) surveyShards(ctx context.Context, shards []uint32, request wire
 	for i, reply := range replies {
 		switch {
 		case store.Revision(request.SlotRevision).Continues(reply.Restoring):
-			survey.empty = append(survey.empty, shards[i])
+			survey.resumed = append(survey.resumed, shards[i])
 		case reply.HighestRevision >= request.SlotRevision:
 			survey.raised = append(survey.raised, shards[i])
 		case keys[i] > 0 || reply.HasLocks:

@@ -28,16 +28,29 @@ func (r Revision) Continues(earlier Revision) bool {
 	return earlier > 0 && r >= earlier && (r-earlier)%RestoreStep == 0
 }
 
+// restoreStart returns the revision of the restore that at continues in a shard, or else at. A slot
+// that a client has written to since is above it, even if it is empty again.
+func restoreStart(at Revision, slot func(Slot) *slotContent) Revision {
+	for s := range SlotCount {
+		if content := slot(Slot(s)); content.ownership.Owned && at.Continues(content.restoring) {
+			return content.restoring
+		}
+	}
+	return at
+}
+
 // mayPrepare reports whether a restore that counts from at on may begin in the slot, or go on.
-func (s *slotContent) mayPrepare(at Revision) bool {
-	return at.Continues(s.restoring) || s.revision < at && s.rows.Len() == 0 && s.locks.Len() == 0
+// start is its restoreStart.
+func (s *slotContent) mayPrepare(at, start Revision) bool {
+	return at.Continues(s.restoring) || s.revision < start && s.rows.Len() == 0 && s.locks.Len() == 0
 }
 
 // prepareRestore prepares all slots of this shard, or none.
 func (m *Machine) prepareRestore(at Revision) Result {
 	r := Result{Code: OK, Epoch: m.state.epoch}
+	start := restoreStart(at, func(s Slot) *slotContent { return &m.state.slots[s] })
 	for s := range m.state.slots {
-		if slot := &m.state.slots[s]; slot.ownership.Owned && !slot.mayPrepare(at) {
+		if slot := &m.state.slots[s]; slot.ownership.Owned && !slot.mayPrepare(at, start) {
 			r.Code, r.Slot = RestoreConflict, Slot(s)
 			return r
 		}
@@ -97,12 +110,13 @@ func (v *View) preparationWithoutEffect(at Revision) (Result, bool) {
 		return Result{Code: Uninitialised}, true
 	}
 	r, changes := Result{Code: OK, Epoch: v.epoch}, false
+	start := restoreStart(at, v.slot)
 	for s := range SlotCount {
 		slot := v.slot(Slot(s))
 		if !slot.ownership.Owned {
 			continue
 		}
-		if !slot.mayPrepare(at) {
+		if !slot.mayPrepare(at, start) {
 			r.Code, r.Slot = RestoreConflict, Slot(s)
 			return r, true
 		}
