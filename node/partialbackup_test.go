@@ -1,10 +1,13 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/access"
 	"github.com/kvorum/kvorum/archive"
@@ -71,4 +74,32 @@ func wantBackup(want string) func(io.Reader) error {
 		}
 		return nil
 	}
+}
+
+// Shard 0 is lost. A distant node keeps running transactions on the other two.
+func TestPartialBackupLetsTransactionsOfHealthyShardsEnd(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var shaper memnet.Shaper
+		hosts := slices.Concat(sixMachines, []string{"192.0.2.7", "192.0.2.8", "192.0.2.9"})
+		c := newChangedCluster(t, Security{Insecure: true}, hosts, func(from string, cfg *Config) {
+			cfg.ShardCount, cfg.dial = 3, shaped(&shaper, from, cfg.dial)
+		})
+		time.Sleep(3 * time.Second) // the nodes register
+		zero := c.holders(0)
+		c.must(errors.Join(c.nodes[zero[0]].closeNow(t.Context()), c.nodes[zero[1]].closeNow(t.Context())))
+		shaper.Set(hosts[zero[2]], memnet.Link{Delay: 20 * time.Millisecond})
+		distant := c.connect(client.Config{}, hosts[zero[2]])
+		var writing sync.WaitGroup
+		t.Cleanup(writing.Wait)
+		for i := range 3 {
+			both := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: fmt.Append(nil, i, "a")}, {Op: "put", Key: fmt.Append(nil, i, "b")}}}
+			writing.Go(func() {
+				for t.Context().Err() == nil {
+					_, _ = distant.Transact(t.Context(), both)
+				}
+			})
+			time.Sleep(37 * time.Millisecond) // so that one is open at all times
+		}
+		c.must(c.connect(client.Config{}, hosts[c.holders(1)[0]]).PartialBackup(t.Context(), wantBackup("keys [0a 0b 1a 1b 2a 2b], 0 token, missing [0], transactions []")))
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 )
@@ -24,20 +25,24 @@ type shapedCluster struct {
 func newShapedCluster(t *testing.T) *shapedCluster {
 	c := &shapedCluster{}
 	c.virtualCluster = newChangedCluster(t, Security{Insecure: true}, threeMachines, func(from string, cfg *Config) {
-		dial := cfg.dial
 		cfg.ShardCount, cfg.Tuning = 3, controller.DefaultTuning()
-		cfg.dial = func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := dial(ctx, address)
-			if err != nil {
-				return nil, err
-			}
-			to, _, _ := strings.Cut(address, ":")
-			return c.shaper.Shape(conn, from, to), nil
-		}
+		cfg.dial = shaped(&c.shaper, from, cfg.dial)
 	})
 	c.await(0, "spread the leaders", c.leadersAreSpread)
 	time.Sleep(2 * time.Second) // the nodes register
 	return c
+}
+
+// shaped puts the connections that a host opens under the shaper.
+func shaped(shaper *memnet.Shaper, from string, dial peer.DialFunc) peer.DialFunc {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		to, _, _ := strings.Cut(address, ":")
+		return shaper.Shape(conn, from, to), nil
+	}
 }
 
 func (c *shapedCluster) replica(node int, shard uint32) *controller.Controller {

@@ -102,6 +102,9 @@ func errWritten() error {
 func (r *Router) tryBackup(ctx context.Context, scope backupScope) ([]backupPart, error) {
 	held := r.holdWrites(ctx, scope.shards())
 	defer held.release()
+	if scope.acceptsUnfinished { // transactions that need no lost shard end meanwhile
+		sleep(ctx, holdTimeout/2)
+	}
 	for collects, begun := 1, time.Now(); ; collects++ {
 		parts, err := r.collectParts(ctx, scope)
 		isDisturbed := err != nil && wire.AsError(err).Code == wire.CodeBackupDisturbed
