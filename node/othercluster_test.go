@@ -61,7 +61,6 @@ func TestAddressGoesToAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		start()
-		askRouter("GET") // it keeps this connection to a node without a cluster
 		c.nodes["n1"].initCluster(t.Context())
 		c.connect("n1")
 		c.setOwner("second")
