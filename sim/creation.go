@@ -41,7 +41,7 @@ func creationFaults() map[string]class {
 func wipeFirstNode(x *nemesis, inj *injection) (end func()) {
 	w := x.simulation
 	inj.nodes = w.founders()[:1]
-	if w.creation.admin == nil || !w.creation.admin.done {
+	if admin := w.creation.admin; len(w.leaders) == 0 || admin != nil && !admin.done {
 		return nil // an init that reaches a node with only itself in --join does create a cluster
 	}
 	start := wipe(x, inj)
