@@ -17,7 +17,7 @@ type Header struct {
 	Version      int       `json:"version"`
 	Cluster      string    `json:"cluster"`       // its name
 	ClusterID    string    `json:"cluster_id"`    // tells clusters of one name apart
-	Time         time.Time `json:"time"`          // by the clock of the node that wrote the backup
+	Time         time.Time `json:"time"`          // by a node's clock; after a recovery, of the last log entry
 	SlotFunction string    `json:"slot_function"` // of the cluster; a restore does not need it
 	Shards       []Shard   `json:"shards"`
 	Keys         uint64    `json:"keys"` // in all shards

@@ -179,6 +179,10 @@ func (c *backupVerifyCmd) Run(p *program) error {
 	if r.Header.Loss.IsPartial() {
 		return errors.Join(describeBackup(p.stdout, r), fmt.Errorf("%s is undamaged, but partial: only 'kvorum restore --partial' takes it", c.File))
 	}
-	fmt.Fprint(p.stdout, "the backup is complete and undamaged: ")
+	if len(r.Header.Loss.StaleShards) > 0 {
+		fmt.Fprint(p.stdout, "the backup is undamaged, but may lack writes: ")
+	} else {
+		fmt.Fprint(p.stdout, "the backup is complete and undamaged: ")
+	}
 	return describeBackup(p.stdout, r)
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/archive"
 	"github.com/kvorum/kvorum/diagnosis"
@@ -27,7 +28,9 @@ func (*recoverCmd) Help() string {
 The command says what may be lost. If shards are missing, it writes a partial backup and exits with 1.
 
     kvorum recover --output backup.json /var/lib/kvorum
-    kvorum restore backup.json     # into a new cluster`
+    kvorum restore backup.json     # into a new cluster with the old secret
+
+The lost nodes must not start again. All steps are in docs/majority-lost.md.`
 }
 
 // Run makes a backup from data directories.
@@ -47,6 +50,7 @@ func (c *recoverCmd) Run(p *program) error {
 	}
 	header, report := &backup.Header, file.report(p)
 	fmt.Fprintf(report, "%s and %s of cluster %s recovered\n", counted(header.Keys, "key"), counted(uint64(len(header.Tokens)), "access token"), header.Cluster)
+	fmt.Fprintf(report, "The last log entry is of %s. The cluster had --slot-function %s.\n", header.Time.Format(time.RFC3339), header.SlotFunction)
 	describeLoss(report, header)
 	switch {
 	case header.Loss.IsPartial():

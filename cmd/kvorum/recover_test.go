@@ -50,6 +50,7 @@ func TestRecoverReadsOnlyWhatItShould(t *testing.T) {
 	do(exitOK, "created", "put", "b", "in shard 0", "--ttl=1h", "--endpoint", lost.url)
 	do(exitFailed, "stop the node", "recover", "--output", file, data)
 	lost.stop()
+	stopped := time.Now()
 
 	before := describeFiles(t, data)
 	do(exitFailed, "one cluster only", "recover", data, foreign, "--output", file)
@@ -58,6 +59,10 @@ func TestRecoverReadsOnlyWhatItShould(t *testing.T) {
 	do(exitUsage, "inside the data directory", "recover", "--output", filepath.Join(data, "shard-0", "backup"), data)
 	do(exitOK, "no acknowledged write is lost", "recover", "--output", file, data)
 	do(exitOK, "complete and undamaged: 2 keys", "backup", "verify", file)
+	text, _ := os.ReadFile(file)
+	if r, err := archive.NewReader(strings.NewReader(string(text))); err != nil || r.Header.Time.After(stopped) || stopped.Sub(r.Header.Time) > time.Hour {
+		t.Errorf("the node stopped at %s, and the backup says %s", stopped, text)
+	}
 	if describeFiles(t, data) != before {
 		t.Error("the data directory has changed")
 	}

@@ -80,6 +80,7 @@ func (c *restoreCmd) Run(p *program) error {
 		if err := kv.RestoreToken(p.ctx, token); err != nil {
 			return fmt.Errorf("all keys are stored, but not all access tokens; run the same command again: %w", err)
 		}
+		fmt.Fprintf(p.stderr, "the access token %q is valid again\n", token.Name)
 	}
 	return p.confirm("%s restored in %s\n", counted(checked.Count(), "key"), time.Since(started).Round(10*time.Millisecond))
 }

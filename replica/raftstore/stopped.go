@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -97,4 +98,15 @@ func (s *Stopped) CheckNothingAfter(index uint64) error {
 		}
 	}
 	return nil
+}
+
+// SnapshotTime is when the newest snapshot was stored, by its name; zero if there is none.
+func (s *Stopped) SnapshotTime() time.Time {
+	list, _ := listSnapshots(filepath.Join(s.folder.path, snapshotFolder)) // CheckStopped has read it
+	if len(list) == 0 {
+		return time.Time{}
+	}
+	var term, index, milliseconds int64
+	_, _ = fmt.Sscanf(slices.MaxFunc(list, compareSnapshots).ID, "%d-%d-%d", &term, &index, &milliseconds)
+	return time.UnixMilli(milliseconds)
 }

@@ -52,7 +52,7 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 		return nil, errors.New("these directories have no intact replica with data: name those of other nodes, or restore the last backup")
 	}
 	b := &Backup{sources: &ch.sources, Header: archive.Header{
-		Cluster: nodes[0].Cluster, ClusterID: nodes[0].Plan.ID, SlotFunction: nodes[0].Plan.SlotFunction, Time: time.Now().UTC().Truncate(time.Millisecond),
+		Cluster: nodes[0].Cluster, ClusterID: nodes[0].Plan.ID, SlotFunction: nodes[0].Plan.SlotFunction,
 	}}
 	if b.Header.Loss.UncertainTransactions, err = b.sources.settle(copies[0].machine.View().Slot); err != nil {
 		return nil, err
@@ -69,6 +69,9 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 func (b *Backup) describeCopy(c *shardCopy) {
 	h, view, slots := &b.Header, c.machine.View(), b.sources.slotsOf(c)
 	h.Shards = append(h.Shards, archive.Shard{Shard: c.shard, Index: c.end.index, Term: c.end.term, CommitIndex: c.commitIndex, Slots: slots.String()})
+	if c.written.After(h.Time) {
+		h.Time = c.written.UTC().Truncate(time.Millisecond)
+	}
 	h.HighestRevision = max(h.HighestRevision, uint64(view.HighestRevision()))
 	view.Scan(nil, nil, func(key []byte, _ store.Row) bool {
 		if slots.Has(view.Slot(key)) {

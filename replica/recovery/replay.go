@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -25,6 +26,7 @@ type shardCopy struct {
 	shard   uint32
 	machine *store.Machine
 	end     position
+	written time.Time // of the last entry or the snapshot
 	// committed is the state at commitIndex. If even the split that made the shard is not known to
 	// be committed, it is a state of the parent, and commitIndex is 0.
 	committed   *store.View
@@ -36,7 +38,7 @@ type shardCopy struct {
 // copyOfPart returns the first state of a shard that was split off from c.
 func (c *shardCopy) copyOfPart(part *store.Part) *shardCopy {
 	machine := store.NewMachineFromPart(part)
-	child := &shardCopy{shard: uint32(part.NewShard), machine: machine, end: position{1, 1}, committed: c.committed}
+	child := &shardCopy{shard: uint32(part.NewShard), machine: machine, end: position{1, 1}, written: c.written, committed: c.committed}
 	if c.isCurrent || part.Index <= c.commitIndex {
 		child.committed, child.commitIndex = machine.View(), 1
 	}
@@ -107,6 +109,7 @@ func (c *shardCopy) loadSnapshot(path string, files *raftstore.Stopped) error {
 	if err := c.machine.Restore(state); err != nil {
 		return err
 	}
+	c.written = files.SnapshotTime()
 	c.machine.Advance(files.SnapshotIndex, files.SnapshotTerm)
 	c.machine.Publish()
 	return nil
@@ -130,6 +133,7 @@ func usableLog(files *raftstore.Stopped, snapshot *store.View) (last, commitInde
 }
 
 func (c *shardCopy) apply(entry *raft.Log) error {
+	c.written = entry.AppendedAt
 	switch entry.Type {
 	case raft.LogCommand:
 		if _, err := c.machine.Step(entry.Index, entry.Term, entry.Data); err != nil {
