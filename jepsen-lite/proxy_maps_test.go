@@ -147,7 +147,7 @@ func onlyReadsReuseConnections(ctx context.Context, t *testing.T, h *cluster.HAP
 			t.Errorf("HAProxy keeps %d idle connections of %s", idle, backend)
 		}
 	}
-	if len(kept) != 3 {
+	if len(kept) != 4 {
 		t.Errorf("show servers conn lists %v", kept)
 	}
 }
