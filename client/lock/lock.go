@@ -92,7 +92,7 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
 	a := &attempt{Lock: &Lock{client: c, key: o.Prefix + name, ttl: o.TTL, lost: make(chan struct{})}, holder: o.Value, wait: wait}
-	a.waiter = newWaiter(ctx, c, a.key, o)
+	a.waiter = newWaiter(c, a.key, o)
 	err := a.create(ctx)
 	for ctx.Err() == nil && (errors.Is(err, errLookAgain) || wait && errors.Is(err, ErrHeld)) {
 		if errors.Is(err, ErrHeld) {

@@ -221,10 +221,25 @@ func TestBadOptionsAreRefused(t *testing.T) {
 
 func TestLockWorksWithoutItsQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*queueTimeout)
 		defer cancel()
 		l, err := Acquire(ctx, startFake(t, 1).connect(t, "a"), "k", Options{})
 		if err != nil || l.Release(ctx) != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A queue that is slow to read may have waiters.
+func TestShortDeadlineDoesNotSkipTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), queueTimeout/2)
+		defer cancel()
+		l, err := Acquire(ctx, startFake(t, 1).connect(t, "a"), "k", Options{})
+		if err == nil {
+			t.Fatal("the lock was taken; its release:", l.Release(ctx))
+		}
+		if errors.Is(err, client.ErrUnknownOutcome) {
 			t.Error(err)
 		}
 	})

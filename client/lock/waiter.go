@@ -36,11 +36,10 @@ const (
 // waiter is one caller's part in the queue of a lock. The package comment has the rules. The queue
 // decides only who tries next, so its errors are not reported. A nil waiter ignores the queue.
 type waiter struct {
-	client  *client.Client
-	prefix  string // of the keys of all tickets
-	value   []byte
-	ttl     time.Duration
-	timeout time.Duration
+	client *client.Client
+	prefix string // of the keys of all tickets
+	value  []byte
+	ttl    time.Duration
 
 	// These are from the last listing.
 	ahead      string // key of the last ticket before this waiter; "": none
@@ -51,15 +50,11 @@ type waiter struct {
 	renewing sync.WaitGroup
 }
 
-func newWaiter(ctx context.Context, c *client.Client, lockKey string, o Options) *waiter {
+func newWaiter(c *client.Client, lockKey string, o Options) *waiter {
 	if o.Unordered {
 		return nil
 	}
-	w := &waiter{client: c, prefix: lockKey + queueInfix, value: []byte(o.Value), ttl: min(max(o.TTL, minTicketTTL), maxTicketTTL), timeout: queueTimeout}
-	if deadline, ok := ctx.Deadline(); ok { // leave time for the lock itself
-		w.timeout = min(w.timeout, time.Until(deadline)/2)
-	}
-	return w
+	return &waiter{client: c, prefix: lockKey + queueInfix, value: []byte(o.Value), ttl: min(max(o.TTL, minTicketTTL), maxTicketTTL)}
 }
 
 // isFirst reads the queue. It reports true if nobody is ahead, or if the queue cannot be read.
@@ -67,7 +62,7 @@ func (w *waiter) isFirst(ctx context.Context) bool {
 	if w == nil {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
 	for {
 		var err error
