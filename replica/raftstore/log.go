@@ -197,6 +197,11 @@ func (s *Log) prepareEnd(next uint64) error {
 // updateEnd returns the last index in the file. If that is before the end of the log, a deletion
 // has taken effect although it reported an error. Then the end of the log is moved there.
 func (s *Log) updateEnd() (fileEnd uint64, err error) {
+	if file, isBolt := s.LogStore.(*raftFile); isBolt {
+		if err := file.settle(); err != nil {
+			return 0, err
+		}
+	}
 	fileEnd, err = s.LogStore.LastIndex()
 	if err == nil {
 		s.end.Store(min(s.end.Load(), fileEnd))

@@ -4,11 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	bolt "go.etcd.io/bbolt"
 )
 
 // checkedLog is what checkLog has learned.
@@ -35,7 +32,7 @@ func checkLog(folder *Folder, wal *walLog, first *FirstState, size *LogSize) (ch
 		return checked, nil // raft never ran; the log file may be missing or unfinished
 	}
 	path := filepath.Join(folder.path, logFile)
-	b, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bolt.Options{Timeout: time.Second, ReadOnly: true}})
+	b, err := openBoltToRead(path)
 	if err != nil {
 		return checked, fmt.Errorf("%s: %w", path, err)
 	}

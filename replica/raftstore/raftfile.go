@@ -31,6 +31,8 @@ type raftFile struct {
 	writing sync.Mutex // held by every write, and by the end of a copy
 	// guarded by writing: the lowest index that was stored or truncated since the copy was begun
 	changed uint64
+	// guarded by writing: see reopenAfterFailure
+	hasFailed bool
 
 	reading sync.RWMutex // held by reads; locked, together with writing, while store changes
 	store   *raftboltdb.BoltStore
@@ -80,6 +82,8 @@ func (f *raftFile) Close(ctx context.Context) error {
 	if f.damage() != nil {
 		return nil // bbolt could wait for ever for a lock
 	}
+	f.reading.RLock()
+	defer f.reading.RUnlock()
 	return f.store.Close()
 }
 
@@ -117,7 +121,7 @@ func (f *raftFile) StoreLogs(logs []*raft.Log) error {
 	if len(logs) > 0 {
 		f.changed = min(f.changed, logs[0].Index)
 	}
-	return f.guarded(func() error { return f.store.StoreLogs(logs) })
+	return f.write(func() error { return f.store.StoreLogs(logs) })
 }
 
 // DeleteRange implements raft.LogStore.
@@ -131,21 +135,21 @@ func (f *raftFile) DeleteRange(low, high uint64) error {
 	if low > first { // the log's beginning is cut from a copy at its end
 		f.changed = min(f.changed, low)
 	}
-	return f.guarded(func() error { return f.store.DeleteRange(low, high) })
+	return f.write(func() error { return f.store.DeleteRange(low, high) })
 }
 
 // Set implements raft.StableStore.
 func (f *raftFile) Set(key, value []byte) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	return f.guarded(func() error { return f.store.Set(key, value) })
+	return f.write(func() error { return f.store.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore.
 func (f *raftFile) SetUint64(key []byte, value uint64) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	return f.guarded(func() error { return f.store.SetUint64(key, value) })
+	return f.write(func() error { return f.store.SetUint64(key, value) })
 }
 
 // Get implements raft.StableStore.

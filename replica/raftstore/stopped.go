@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	bolt "go.etcd.io/bbolt"
 )
 
 // Stopped is the directory of a replica that does not run. Its methods only read.
@@ -59,7 +57,7 @@ func (s *Stopped) Entries(each func(*raft.Log) bool) error {
 		return nil
 	}
 	path := filepath.Join(s.folder.path, logFile)
-	file, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bolt.Options{Timeout: time.Second, ReadOnly: true}})
+	file, err := openBoltToRead(path)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
