@@ -10,7 +10,7 @@ CONCURRENT = ./client ./httpapi ./httpserver ./internal/budget ./linearizability
 DEPLOYED = $(shell grep -l "^//go:build deploy" jepsen-lite/*_test.go | xargs sed -n "s/^func \(Test[A-Za-z0-9]*\).t .*/\1/p" | paste -sd "|")
 
 # The release before this one. There is none yet, so it is an earlier commit.
-PREVIOUS ?= 7c8dda9
+PREVIOUS ?= 18fe132c
 
 SEED     ?= 1
 # New seeds: sim/CAMPAIGNS.md says where they begin. Add each campaign there.
