@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/workload"
 )
 
-// applicationProbes are the successes of the applications. If one never occurs, the oracle
-// "applications" passes without having checked that promise.
+// applicationProbes are the successes of the applications. If one never occurs, a promise was not
+// checked.
 func applicationProbes() []Probe {
 	probe := func(s workload.Success, line string) Probe { return Probe{ID: string(s), Line: line} }
 	return []Probe{

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/schedule"
 	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/workload"
 )
 
 // CheckSchedule returns an error for a schedule that cannot be simulated, or that has a part
@@ -27,8 +28,9 @@ func CheckSchedule(s *schedule.Schedule) error {
 		return fmt.Errorf("schedule: drift %v is not between 0 and %v", s.Drift, maxDrift)
 	case min(s.Workload.Clients, s.Workload.Bound, s.Workload.Keys, s.Workload.Operations, s.Workload.ValueBytes) < 0 || s.Workload.Rate < 0:
 		return fmt.Errorf("schedule: workload: a number is negative")
-	case s.Workload.Applications && s.Workload.Restore:
-		return fmt.Errorf("schedule: workload: a restore needs an empty cluster, so it cannot be used with applications")
+	}
+	if _, err := workload.FeaturesNamed(s.Workload.Features); err != nil {
+		return fmt.Errorf("schedule: workload: %w", err)
 	}
 	for i := range s.Faults {
 		if err := checkFault(s, &s.Faults[i]); err != nil {

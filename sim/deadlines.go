@@ -47,11 +47,11 @@ func (w *Simulation) wallClockErrors(from, to time.Time) (least, most time.Durat
 	return least, most
 }
 
-// checkDeadlines is the oracle "deadlines".
+// checkDeadlines is the oracle "deadline".
 func (w *Simulation) checkDeadlines(reads []workload.DeadlineRead) {
 	for _, r := range reads {
 		if err := r.Check(w.wallClockErrors); err != nil {
-			w.failSince(machine.TimeOf(r.Return), "deadlines", err.Error())
+			w.failSince(machine.TimeOf(r.Return), string(workload.DeadlineKept), err.Error())
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/vnet"
+	"github.com/kvorum/kvorum/workload"
 )
 
 // history collects the operations that the client machines print, and adds the simulated time.
@@ -93,6 +94,7 @@ func (h *history) event(c *client, line []byte) {
 		Number    uint64
 		Operation lin.Operation
 		Reply     json.RawMessage
+		Broken    workload.BrokenPromise
 	}
 	if err := json.Unmarshal(line, &e); err != nil {
 		h.simulation.fail("history", fmt.Sprintf("a client printed %q: %v", line, err))
@@ -101,6 +103,8 @@ func (h *history) event(c *client, line []byte) {
 	now := int64(c.machine.Now())
 	k := openKey{c.machine.Number, e.Number}
 	switch e.Event {
+	case "broken":
+		h.simulation.fail(string(e.Broken.Promise), e.Broken.Detail)
 	case "call":
 		o := e.Operation
 		o.Call, o.Return, o.Outcome = now, lin.NoReturn, lin.Unknown

@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/kvorum/kvorum/nodedisk"
 	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/workload"
 )
 
 // Oracle is a check that reports when a promise of kvorum is broken.
@@ -14,9 +18,6 @@ func Oracles() []Oracle {
 		{"exit", "no process ends unless a fault is the reason or it was asked to stop, none panics, not even in the handler of a request, and none is in a busy loop"},
 		{"graceful stop", "a node that gets SIGTERM stops in time with exit code 0"},
 		{"operations end", "every operation of a client ends within 12 s, which is a little more than the longest timeout"},
-		{"client", "the client program works, and no node refuses its valid requests as invalid or with an internal error"},
-		{"deadlines", "no get, listing or condition of the applications finds a key when the wall clocks of all nodes have passed its deadline, or misses it before one of them has reached it"},
-		{"applications", "transfers keep the total of all accounts, in every transaction that reads them; a watcher misses and repeats no put, delete or expiry, and sees the last writes within 30 s; a prefix delete removes all keys with the prefix and no others; an increment counts once, and gives the same sum when it is repeated; reads never see only a part of a transaction; no key expires earlier than the fastest clock allows, or comes back after its deadline; a later holder of a lock has a higher token, and an earlier one can no longer write; transactions are strictly serializable. One seed in four has such clients; with --applications each one"},
 		{"transactions end", "after the last fault, no shard keeps a key that a transaction holds, or a decision whose keys are not finished"},
 		{"history", "the clients record their history in the correct format"},
 		{"convergence", "within 30 s after the last fault, without new writes, every running replica has applied all committed entries, and replicas with the same applied index have the same state"},
@@ -44,6 +45,10 @@ func Oracles() []Oracle {
 		{"damaged record", "a node whose node.json has a wrong bit does not start to serve"},
 		{"disk-readable", "after a crash, node.json, and raft.db and identity.json of each replica can be read"},
 	}
+	promises := workload.Promises()
+	for _, p := range slices.Sorted(maps.Keys(promises)) {
+		list = append(list, Oracle{string(p), promises[p]})
+	}
 	for _, o := range tap.Oracles() {
 		list = append(list, Oracle{o.Name, o.Text})
 	}
@@ -65,7 +70,7 @@ func OraclesLeftOut() []Oracle {
 		{"limited memory for idempotency keys", "the tests of the store check it; a run of one minute does not reach the limit"},
 		{"a new leader is elected within a few election timeouts", "convergence allows 30 s; jepsen-lite measures the time"},
 		{"a single fault interrupts the service only for a short time", "a run has many faults at the same time; jepsen-lite measures it for single faults"},
-		{"writes succeed whenever a majority is available", "each run must have 500 acknowledged writes and converge at the end. In between, the simulator cannot tell whether the faults are the reason for a failed write"},
+		{"writes succeed whenever a majority is available", "each run must have acknowledged writes and converge at the end. In between, the simulator cannot tell whether the faults are the reason for a failed write"},
 		{"measuring how close the system is to a standstill", "convergence, final reads and final writes have fixed time limits instead"},
 		{"every damaged bit is detected", "a damaged bit in an unused part of a file does no harm. If a node continues, its data must be correct (digest, linearizability)"},
 	}

@@ -60,21 +60,17 @@ func (w *Simulation) openTransactions() string {
 	return ""
 }
 
-// addMissingWrites runs more clients if the faults left fewer than MinWrites acknowledged writes,
-// but at least half of them. It is useful to see how a cluster continues after such faults. It does
-// nothing if the schedule limits the number of operations.
+// addMissingWrites runs more clients if the faults left fewer than MinWrites acknowledged writes.
+// It does nothing if the schedule limits the number of operations.
 func (w *Simulation) addMissingWrites(alive []*Node) {
 	missing := MinWrites - w.history.writes()
-	if missing <= 0 || missing > MinWrites/2 || w.Workload.Operations > 0 || w.stopped {
+	if missing <= 0 || w.Workload.Operations > 0 || w.stopped {
 		return
 	}
 	const perWrite = 4 // about one operation in four is an acknowledged write
 	c := w.startClient(w.clientHost, w.endpoints(alive), "-clients", fmt.Sprint(w.Workload.Clients), "-first", "3000", "-seed", fmt.Sprint(w.Seed), "-keys", fmt.Sprint(w.Workload.Keys),
-		"-value-bytes", fmt.Sprint(w.Workload.ValueBytes), "-rate", "100", "-operations", fmt.Sprint(perWrite*missing), "-for", convergenceTime.String())
-	w.advance(w.timeline.Now().Add(convergenceTime+maxOperationTime), func() bool { return c.done })
-	if !c.done || c.code != 0 {
-		w.fail("client", "after the recovery: "+c.lastOutput())
-	}
+		"-value-bytes", fmt.Sprint(w.Workload.ValueBytes), "-rate", "100", "-operations", fmt.Sprint(perWrite*(missing+5)), "-for", convergenceTime.String())
+	w.awaitClient(c, convergenceTime+maxOperationTime)
 	c.machine.Kill()
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"fmt"
 	"hash"
 	"io"
 	"maps"
@@ -25,7 +24,7 @@ type Options struct {
 	Trace      io.Writer   // gets every record of the trace; nil: only its hash is kept
 	Log        io.Writer   // gets the logs of the nodes and of the simulation
 	Goroutines hash.Hash64 // gets every choice of the goroutine scheduler
-	// Until names an oracle: the run ends when it fails. "": the run goes on to its end.
+	// Until names an oracle: the run ends when it fails. Default: AnyOracle.
 	Until string
 	// Without names oracles that are switched off, to see whether others find the same bug
 	Without []string
@@ -57,8 +56,8 @@ func Load(ctx context.Context, e machine.Engine, b build.Programs) (*Programs, e
 // Verdict is the result of a run in one word.
 type Verdict string
 
-// The verdicts. Undecided means that a check reached a limit, Vacuous that the run had too few
-// writes.
+// The verdicts. Undecided means that a check reached a limit, Vacuous that the clients achieved
+// too little.
 const (
 	Good      Verdict = "good"
 	Failed    Verdict = "failed"
@@ -89,6 +88,7 @@ type Result struct {
 	Found    []string       `json:"found,omitempty"` // texts of Options.Find that were found
 	// why a check of the applications came to no verdict
 	Undecided string `json:"undecided,omitempty"`
+	Vacuous   string `json:"vacuous,omitempty"` // why the run proves too little
 
 	History     []lin.Operation  `json:"-"`
 	Annotations []lin.Annotation `json:"-"`
@@ -121,7 +121,7 @@ func (r *Result) Reason() string {
 		}
 		return text
 	case Vacuous:
-		return fmt.Sprintf("vacuous: %d writes acknowledged, fewer than %d prove little", r.Writes, MinWrites)
+		return "vacuous: " + r.Vacuous
 	}
 	if r.Undecided != "" {
 		return "undecided: " + r.Undecided
@@ -129,12 +129,10 @@ func (r *Result) Reason() string {
 	return string(r.Verdict)
 }
 
-// MinWrites is the number of acknowledged writes that a run needs to prove something.
-const MinWrites = 500
-
 // Run simulates a schedule: first clients and faults, then the recovery, then all checks.
 func Run(ctx context.Context, s *schedule.Schedule, o Options) *Result {
 	began := time.Now() // only for Result.Wall; the simulation does not use real time
+	o.Until = cmp.Or(o.Until, AnyOracle)
 	w := newSimulation(s, o)
 	defer w.end()
 	w.runFaults()
@@ -163,55 +161,14 @@ func (w *Simulation) runFaults() {
 	if c.Begin > 0 {
 		w.advance(w.timeline.Now().Add(time.Duration(c.Begin)), nil)
 	}
-	clients := w.startClient(w.clientHost, w.endpoints(w.founders()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-seed", fmt.Sprint(w.Seed),
-		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes", fmt.Sprint(c.ValueBytes),
-		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(), "-for", time.Duration(w.Duration-c.Begin).String(),
-		"-backups", fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-restore=%v", c.Restore))
-	clients.machine.MemoryHash = w.memoryHash
-	var applications *client
-	if c.Applications {
-		applications = w.startClient(w.clientHost, w.endpoints(w.founders()), "-action", "applications", "-seed", fmt.Sprint(w.Seed), "-for", time.Duration(w.Duration-c.Begin).String(),
-			"-catch-up", convergenceTime.String())
-	}
+	clients := w.startHistoryClients(end)
+	applications := w.startApplications(end)
 	w.advance(end, nil)
+	w.writesWithFaults = w.history.writes()
 	w.nemesis.heal(w.coreOf())
-	w.advance(end.Add(maxOperationTime), func() bool { return clients.done })
-	if !clients.done && !w.stopped {
-		w.fail("operations end", fmt.Sprintf("clients still wait %s after the last fault", maxOperationTime))
-	}
-	if clients.code != 0 {
-		w.fail("client", clients.lastOutput())
-	}
-	if applications != nil {
-		w.endApplications(applications)
-	}
-	for i := range w.history.ops {
-		if o := &w.history.ops[i]; o.Return != lin.NoReturn && o.Return-o.Call > int64(maxOperationTime) {
-			w.fail("operations end", fmt.Sprintf("it took %s: %s", time.Duration(o.Return-o.Call), o))
-		}
-	}
-	clients.machine.HashMemory(w.memoryHash) // if it has ended, it was hashed then
-	clients.machine.Kill()
+	w.endHistoryClients(clients)
+	w.endApplications(applications)
 }
-
-// endApplications waits for the last requests of the applications, and reports what they found
-// wrong. The last writes must succeed within convergenceTime, and watchers get as long to see them.
-func (w *Simulation) endApplications(a *client) {
-	const limit = 2 * (convergenceTime + maxOperationTime)
-	w.advance(w.timeline.Now().Add(limit), func() bool { return a.done })
-	switch {
-	case !a.done && !w.stopped:
-		w.fail("operations end", fmt.Sprintf("applications still wait %s after the last fault", limit))
-	case a.code != 0:
-		w.fail("applications", a.lastOutput())
-	}
-	w.takeApplicationsReport(a.replies)
-	a.machine.Kill()
-}
-
-// maxOperationTime is the maximum duration of an operation: a little more than the longest timeout
-// of a client.
-const maxOperationTime = 12 * time.Second
 
 // coreOf selects the nodes that recover at the end: all nodes, or with Core as few as possible, so
 // that each shard has a majority.
@@ -261,8 +218,8 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 	case r.Verdict != "":
 	case w.undecided != "":
 		r.Verdict, r.Undecided = Undecided, w.undecided
-	case r.Writes < MinWrites:
-		r.Verdict = Vacuous
+	case w.whyVacuous() != "":
+		r.Verdict, r.Vacuous = Vacuous, w.whyVacuous()
 	default:
 		r.Verdict = Good
 	}

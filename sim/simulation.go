@@ -55,6 +55,8 @@ type Simulation struct {
 	found        map[string]bool    // texts of Options.Find that were found
 	recorder     film.Recorder
 	filmFailures []film.Failure // failures with their evidence
+
+	writesWithFaults int // acknowledged before the faults ended
 }
 
 // Failure is an error that an oracle has found.

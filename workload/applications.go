@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,14 +18,14 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Applications are small programs that use transactions, watches, locks, leases, queues, elections,
-// expiry, increments and prefix deletes, and check by themselves what they are promised. Their keys
-// are not in the history: see IsOfApplication.
+// Applications are small programs that use the Features, and check by themselves what they are
+// promised. Their keys are not in the history: see IsOfApplication.
 type Applications struct {
 	Seed      uint64
 	Endpoints []string
 	Credentials
-	// Broken is called when a promise is broken. It is called from several goroutines.
+	Features []Feature // default: all that work with any cluster
+	// Broken is called with a *BrokenPromise, from several goroutines.
 	Broken func(error)
 	// ClockError is how much faster than real time the clock of a node may be; 0.2 is 20 %.
 	ClockError float64
@@ -32,8 +33,12 @@ type Applications struct {
 	// ApplicationsReport.DeadlineReads.
 	WrongWallClocks bool
 	Pause           time.Duration // mean time between two operations of each program; default 300 ms
-	// CatchUp is how long watchers may take to see the last writes, which are made after the
-	// context has ended. Set it only if all faults end with the context. 0: this is not checked.
+	// Tick, if not 0, lets the programs begin their operations close to multiples of it, so that
+	// they compete.
+	Tick time.Duration
+	// CatchUp is how long the cluster may take for what is due after the context has ended, such as
+	// the last events of a watch. The programs also go on for so long while a feature has fewer
+	// than MinSuccesses. Set it only if all faults end with the context. 0: neither is done.
 	CatchUp time.Duration
 }
 
@@ -57,28 +62,46 @@ func WithoutApplications(all []lin.Commit) []lin.Commit {
 	return commits
 }
 
-// Run runs all of them until ctx ends.
-func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
-	if a.Pause == 0 {
-		a.Pause = 300 * time.Millisecond
+// sharedState is what the programs of one run know together.
+type sharedState struct {
+	watched        *watchedKeys
+	registers      *registers
+	jobs           *jobs
+	lock, election *fencing
+	deadlines      deadlines
+}
+
+func newSharedState(ctx context.Context) *sharedState {
+	return &sharedState{
+		watched:   newWatchedKeys(ctx),
+		registers: &registers{start: time.Now(), history: transactions.History{Model: transactions.Revisions}},
+		jobs:      &jobs{byID: map[string]*job{}},
+		lock:      &fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}},
+		election:  &fencing{tokens: map[uint64]bool{}},
 	}
-	watched := newWatchedKeys(ctx)
-	registers := &registers{start: time.Now(), history: transactions.History{Model: transactions.Revisions}}
-	jobs, leaders := &jobs{byID: map[string]*job{}}, &fencing{tokens: map[uint64]bool{}}
-	fencing := &fencing{tokens: map[uint64]bool{}, writes: map[uint64]uint64{}}
+}
+
+// Run runs the programs of the features until ctx ends. See CatchUp for the time after that.
+func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
+	a.Pause = cmp.Or(a.Pause, 300*time.Millisecond)
+	if a.Features == nil {
+		a.Features = defaultFeatures()
+	}
+	shared := newSharedState(ctx)
+	var programs []program
+	for _, f := range a.Features {
+		if f.IsApplication() {
+			programs = append(programs, f.programs(shared)...)
+		}
+	}
 	var counted successes
-	var deadlines deadlines
 	var running sync.WaitGroup
 	defer running.Wait()
-	for i, program := range []func(*application){
-		(*application).transfer, (*application).transfer, (*application).audit, (*application).count, (*application).expire,
-		watched.write, watched.watchPatiently, watched.watchPatiently, registers.run, registers.run, registers.run, fencing.run, fencing.run, (*application).compare,
-		(*application).deleteByPrefix, watched.watch, (*application).holdLeases, jobs.work, jobs.work, leaders.campaign, leaders.campaign,
-		(*application).waitInQueue, deadlines.run,
-	} {
-		p, err := a.program(ctx, i)
+	working, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	for i, program := range programs {
+		p, err := a.program(working, i)
 		if err != nil {
-			watched.stopWatchers()
 			return ApplicationsReport{}, err
 		}
 		p.successes = &counted
@@ -87,11 +110,13 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 			program(p)
 		})
 	}
+	<-ctx.Done()
+	counted.await(neededBy(a.Features), a.CatchUp)
+	stop()
 	running.Wait()
-	fencing.check(a.Broken)
-	judged, undecided := registers.check(a.Broken)
-	counted.add(Serialized, judged)
-	return ApplicationsReport{Successes: counted.all(), Undecided: undecided, DeadlineReads: deadlines.unchecked}, nil
+	shared.lock.check(a.Broken)
+	_, undecided := shared.registers.check(a.Broken)
+	return ApplicationsReport{Successes: counted.all(), Undecided: undecided, DeadlineReads: shared.deadlines.unchecked}, nil
 }
 
 // application is one of the programs.
@@ -129,7 +154,17 @@ func (a Applications) connect(number int, attemptTimeout time.Duration) (*client
 
 // next waits for the next turn. It reports false when the time is over.
 func (p *application) next() bool {
-	timer := time.NewTimer(time.Duration(p.random.ExpFloat64() * float64(p.Pause)))
+	pause := time.Duration(p.random.ExpFloat64() * float64(p.Pause))
+	if p.Tick > 0 {
+		const spread = 8 * time.Millisecond // about the time of a transaction
+		pause = time.Until(time.Now().Add(pause+p.Tick).Truncate(p.Tick)) + time.Duration(p.random.Int64N(int64(spread)))
+	}
+	return p.sleep(pause)
+}
+
+// sleep reports false when the time is over.
+func (p *application) sleep(d time.Duration) bool {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -147,7 +182,7 @@ func (p *application) leastLife(ttl time.Duration) time.Duration {
 // check reports errors that a correct client never gets.
 func (p *application) check(err error) {
 	if isUnexpected(err) {
-		p.Broken(fmt.Errorf("an application's request was refused: %w", err))
+		p.Broken(ValidRequest.errorf("an application's request was refused: %v", err))
 	}
 }
 
@@ -173,7 +208,7 @@ func (p *application) transfer() {
 		}
 		p.succeeded(Transferred)
 		if err := done.shows(reply.Results[2].Value); err != nil {
-			p.Broken(err)
+			p.Broken(ExactlyOnce.errorf("%v", err))
 		}
 	}
 }
@@ -197,7 +232,7 @@ func (p *application) audit() {
 			sum += n
 		}
 		if sum != 0 {
-			p.Broken(fmt.Errorf("the accounts have %d together after transfers among them, want 0: %v", sum, reply.Results))
+			p.Broken(TransactionAtomicity.errorf("the accounts have %d together after transfers among them, want 0: %v", sum, reply.Results))
 		}
 	}
 }
@@ -246,7 +281,7 @@ func (p *application) expire() {
 			}
 			p.succeeded(Expired)
 			if lived := time.Since(start); lived < p.leastLife(ttl) {
-				p.Broken(fmt.Errorf("%s was to live %s and was gone after %s", key, ttl, lived))
+				p.Broken(ExpiryNotEarly.errorf("%s was to live %s and was gone after %s", key, ttl, lived))
 			}
 			break
 		}

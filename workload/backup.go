@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -32,9 +31,9 @@ func newBackupTurns(c Config, number int, restored bool) backupTurns {
 // backupStep takes a backup if it is time for one, and reports whether it did.
 func (w *worker) backupStep() bool {
 	switch {
-	case w.isBound || !w.Backups:
+	case w.isBound:
 		return false
-	case w.backups.random.IntN(backupIn) == 0:
+	case w.Backups && w.backups.random.IntN(backupIn) == 0:
 		// A node can't block writes again at once for the next backup, so the second one begins
 		// while writes continue.
 		for range 2 {
@@ -60,7 +59,7 @@ func (w *worker) backup(ctx context.Context, o *lin.Operation) error {
 	o.Listing.Items = nil
 	err := w.client.Backup(ctx, func(in io.Reader) error { return readBackup(in, o.Listing) })
 	if errors.Is(err, archive.ErrDamaged) {
-		w.reportUnexpected(fmt.Errorf("backup: %w", err))
+		w.reportUnexpected(BackupContents.errorf("backup: %v", err))
 	}
 	if err == nil {
 		o.Output.Result = lin.OK

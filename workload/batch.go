@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
@@ -33,14 +32,14 @@ func (w *worker) batch(patience time.Duration) {
 		w.recorder.Returned(numbers[i], o)
 		w.remember(o)
 		if problem := results[i].Problem; problem != nil && (isUnexpectedCode(problem.Code) || w.Patient && o.Output.Result == "") {
-			w.reportUnexpected(fmt.Errorf("a well formed line of a batch, %s, was refused: %s", o, problem.Detail))
+			w.reportUnexpected(ValidRequest.errorf("a well formed line of a batch, %s, was refused: %s", o, problem.Detail))
 		}
 	}
 	if isUnexpected(err) || w.Patient && err != nil {
-		w.reportUnexpected(fmt.Errorf("a well formed batch was refused: %w", err))
+		w.reportUnexpected(ValidRequest.errorf("a well formed batch was refused: %v", err))
 	}
 	if late := outOfOrder(list); late != nil {
-		w.reportUnexpected(fmt.Errorf("%s took effect before an operation on the key that stood before it in its batch", late))
+		w.reportUnexpected(BatchOrder.errorf("%s took effect before an operation on the key that stood before it in its batch", late))
 	}
 }
 

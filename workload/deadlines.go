@@ -72,7 +72,7 @@ func (d *deadlines) follow(p *application, r DeadlineRead) {
 		}
 		r.Return, r.Present = time.Now(), present
 		if present && wasAbsent {
-			p.Broken(fmt.Errorf("%s had passed its deadline and came back", r.Key))
+			p.Broken(DeadlineKept.errorf("%s had passed its deadline and came back", r.Key))
 		}
 		if wasAbsent = !present; wasAbsent {
 			p.succeeded(DeadlinePassed)
@@ -80,7 +80,7 @@ func (d *deadlines) follow(p *application, r DeadlineRead) {
 		if p.WrongWallClocks {
 			d.unchecked = append(d.unchecked, r)
 		} else if err := r.Check(func(_, _ time.Time) (_, _ time.Duration) { return 0, 0 }); err != nil {
-			p.Broken(err)
+			p.Broken(DeadlineKept.errorf("%v", err))
 		}
 	}
 }

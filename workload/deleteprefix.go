@@ -53,13 +53,13 @@ func (p *application) deleteAndCheck(prefix string, keys []string) {
 			continue
 		}
 		if stays := !matches || outcome == wire.NotApplied; results[i].HasValue != stays {
-			p.Broken(fmt.Errorf("after a delete of the prefix %s with the outcome %q, %s exists: %t", prefix, outcome, key, results[i].HasValue))
+			p.Broken(PrefixDelete.errorf("after a delete of the prefix %s with the outcome %q, %s exists: %t", prefix, outcome, key, results[i].HasValue))
 		}
 	}
 	if err == nil {
 		p.succeeded(PrefixDeleted)
 	}
 	if count > matching { // it is lower if a reply was lost
-		p.Broken(fmt.Errorf("a delete of the prefix %s counted %d of %d keys", prefix, count, matching))
+		p.Broken(PrefixDelete.errorf("a delete of the prefix %s counted %d of %d keys", prefix, count, matching))
 	}
 }

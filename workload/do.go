@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
@@ -67,7 +66,7 @@ func (w *worker) get(ctx context.Context, o *lin.Operation) (client.Receipt, err
 	if err == nil {
 		o.Output = lin.Output{Result: lin.OK, Value: string(item.Value), Revision: item.Revision}
 		if asked.unmet(item.Revision) {
-			w.reportUnexpected(fmt.Errorf("%s was answered with revision %d against its condition, revision %d", o, item.Revision, asked.revision))
+			w.reportUnexpected(ConditionalRead.errorf("%s was answered with revision %d against its condition, revision %d", o, item.Revision, asked.revision))
 		}
 	}
 	if unchanged, receipt := notModified(err); unchanged {

@@ -24,7 +24,7 @@ func (f *fencing) campaign(p *application) {
 		}
 		p.succeeded(Elected)
 		if err := f.got(leadership.Token(), before); err != nil {
-			p.Broken(fmt.Errorf("in an election: %w", err))
+			p.Broken(ElectionLeader.errorf("in an election: %v", err))
 		}
 		p.observeLeader(value)
 		p.check(leadership.Resign(context.Background()))
@@ -40,7 +40,7 @@ func (p *application) observeLeader(own string) {
 	for value, err := range election.Observe(leading, p.client, electionName) {
 		p.check(err)
 		if value == own && last == own {
-			p.Broken(fmt.Errorf("leader %s was observed twice in a row", own))
+			p.Broken(ElectionLeader.errorf("leader %s was observed twice in a row", own))
 		}
 		last = value
 	}

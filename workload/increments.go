@@ -30,13 +30,13 @@ func (p *application) count() {
 		}
 		p.succeeded(Incremented)
 		if err := own.shows(sum); err != nil {
-			p.Broken(err)
+			p.Broken(ExactlyOnce.errorf("%v", err))
 		}
 		if p.random.IntN(4) > 0 {
 			continue
 		}
 		if again, _ := increment(own.key, once); again != nil && string(again) != string(sum) {
-			p.Broken(fmt.Errorf("an increment of %s gave %s, and %s when it was repeated under its idempotency key", own.key, sum, again))
+			p.Broken(ExactlyOnce.errorf("an increment of %s gave %s, and %s when it was repeated under its idempotency key", own.key, sum, again))
 		}
 	}
 }

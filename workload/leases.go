@@ -86,7 +86,7 @@ func (l *heldLease) end() {
 	reading.Wait()
 	l.checkError(err)
 	if n, isKnown := l.present(); err == nil && isKnown && n > 0 {
-		l.Broken(fmt.Errorf("the lease of %q has ended, and %d of its keys are there", l.keys, n))
+		l.Broken(LeaseKeys.errorf("the lease of %q has ended, and %d of its keys are there", l.keys, n))
 	}
 }
 
@@ -123,6 +123,6 @@ func (l *heldLease) checkError(err error) {
 // checkInTime reports what was just seen, unless keys may have expired by now.
 func (l *heldLease) checkInTime(seen error) {
 	if left := time.Until(l.until); left > 0 {
-		l.Broken(fmt.Errorf("the lease of %q lives for %s more at least, but: %w", l.keys, left, seen))
+		l.Broken(LeaseKeys.errorf("the lease of %q lives for %s more at least, but: %v", l.keys, left, seen))
 	}
 }

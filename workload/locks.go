@@ -38,7 +38,7 @@ func (f *fencing) run(p *application) {
 		}
 		p.succeeded(Locked)
 		if err := f.got(l.Token(), before); err != nil {
-			p.Broken(err)
+			p.Broken(LockFencing.errorf("%v", err))
 		}
 		for p.next() && p.random.IntN(4) > 0 {
 			f.write(p, l)
@@ -93,7 +93,7 @@ func (f *fencing) check(broken func(error)) {
 	for _, revision := range slices.Sorted(maps.Keys(f.writes)) {
 		token := f.writes[revision]
 		if token < latest {
-			broken(fmt.Errorf("the holder of a lock with token %d wrote revision %d, after a holder with token %d", token, revision, latest))
+			broken(LockFencing.errorf("the holder of a lock with token %d wrote revision %d, after a holder with token %d", token, revision, latest))
 		}
 		latest = max(latest, token)
 	}
@@ -119,7 +119,7 @@ func (p *application) waitInQueue() {
 			continue
 		}
 		if waited := time.Since(start); waited < p.leastLife(ttl) {
-			p.Broken(fmt.Errorf("a lock was taken %s after an earlier waiter had stored %s for %s", waited, ticket, ttl))
+			p.Broken(LockFairness.errorf("a lock was taken %s after an earlier waiter had stored %s for %s", waited, ticket, ttl))
 		}
 		p.check(l.Release(context.Background()))
 	}

@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -59,10 +58,10 @@ func (j *jobs) takeOne(p *application, q *queue.Queue) (isReturned bool) {
 	isReturned = p.random.IntN(4) == 0
 	j.change(taken.ID, func(o *job) {
 		if !o.done.IsZero() && o.done.Before(began) {
-			p.Broken(fmt.Errorf("job %s was done, and has come back", taken.ID))
+			p.Broken(QueueDelivery.errorf("job %s was done, and has come back", taken.ID))
 		}
 		if o.tokens[taken.Token()] {
-			p.Broken(fmt.Errorf("two workers have got job %s with token %d", taken.ID, taken.Token()))
+			p.Broken(QueueDelivery.errorf("two workers have got job %s with token %d", taken.ID, taken.Token()))
 		}
 		o.tokens[taken.Token()], o.mayBeDone = true, o.mayBeDone || !isReturned
 	})
@@ -85,7 +84,7 @@ func (j *jobs) checkKept(p *application, id string) {
 	p.check(err)
 	j.change(id, func(o *job) {
 		if errors.Is(err, client.ErrNotFound) && !o.mayBeDone {
-			p.Broken(fmt.Errorf("job %s is gone, and nobody has done it", id))
+			p.Broken(QueueDelivery.errorf("job %s is gone, and nobody has done it", id))
 		}
 	})
 }

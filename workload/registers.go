@@ -37,7 +37,9 @@ func (r *registers) run(p *application) {
 		reply, err := p.client.Transact(context.Background(), request, client.Once())
 		p.check(err)
 		recorded.Return = int64(time.Since(r.start))
-		record(&recorded, reply, err)
+		if record(&recorded, reply, err); isApplied(recorded) {
+			p.succeeded(Serialized)
+		}
 		r.mu.Lock()
 		r.history.Transactions = append(r.history.Transactions, recorded)
 		r.mu.Unlock()
@@ -103,7 +105,7 @@ func (r *registers) check(broken func(error)) (judged int, undecided string) {
 	if err := report.WriteSummary(&text, r.history); err != nil {
 		text.WriteString(err.Error())
 	}
-	broken(fmt.Errorf("%d transactions are not strictly serializable:\n%s", len(r.history.Transactions), &text))
+	broken(StrictSerializability.errorf("%d transactions are not strictly serializable:\n%s", len(r.history.Transactions), &text))
 	return report.Judged, ""
 }
 

@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -71,7 +70,7 @@ func (w *worker) restoreAll(ctx context.Context, lines []wire.BatchOperation) bo
 		if !prepared {
 			err := w.client.PrepareRestore(ctx, restoreSlotRevision)
 			if errors.Is(err, client.ErrConflict) {
-				w.reportUnexpected(fmt.Errorf("an empty cluster refused a restore: %w", err))
+				w.reportUnexpected(RestoreOnce.errorf("an empty cluster refused a restore: %v", err))
 				return false
 			}
 			prepared = err == nil
@@ -94,7 +93,7 @@ func (w *worker) allRestored(ctx context.Context, lines []wire.BatchOperation) b
 	all := err == nil
 	for _, r := range results {
 		if r.Status == http.StatusConflict {
-			w.reportUnexpected(fmt.Errorf("a restore was refused, and nobody else had written: %s", r.Problem.Detail))
+			w.reportUnexpected(RestoreOnce.errorf("a restore was refused, and nobody else had written: %s", r.Problem.Detail))
 		}
 		all = all && r.Outcome == wire.Applied
 	}
@@ -110,7 +109,7 @@ func (w *worker) restoreLate() {
 	results, _ := w.client.Batch(ctx, lines) // without an answer there is nothing to check
 	for i, r := range results {
 		if r.Status == http.StatusCreated {
-			w.reportUnexpected(fmt.Errorf("a late copy of a restore brought %q back", lines[i].Key))
+			w.reportUnexpected(RestoreOnce.errorf("a late copy of a restore brought %q back", lines[i].Key))
 		}
 	}
 }

@@ -2,7 +2,9 @@ package workload
 
 import (
 	"maps"
+	"slices"
 	"sync"
+	"time"
 )
 
 // Success is something that one of the Applications has done or seen, and so could check.
@@ -31,10 +33,11 @@ const (
 	LockTakenOver Success = "lock taken over"
 )
 
-// NeededSuccesses returns the successes without which a program has checked nothing.
-func NeededSuccesses() []Success {
-	return []Success{Transferred, Audited, Incremented, Expired, DeadlinePassed, Watched, Serialized, Locked, Compared, PrefixDeleted, Leased, JobTaken, Elected}
-}
+// NeededSuccesses returns the Needs of the default features.
+func NeededSuccesses() []Success { return neededBy(defaultFeatures()) }
+
+// MinSuccesses is how often a simulated run must have each of the Needs of its features.
+const MinSuccesses = 3
 
 // ApplicationsReport says how much a run of the Applications proves.
 type ApplicationsReport struct {
@@ -74,6 +77,16 @@ func (s *successes) all() map[Success]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.counts)
+}
+
+// await returns when each of the successes has occurred MinSuccesses times, or after the limit.
+func (s *successes) await(needed []Success, limit time.Duration) {
+	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		counts := s.all()
+		if !slices.ContainsFunc(needed, func(n Success) bool { return counts[n] < MinSuccesses }) {
+			return
+		}
+	}
 }
 
 func (p *application) succeeded(what Success) { p.successes.add(what, 1) }

@@ -119,7 +119,7 @@ func (w *watchedKeys) awaitWatchers(p *application) {
 	}
 	if len(goal) == len(allWatchedKeys()) { // otherwise the cluster is down, which other checks report
 		if err := w.behind(goal); err != nil {
-			p.Broken(fmt.Errorf("%s after the last writes: %w", p.CatchUp, err))
+			p.Broken(WatchProgress.errorf("%s after the last writes: %v", p.CatchUp, err))
 		}
 	}
 }
@@ -174,7 +174,7 @@ func (w *watchedKeys) watch(p *application) {
 				p.succeeded(Watched)
 			}
 			if err := w.see(v, event); err != nil {
-				p.Broken(fmt.Errorf("a watcher of %s got %q with revision %d: %w", event.Item.Key, event.Kind, event.Item.Revision, err))
+				p.Broken(WatchOrder.errorf("a watcher of %s got %q with revision %d: %v", event.Item.Key, event.Kind, event.Item.Revision, err))
 			}
 			return true
 		})

@@ -358,7 +358,7 @@ func (w *worker) executeWithin(patience time.Duration, o *lin.Operation) {
 	recordOutcome(o, receipt, err)
 	w.recorder.Returned(number, o)
 	if isUnexpected(err) {
-		w.reportUnexpected(fmt.Errorf("a well formed request was refused: %w", err))
+		w.reportUnexpected(ValidRequest.errorf("a well formed request was refused: %v", err))
 	} else if w.Patient && err != nil && o.Output.Result == "" {
 		w.reportUnexpected(fmt.Errorf("%s of %q failed: %w", o, o.Key, err))
 	}

@@ -40,7 +40,7 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&life, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications, read-all, write-all, transfer SHARD, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, transfer SHARD, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -60,12 +60,16 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 	name, rest, _ := strings.Cut(action, " ")
 	switch name {
 	case "":
-		c.Unexpected = r.recordUnexpected
-		err := workload.Run(ctx, c, r)
-		return errors.Join(err, r.wrong)
+		c.Unexpected = r.broken
+		return workload.Run(ctx, c, r)
 	case "applications":
-		report, err := workload.Applications{Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.recordUnexpected, ClockError: 0.25, WrongWallClocks: true, CatchUp: catchUp}.Run(ctx)
-		return errors.Join(err, r.wrong, r.print(map[string]any{"action": name, "reply": report}))
+		features, err := workload.FeaturesNamed(strings.Split(rest, ","))
+		if err != nil {
+			return err
+		}
+		report, err := workload.Applications{Features: features, Pause: c.Pause, Tick: c.Tick,
+			Seed: c.Seed, Endpoints: c.Endpoints, Credentials: c.Credentials, Broken: r.broken, ClockError: 0.25, WrongWallClocks: true, CatchUp: catchUp}.Run(ctx)
+		return errors.Join(err, r.print(map[string]any{"action": name, "reply": report}))
 	case "init":
 		return initCluster(ctx, c)
 	case "read-all":
@@ -147,17 +151,17 @@ func remove(ctx context.Context, cl *client.Client, node string) (reply any, err
 
 // printer writes events to standard output.
 type printer struct {
-	mu    sync.Mutex
-	next  uint64
-	wrong error // the first reply that is an error of the node
+	mu   sync.Mutex
+	next uint64
 }
 
-func (p *printer) recordUnexpected(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.wrong == nil {
-		p.wrong = err
+// broken reports a broken promise at once, so that the run can stop.
+func (p *printer) broken(err error) {
+	var broken *workload.BrokenPromise
+	if !errors.As(err, &broken) {
+		panic(err) // a mistake of this program
 	}
+	p.must(map[string]any{"event": "broken", "broken": broken})
 }
 
 func (p *printer) print(v any) error {
@@ -194,7 +198,7 @@ func (p *printer) Returned(number uint64, o *lin.Operation) {
 	p.must(event{"return", number, o})
 }
 
-func (p *printer) must(e event) {
+func (p *printer) must(e any) {
 	if err := p.print(e); err != nil {
 		panic(err) // without its history, the run proves nothing
 	}

@@ -109,7 +109,7 @@ func (c *campaignCmd) runSeeds(p *program, l *lab.Lab, patch *lab.Patch, campaig
 // printNext prints the commands to look at the worst seed.
 func (c *campaignCmd) printNext(p *program, s lab.Summary) {
 	if s.Verdicts[sim.Vacuous] > 0 {
-		p.say("vacuous: fewer than %d writes were acknowledged, which proves little", sim.MinWrites)
+		p.say("vacuous: the clients achieved too little; a run of the seed says what is missing")
 	}
 	if len(s.Failing) == 0 {
 		return

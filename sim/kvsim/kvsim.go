@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/workload"
 )
 
 // Exit codes. The help lists them too.
@@ -125,27 +126,22 @@ func (p *program) execute(args []string) (command string, err error) {
 	return command, parsed.Run(p)
 }
 
-const (
-	defaultDuration = time.Minute
-	defaultClients  = 8
-)
-
 // runFlags holds the flags that describe a run.
 type runFlags struct {
-	Duration time.Duration `default:"60s" help:"Simulated time with clients and faults (default ${default}). A short run has fewer than 500 acknowledged writes, so its verdict is vacuous."`
-	Shards   *int          `help:"Number of shards (default: the seed decides, usually 1; at least 2 with --applications)."`
+	Duration time.Duration `help:"Simulated time with clients and faults (default: the seed decides, usually 8s to 15s)."`
+	Shards   *int          `help:"Number of shards (default: the seed decides, usually 2)."`
 	Nodes    *int          `help:"Number of nodes (default: the seed decides, usually 3)."`
-	Clients  int           `default:"8" help:"Number of clients (default ${default}). In two of three seeds, each node also has a client that uses only this node."`
+	Clients  *int          `help:"Number of clients whose history is checked (default: the seed decides)."`
 	Faults   string        `default:"swarm" help:"Faults, separated by commas (names: kvsim faults). swarm: each seed selects some; all: every fault that kvorum must tolerate; none (default ${default})."`
 
-	Grow         bool `help:"In every seed shards split, a node joins and replicas move, with crashes at the steps of this (default: in one seed in four of swarm)."`
-	Applications bool `help:"In every seed further clients use transactions, watches, locks and expiry, and none begins with a restore (default: in one seed in four)."`
+	Grow     bool     `help:"In every seed shards split, a node joins and replicas move, with crashes at the steps of this (default: in one seed in four of swarm)."`
+	Features []string `help:"Features that the clients use, separated by commas, such as locks,watches (default: each seed selects a few)."`
 }
 
 // options returns the flags that were given, for commands that the user can copy.
 func (w runFlags) options() string {
 	text := ""
-	if w.Duration != defaultDuration {
+	if w.Duration != 0 {
 		text += " --duration " + w.Duration.String()
 	}
 	if w.Shards != nil {
@@ -154,8 +150,8 @@ func (w runFlags) options() string {
 	if w.Nodes != nil {
 		text += fmt.Sprintf(" --nodes %d", *w.Nodes)
 	}
-	if w.Clients != defaultClients {
-		text += fmt.Sprintf(" --clients %d", w.Clients)
+	if w.Clients != nil {
+		text += fmt.Sprintf(" --clients %d", *w.Clients)
 	}
 	if w.Faults != "swarm" {
 		text += fmt.Sprintf(" --faults %q", w.Faults)
@@ -163,20 +159,23 @@ func (w runFlags) options() string {
 	if w.Grow {
 		text += " --grow"
 	}
-	if w.Applications {
-		text += " --applications"
+	if w.Features != nil {
+		text += " --features " + strings.Join(w.Features, ",")
 	}
 	return text
 }
 
 func (w runFlags) defaults() (schedule.Defaults, error) {
-	d := schedule.Defaults{Duration: w.Duration, Clients: w.Clients, AlwaysGrow: w.Grow, Applications: w.Applications}
+	d := schedule.Defaults{Duration: w.Duration, AlwaysGrow: w.Grow, Features: w.Features}
+	if _, err := workload.FeaturesNamed(w.Features); err != nil {
+		return d, cli.UsageError{Err: err}
+	}
 	switch {
-	case w.Shards != nil && *w.Shards < 1 || w.Nodes != nil && *w.Nodes < 1 || w.Clients < 1:
+	case w.Shards != nil && *w.Shards < 1 || w.Nodes != nil && *w.Nodes < 1 || w.Clients != nil && *w.Clients < 1:
 		return d, cli.Usagef("--shards, --nodes and --clients must be at least 1")
 	case w.Grow && w.Nodes != nil && *w.Nodes < 2:
 		return d, cli.Usagef("--grow needs at least 2 nodes: the log of a single node is not known")
-	case w.Duration < 5*time.Second:
+	case w.Duration != 0 && w.Duration < 5*time.Second:
 		return d, cli.Usagef("--duration %s is too short to elect a leader and do something: give at least 5s", w.Duration)
 	}
 	if w.Shards != nil {
@@ -184,6 +183,9 @@ func (w runFlags) defaults() (schedule.Defaults, error) {
 	}
 	if w.Nodes != nil {
 		d.Nodes = *w.Nodes
+	}
+	if w.Clients != nil {
+		d.Clients = *w.Clients
 	}
 	known := map[string]bool{}
 	for _, c := range sim.Classes() {

@@ -182,7 +182,7 @@ func TestScheduleOfAPatchIsToldFromOthers(t *testing.T) {
 // TestInvalidScheduleIsRefusedWithItsPlace: an error in a schedule is reported with its line before
 // anything is built.
 func TestInvalidScheduleIsRefusedWithItsPlace(t *testing.T) {
-	const head = `{"version":2,"seed":1,"nodes":3,"shards":1,"duration":"9s","workload":{"clients":1,"keys":1,"value_bytes":9},"faults":[` + "\n"
+	const head = `{"version":3,"seed":1,"nodes":3,"shards":1,"duration":"9s","workload":{"clients":1,"keys":1,"value_bytes":9},"faults":[` + "\n"
 	folder := t.TempDir()
 	for want, text := range map[string]string{
 		`"leder:0"`:           head + `{"id":"kill","at":"1s","for":"1s","nodes":["leder:0"]}]}`,

@@ -126,7 +126,7 @@ func (p *program) printResult(r *lab.Record, out string) {
 	p.say("%s: %s, %d writes acknowledged, %.0f simulated seconds in %.1f", r.Verdict, counted(r.Outcomes), r.Writes, r.Virtual, r.Wall)
 	p.printFailures(r.Failures)
 	if r.Verdict == sim.Vacuous {
-		p.say("  a run with fewer than %d acknowledged writes proves little: give it more --duration or --clients", sim.MinWrites)
+		p.say("  the run proves little: %s", r.Vacuous)
 	}
 	if r.Verdict == sim.Good && len(r.Beyond) > 0 {
 		p.say("  the run had faults that Raft does not tolerate (%s), so this verdict proves nothing", listed(r.Beyond))

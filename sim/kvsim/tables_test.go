@@ -68,12 +68,12 @@ func TestCampaignSaysHowToGoOn(t *testing.T) {
 	}{
 		"nothing kept":  {"", bad, "kvsim run --seed 7 --duration 20s", "replay"},
 		"kept":          {"d", bad, "kvsim shrink d/seed-7.json", "--seed"},
-		"only vacuous":  {"d", thin, "fewer than 500 writes", "shrink"},
+		"only vacuous":  {"d", thin, "achieved too little", "shrink"},
 		"all were good": {"d", lab.Summary{}, "", "seed"},
 	} {
 		var said bytes.Buffer
 		campaign := campaignCmd{Out: c.out}
-		campaign.Duration, campaign.Clients, campaign.Faults = 20*time.Second, defaultClients, "swarm"
+		campaign.Duration, campaign.Faults = 20*time.Second, "swarm"
 		campaign.printNext(&program{t.Context(), "kvsim", nil, &said, &said}, c.of)
 		if !strings.Contains(said.String(), c.want) || strings.Contains(said.String(), c.not) || (c.want == "") != (said.Len() == 0) {
 			t.Errorf("%s: %s", name, said.String())

@@ -11,8 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testrun"
 )
 
-// Version of the format. In version 1, each node had one replica of one shard. In version 2, the
-// seed decided Workload.Applications and Workload.Restore; Read converts it.
+// Version of the format.
 const Version = 3
 
 // Schedule is everything that a run needs, apart from the programs. The same schedule gives the
@@ -71,11 +70,10 @@ type Workload struct {
 	ValueBytes int      `json:"value_bytes"` // size of the largest values
 	// Clients use one Go client, which packs their calls
 	Shared bool `json:"shared,omitempty"`
-	// further clients use transactions, watches, locks and expiry; see workload.Applications
-	Applications bool `json:"applications,omitempty"`
-	// the clients begin with the restore of a backup. It needs an empty cluster, so it excludes
-	// Applications.
-	Restore bool `json:"restore,omitempty"`
+	// names from workload.Features
+	Features []string `json:"features,omitempty"`
+	// average time between two operations of each program of the features; default 300 ms
+	FeaturePause Duration `json:"feature_pause,omitempty"`
 	// all clients stop after this number of operations; 0: no limit
 	Operations int `json:"operations,omitempty"`
 	// when the clients begin; must be before Duration
@@ -162,9 +160,6 @@ func Read(r io.Reader) (*Schedule, error) {
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return nil, errors.New("schedule: there is something behind its end")
-	}
-	if s.Version == 2 {
-		s.Version, s.Workload.Applications, s.Workload.Restore = Version, s.Seed%4 == 1, s.Seed%2 == 0
 	}
 	if s.Version != Version {
 		return nil, fmt.Errorf("schedule: version %d, this program reads version %d", s.Version, Version)

@@ -11,9 +11,9 @@ import (
 // Defaults limit what Draw selects. For a field with the value 0, Draw selects a random or the
 // default value.
 type Defaults struct {
-	Shards, Nodes int           // by default usually 1 and 3
-	Duration      time.Duration // default 60 s
-	Clients       int           // default 8
+	Shards, Nodes int           // by default usually 2 and 3
+	Duration      time.Duration // by default usually 8 to 15 s
+	Clients       int           // by default 4 or 8
 	Classes       []string      // faults to select from
 	// important faults: most seeds have one or two of them in addition
 	Common []string
@@ -28,9 +28,8 @@ type Defaults struct {
 	Grow func(d *Drawer) []Fault
 	// every seed has the faults of Grow, and a spare node, so that replicas move
 	AlwaysGrow bool
-	// every seed has Workload.Applications, and by default at least two shards; otherwise one in
-	// applicationsIn has them
-	Applications bool
+	// Workload.Features of every seed; nil: each seed selects a few
+	Features []string
 	// use all Classes in every seed; otherwise each seed has some of them
 	All bool
 }
@@ -45,13 +44,8 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	draw := rand.New(rand.NewPCG(seed, 0x5c4ed01e))
 	s := &Schedule{Version: Version, Seed: seed, Shards: d.Shards, Nodes: d.Nodes, Duration: Duration(d.Duration)}
 	shape := drawClusterSize(draw)
-	if d.Applications || seed%acrossShardsIn == acrossShardsAt {
-		shape.shards = max(shape.shards, 2)
-	}
 	s.Shards, s.Nodes = cmp.Or(s.Shards, shape.shards), cmp.Or(s.Nodes, shape.nodes)
-	if s.Duration == 0 {
-		s.Duration = Duration(time.Minute)
-	}
+	s.Duration = cmp.Or(s.Duration, drawDuration(draw))
 	s.Workload = drawWorkload(draw, s, d)
 	if draw.IntN(3) == 0 {
 		s.Skew = (&Drawer{draw, s}).Between(100*time.Millisecond, time.Hour)
@@ -100,42 +94,6 @@ func useWAL(s *Schedule) {
 	}
 }
 
-func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
-	w := Workload{Clients: cmp.Or(d.Clients, defaultClients), Keys: fewKeys(draw), Rate: float64(minRate + draw.IntN(maxRate-minRate+1)), ValueBytes: 64}
-	if draw.IntN(3) > 0 {
-		w.Bound = s.Nodes
-	}
-	if draw.IntN(4) == 0 {
-		w.ValueBytes = 4096
-	}
-	if draw.IntN(2) == 0 {
-		w.Tick = Duration([]time.Duration{30, 60, 90}[draw.IntN(3)] * time.Millisecond)
-	}
-	if s.Seed%sharedIn == 0 {
-		// a pack needs several calls at the same time
-		w.Shared, w.Tick = true, Duration(200*time.Millisecond)
-	}
-	w.Applications = d.Applications || s.Seed%applicationsIn == 1
-	w.Restore = !w.Applications && s.Seed%restoreIn == 0
-	return w
-}
-
-// One seed in this many has Workload.Applications, or Workload.Restore.
-const (
-	applicationsIn = 4
-	restoreIn      = 2
-)
-
-// Half of the seeds with applications have at least two shards, for transactions across shards.
-// Not all, because a second shard takes a third more time, and tests run seed 1 many times.
-const (
-	acrossShardsIn = 2 * applicationsIn
-	acrossShardsAt = 1 + applicationsIn
-)
-
-// sharedIn: in one seed in this many, the clients share one Go client.
-const sharedIn = 9
-
 // securedIn: in one seed in this many, all connections use TLS, and clients need a token.
 const securedIn = 4
 
@@ -158,31 +116,10 @@ func sortFaults(list []Fault) {
 // clusterSize is the number of shards and of nodes.
 type clusterSize struct{ shards, nodes int }
 
-// fewKeys returns the number of keys. A lost, repeated or outdated write is noticed only when its
-// key is read soon after, so few keys are best. Some seeds have more keys to test listings and
-// slots.
-func fewKeys(draw *rand.Rand) int { return []int{1, 2, 2, 3, 3, 4, 6, 15}[draw.IntN(8)] }
-
-// drawClusterSize usually returns the smallest cluster that tolerates a failure. Larger ones take
-// more time, but are needed to test nodes with several replicas. Clusters that begin with five
-// nodes take still more time, so they must be asked for.
+// drawClusterSize returns the fewest nodes that tolerate a failure, mostly with several shards.
 func drawClusterSize(draw *rand.Rand) clusterSize {
-	switch draw.IntN(32) {
-	case 0, 1:
-		return clusterSize{2, 3}
-	case 2:
-		return clusterSize{3, 3}
-	}
-	return clusterSize{1, 3}
+	return clusterSize{oneOf(draw, 1, 2, 2, 2, 3), 3}
 }
-
-// Limits for Workload.Rate. Two of five operations are writes. In measurements with planted bugs
-// (sim/CAMPAIGNS.md, Speed), 50 % more operations took a third more processor time and found no
-// more.
-const (
-	minRate = 28
-	maxRate = 40
-)
 
 func faults(draw *rand.Rand, s *Schedule, d Defaults, fault DrawFault) (list []Fault) {
 	creation := draw.IntN(creationIn) == 0

@@ -26,7 +26,7 @@ func classesOf(n int) (ids []string) {
 // kinds, and each kind is frequent enough.
 func TestDrawnSchedulesVary(t *testing.T) {
 	const seeds = 1000
-	d := Defaults{Lasting: []string{"class03", "class04"}, Classes: append(classesOf(45), "unknown"), Common: []string{"class03", "class04", "class05", "class06"}, Rare: []string{"rare"}}
+	d := Defaults{Duration: time.Minute, Lasting: []string{"class03", "class04"}, Classes: append(classesOf(45), "unknown"), Common: []string{"class03", "class04", "class05", "class06"}, Rare: []string{"rare"}}
 	having, shapes, lasts, all, atStart := map[string]int{}, map[clusterSize]int{}, 0, 0, 0
 	for seed := range uint64(seeds) {
 		s := Draw(seed, d, someFault)
@@ -65,7 +65,7 @@ func TestDrawnSchedulesVary(t *testing.T) {
 	if lasts < seeds/5 { // half of the seeds have Core, and most of these one of the two classes
 		t.Errorf("in %d of %d schedules a fault outlasts the others", lasts, seeds)
 	}
-	if len(shapes) != 3 || shapes[clusterSize{2, 3}] < seeds/32 || shapes[clusterSize{3, 3}] < seeds/64 || shapes[clusterSize{1, 3}] < 3*seeds/4 {
+	if len(shapes) != 3 || shapes[clusterSize{2, 3}] < seeds/32 || shapes[clusterSize{3, 3}] < seeds/64 || shapes[clusterSize{1, 3}] < seeds/8 {
 		t.Errorf("shapes of clusters: %v", shapes)
 	}
 	if s := Draw(1, Defaults{Shards: 3, Nodes: 1}, someFault); s.Shards != 3 || s.Nodes != 1 {
@@ -107,45 +107,19 @@ func TestScheduleIsReadAsWritten(t *testing.T) {
 			t.Fatalf("%v: read %+v, want %+v, from %s", err, got, s, text)
 		}
 	}
-	for _, text := range []string{`{"version":1}`, `{"version":2,"fautls":[]}`, `{"version":2,"duration":"1x"}`, ``} {
+	for _, text := range []string{`{"version":1}`, `{"version":3,"fautls":[]}`, `{"version":3,"duration":"1x"}`, ``} {
 		if _, err := Read(bytes.NewBufferString(text)); err == nil {
 			t.Errorf("%s was read", text)
 		}
 	}
 }
 
-func TestSeedDecidesTheWorkloadOnlyInVersion2(t *testing.T) {
-	for text, want := range map[string][2]bool{
-		`{"version":2,"seed":5}`: {true, false}, `{"version":2,"seed":6}`: {false, true}, `{"version":2,"seed":7}`: {false, false},
-		`{"version":3,"seed":5}`: {false, false}, `{"version":3,"seed":6,"workload":{"applications":true}}`: {true, false},
-	} {
-		s, err := Read(bytes.NewBufferString(text))
-		if err != nil || s.Version != Version || [2]bool{s.Workload.Applications, s.Workload.Restore} != want {
-			t.Errorf("%s: %+v, %v; want applications and restore %v", text, s, err, want)
-		}
-	}
-}
-
-func TestEverySeedGrowsAndHasApplicationsIfAsked(t *testing.T) {
+func TestEverySeedGrowsIfAsked(t *testing.T) {
 	grow := func(*Drawer) []Fault { return []Fault{{ID: "split"}} }
 	for seed := range uint64(50) {
-		s := Draw(seed, Defaults{Grow: grow, AlwaysGrow: true, Applications: true}, someFault)
-		if len(s.Faults) != 1 || s.Spares == 0 || !s.Workload.Applications || s.Workload.Restore {
+		s := Draw(seed, Defaults{Grow: grow, AlwaysGrow: true}, someFault)
+		if len(s.Faults) != 1 || s.Spares == 0 {
 			t.Errorf("seed %d: %+v", seed, s)
-		}
-	}
-}
-
-func TestApplicationsGetTwoShardsUnlessToldOtherwise(t *testing.T) {
-	for seed := range uint64(50) {
-		if s := Draw(seed, Defaults{Applications: true}, someFault); s.Shards < 2 {
-			t.Errorf("seed %d with applications has one shard", seed)
-		}
-		if s := Draw(seed, Defaults{Applications: true, Shards: 1}, someFault); s.Shards != 1 {
-			t.Errorf("seed %d has %d shards, and one was asked for", seed, s.Shards)
-		}
-		if s := Draw(8*seed+5, Defaults{}, someFault); s.Shards < 2 || !s.Workload.Applications {
-			t.Errorf("seed %d has %d shards, applications: %t", s.Seed, s.Shards, s.Workload.Applications)
 		}
 	}
 }

@@ -1,0 +1,73 @@
+package schedule
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/workload"
+)
+
+// One seed in this many is long; has only the clients of the history; lets these share a Go client.
+const (
+	longIn        = 20
+	historyOnlyIn = 6
+	sharedIn      = 6
+)
+
+func oneOf[T any](draw *rand.Rand, values ...T) T { return values[draw.IntN(len(values))] }
+
+// drawDuration mostly returns a short time: many different runs find more than a few long ones.
+func drawDuration(draw *rand.Rand) Duration {
+	if draw.IntN(longIn) == 0 {
+		return Duration(40 * time.Second)
+	}
+	return oneOf[Duration](draw, 8, 10, 12, 15) * Duration(time.Second)
+}
+
+// drawWorkload gives most operations to the features of the seed. Without applications, the clients
+// of the history get them.
+func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
+	w := Workload{Features: d.Features, ValueBytes: oneOf(draw, 64, 64, 64, 4096)}
+	if w.Features == nil && draw.IntN(historyOnlyIn) > 0 {
+		w.Features = drawFeatures(draw, oneOf(draw, 1, 2, 2, 3, 3))
+	}
+	// A lost, repeated or outdated write is noticed only when its key is read soon after, so few
+	// keys are best. Some seeds have more keys to test listings and slots.
+	w.Keys = max(s.Shards, oneOf(draw, 1, 2, 2, 3, 3, 4, 6, 15))
+	w.Clients, w.Rate, w.Bound = defaultClients, oneOf(draw, 40., 60, 80), oneOf(draw, 0, s.Nodes, s.Nodes)
+	if n := len(w.ApplicationFeatures()); n > 0 {
+		w.Clients, w.Rate, w.Bound = 4, 14, oneOf(draw, 0, 0, s.Nodes)
+		w.FeaturePause = oneOf[Duration](draw, 30, 45, 70) * Duration(n+1) * Duration(time.Millisecond)
+	}
+	w.Tick = oneOf[Duration](draw, 0, 0, 30, 60, 90) * Duration(time.Millisecond)
+	if draw.IntN(sharedIn) == 0 { // a pack needs several calls at the same time
+		w.Shared, w.Tick, w.Clients, w.Rate = true, Duration(200*time.Millisecond), defaultClients, 40
+	}
+	w.Clients = cmp.Or(d.Clients, w.Clients)
+	return w
+}
+
+// drawFeatures returns n different features, by their weights.
+func drawFeatures(draw *rand.Rand, n int) (names []string) {
+	var weighted []string
+	for _, f := range workload.Features() {
+		weighted = append(weighted, slices.Repeat([]string{f.Name}, f.Weight)...)
+	}
+	for len(names) < n {
+		if name := oneOf(draw, weighted...); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Has reports whether the workload has the feature with this name.
+func (w Workload) Has(feature string) bool { return slices.Contains(w.Features, feature) }
+
+// ApplicationFeatures returns those of its features that have programs of their own.
+func (w Workload) ApplicationFeatures() []workload.Feature {
+	return slices.DeleteFunc(workload.Features(), func(f workload.Feature) bool { return !f.IsApplication() || !w.Has(f.Name) })
+}

@@ -1,0 +1,92 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Feature is a part of kvorum, with the programs that use it and check its promises. A simulated
+// run has only a few features, so that each gets enough operations to reach its rare states (Groce
+// et al., Swarm Testing, 2012).
+type Feature struct {
+	Name string
+	// Weight says how often seeds select it, relative to the other features.
+	Weight int
+	// Needs are the successes without which its programs have checked nothing.
+	Needs []Success
+
+	programs func(*sharedState) []program // nil: the clients of Run have this feature
+}
+
+// program is one client. It returns when application.next reports false.
+type program = func(*application)
+
+// The features that the clients of Run have: see Config.Restore and Config.Backups.
+const (
+	FeatureRestore = "restore"
+	FeatureBackups = "backups"
+)
+
+// Features returns all features.
+func Features() []Feature {
+	return []Feature{
+		{Name: FeatureRestore, Weight: 3},
+		{Name: FeatureBackups, Weight: 3},
+		{Name: "transfers", Weight: 4, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).audit)},
+		{Name: "transactions", Weight: 5, Needs: []Success{Serialized, Compared}, programs: func(s *sharedState) []program {
+			return []program{s.registers.run, s.registers.run, s.registers.run, (*application).compare}
+		}},
+		{Name: "counters", Weight: 1, Needs: []Success{Incremented}, programs: always((*application).count)},
+		{Name: "expiry", Weight: 3, Needs: []Success{Expired, DeadlinePassed}, programs: func(s *sharedState) []program {
+			return []program{(*application).expire, s.deadlines.run}
+		}},
+		{Name: "prefix-deletes", Weight: 1, Needs: []Success{PrefixDeleted}, programs: always((*application).deleteByPrefix)},
+		{Name: "watches", Weight: 3, Needs: []Success{Watched}, programs: func(s *sharedState) []program {
+			return []program{s.watched.write, s.watched.watchPatiently, s.watched.watchPatiently, s.watched.watch}
+		}},
+		{Name: "locks", Weight: 3, Needs: []Success{Locked}, programs: func(s *sharedState) []program {
+			return []program{s.lock.run, s.lock.run, (*application).waitInQueue}
+		}},
+		{Name: "leases", Weight: 2, Needs: []Success{Leased}, programs: always((*application).holdLeases)},
+		{Name: "queues", Weight: 2, Needs: []Success{JobTaken}, programs: func(s *sharedState) []program { return []program{s.jobs.work, s.jobs.work} }},
+		{Name: "elections", Weight: 2, Needs: []Success{Elected}, programs: func(s *sharedState) []program {
+			return []program{s.election.campaign, s.election.campaign}
+		}},
+	}
+}
+
+func always(programs ...program) func(*sharedState) []program {
+	return func(*sharedState) []program { return programs }
+}
+
+// IsApplication reports whether Applications.Run has programs for the feature.
+func (f Feature) IsApplication() bool { return f.programs != nil }
+
+// FeaturesNamed returns the features with these names, in the order of Features. The error for an
+// unknown name lists all names.
+func FeaturesNamed(names []string) (selected []Feature, err error) {
+	var known []string
+	for _, f := range Features() {
+		known = append(known, f.Name)
+		if slices.Contains(names, f.Name) {
+			selected = append(selected, f)
+		}
+	}
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("there is no feature %q: use %s", name, strings.Join(known, ", "))
+		}
+	}
+	return selected, nil
+}
+
+// defaultFeatures work with any cluster.
+func defaultFeatures() []Feature { return Features() }
+
+func neededBy(features []Feature) (needed []Success) {
+	for _, f := range features {
+		needed = append(needed, f.Needs...)
+	}
+	return needed
+}

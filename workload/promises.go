@@ -1,0 +1,67 @@
+package workload
+
+import "fmt"
+
+// Promise names something that kvorum guarantees and that clients check by themselves.
+type Promise string
+
+// Promises describes each of these.
+const (
+	ValidRequest          Promise = "valid-request"
+	ConditionalRead       Promise = "conditional-read"
+	BatchOrder            Promise = "batch-order"
+	BackupContents        Promise = "backup-contents"
+	RestoreOnce           Promise = "restore-once"
+	TransactionAtomicity  Promise = "transaction-atomicity"
+	TransactionResult     Promise = "transaction-result"
+	StrictSerializability Promise = "strict-serializability"
+	ExactlyOnce           Promise = "exactly-once"
+	ExpiryNotEarly        Promise = "expiry-not-early"
+	DeadlineKept          Promise = "deadline"
+	PrefixDelete          Promise = "prefix-delete"
+	WatchOrder            Promise = "watch-order"
+	WatchProgress         Promise = "watch-progress"
+	LockFencing           Promise = "lock-fencing"
+	LockFairness          Promise = "lock-fairness"
+	LeaseKeys             Promise = "lease-keys"
+	QueueDelivery         Promise = "queue-delivery"
+	ElectionLeader        Promise = "election-leader"
+)
+
+// Promises returns the text of each promise.
+func Promises() map[Promise]string {
+	return map[Promise]string{
+		ValidRequest:          "no node refuses a valid request as invalid, or with an internal error",
+		ConditionalRead:       "a read with a condition or a range returns what these select",
+		BatchOrder:            "the operations of a batch on one key take effect in their order",
+		BackupContents:        "a backup is intact, and has each key with its value, revision and expiry",
+		RestoreOnce:           "an empty cluster accepts a restore, and a late copy of it brings no key back",
+		TransactionAtomicity:  "no read sees only a part of a transaction",
+		TransactionResult:     "a transaction executes the operations that its comparisons select, and returns their results",
+		StrictSerializability: "transactions take effect one after the other, in an order that respects real time",
+		ExactlyOnce:           "a write takes effect once; a repeat under its idempotency key gets the first reply",
+		ExpiryNotEarly:        "no key expires earlier than its time to live and the fastest clock allow",
+		DeadlineKept:          "a key is present until a node's clock has reached its deadline, is absent when all have passed it, and does not come back",
+		PrefixDelete:          "a prefix delete removes and counts all keys with the prefix, and no others",
+		WatchOrder:            "a watcher gets each change of a key once and in order",
+		WatchProgress:         "after the last fault, each watcher gets the last changes",
+		LockFencing:           "a later holder of a lock has a higher token, and an earlier one can no longer write",
+		LockFairness:          "nobody gets a lock before an earlier waiter",
+		LeaseKeys:             "the keys of a lease stay while it is renewed, and go together when it ends",
+		QueueDelivery:         "a job stays until it is done, never comes back, and has one worker at a time",
+		ElectionLeader:        "a later leader has a higher token, and observers see each leader once",
+	}
+}
+
+// BrokenPromise is the error that reports a wrong reply of the cluster.
+type BrokenPromise struct {
+	Promise Promise `json:"promise"`
+	Detail  string  `json:"detail"`
+}
+
+// Error names the promise, and says how it was broken.
+func (b *BrokenPromise) Error() string { return string(b.Promise) + ": " + b.Detail }
+
+func (p Promise) errorf(format string, args ...any) error {
+	return &BrokenPromise{p, fmt.Sprintf(format, args...)}
+}
