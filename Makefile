@@ -24,7 +24,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: cases audit grow upgrade probes-reached kvsim test-wasmtime test-sim-wasmtime probes jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
+.PHONY: cases audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -65,16 +65,10 @@ kvsim: ## bin/kvsim whose machines Wasmtime runs: twice as fast, needs a C compi
 
 test-wasmtime: ## both engines must give the same runs, bit for bit (needs a C compiler)
 	$(wasmtime) vet ./...
-	$(wasmtime) test ./... -skip '^TestEveryProbeIsReached$$' $(TESTFLAGS)
+	$(wasmtime) test -tags integration ./... $(TESTFLAGS)
 
 test-sim-wasmtime: ## all tests of the package sim; Wasmtime runs their clusters (needs a C compiler)
-	export KVORUM_LONG=1; $(wasmtime) test -overlay testdata/overlay.json -vet=off -timeout 20m $(TESTFLAGS) github.com/kvorum/kvorum/sim
-
-probes-reached: ## does every rare situation still occur? (up to an hour)
-	$(wasmtime) test . -run '^TestEveryProbeIsReached$$' -v -timeout 2h
-
-probes: ## save again which seeds reach which rare situation, for a test: make probes SEEDS=1-100
-	$(wasmtime) test . -run TestEveryProbeIsReached -record $(SEEDS) -v -timeout 2h
+	$(wasmtime) test -tags integration -overlay testdata/overlay.json -vet=off -timeout 20m $(TESTFLAGS) github.com/kvorum/kvorum/sim
 
 campaign: kvsim ## many simulated runs, by default 200 new seeds: make campaign SEEDS=1-200
 	bin/kvsim campaign --seeds $(SEEDS) --out kvsim-failing

@@ -1,3 +1,5 @@
+//go:build nightly
+
 package sim_test
 
 import (
@@ -7,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/longtest"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -15,7 +16,6 @@ import (
 // TestAdminActionsAreCarriedOut: at 4 s an administrator transfers the leadership and asks for a
 // snapshot. According to the logs of the nodes, both happen, and not earlier.
 func TestAdminActionsAreCarriedOut(t *testing.T) {
-	longtest.Skip(t)
 	l := openLab(t)
 	second := schedule.Duration(1e9)
 	for id, word := range map[string]string{"transfer-leader": "entering leader state", "snapshot": "snapshot complete up to"} {
@@ -53,7 +53,6 @@ func TestAdminActionsAreCarriedOut(t *testing.T) {
 // TestNodeSurvivesUnreadableSnapshot: a follower cannot read the snapshot that it has received. It
 // continues with its old state, and with the snapshot after its disk works again.
 func TestNodeSurvivesUnreadableSnapshot(t *testing.T) {
-	longtest.Skip(t)
 	l := openLab(t)
 	second := schedule.Duration(1e9)
 	var log bytes.Buffer
@@ -72,7 +71,6 @@ func TestNodeSurvivesUnreadableSnapshot(t *testing.T) {
 // TestLeadersAreCutOffInARow: one of three nodes is cut off while it leads, and then the next
 // leader. Each of them returns to nodes that have continued without it.
 func TestLeadersAreCutOffInARow(t *testing.T) {
-	longtest.Skip(t)
 	l := openLab(t)
 	second := schedule.Duration(1e9)
 	r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 14 * second,

@@ -10,6 +10,8 @@ import (
 	"github.com/kvorum/kvorum/sim/tap"
 )
 
+const second = schedule.Duration(time.Second)
+
 // TestScheduleWithUnknownNamesIsRefused: the error for an unknown name contains this name.
 func TestScheduleWithUnknownNamesIsRefused(t *testing.T) {
 	good := func() *schedule.Schedule {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package sim
 
 import (
@@ -21,10 +23,7 @@ type observation struct {
 	check func(t *testing.T, p *probed)
 }
 
-const (
-	second = schedule.Duration(time.Second)
-	begin  = 3 * time.Second // of every fault in these tests
-)
+const begin = 3 * time.Second // of every fault in these tests
 
 // TestEveryFaultIsSeen applies each fault to a cluster of probes. The probes must notice its
 // effect, and everything must work again afterwards.

@@ -3,6 +3,7 @@ package machine
 import (
 	"context"
 	"fmt"
+	goruntime "runtime"
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
@@ -49,7 +50,7 @@ func (e *wazeroEngine) Close(ctx context.Context) error { return e.runtime.Close
 
 // Load implements Engine.
 func (e *wazeroEngine) Load(ctx context.Context, binary []byte) (Program, error) {
-	code, err := e.runtime.CompileModule(ctx, binary)
+	code, err := e.runtime.CompileModule(experimental.WithCompilationWorkers(ctx, goruntime.GOMAXPROCS(0)), binary)
 	if err != nil {
 		return nil, fmt.Errorf("compile the simulated program: %w", err)
 	}

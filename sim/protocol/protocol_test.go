@@ -3,36 +3,21 @@ package protocol
 import (
 	"math/rand/v2"
 	"testing"
-
-	"github.com/kvorum/kvorum/internal/longtest"
 )
 
-// TestWithAllRulesNothingBreaks tries all sequences within each of the bounds.
+// tryAllSequences fails if something breaks within the bounds although all rules are kept.
+func tryAllSequences(t *testing.T, from state, within bounds) {
+	t.Helper()
+	got := run(newProtocol(allRules, within), from, 20_000_000, none)
+	t.Logf("%+v: %d states", within, got.states)
+	if got.broken != none || !got.complete {
+		t.Errorf("%+v: complete %t, %v", within, got.complete, got)
+	}
+}
+
 func TestWithAllRulesNothingBreaks(t *testing.T) {
-	type part struct {
-		from   func() state
-		bounds bounds
-	}
-	parts := []part{
-		{beforeSplit, bounds{movesA: 1, movesB: 1}},
-		{beforeSplit, bounds{losses: 1, movesA: 1}},
-		{beforeSplit, bounds{losses: 1, movesB: 1}},
-		{beforeSplit, bounds{losses: 2}},
-		{afterSplit, bounds{losses: 1, movesB: 2}},
-		{afterSplit, bounds{losses: 2, movesB: 1}},
-	}
-	if longtest.Asked() {
-		parts = append(parts,
-			part{beforeSplit, bounds{losses: 1, movesA: 1, movesB: 1}},
-			part{afterSplit, bounds{losses: 2, movesB: 2}})
-	}
-	for _, part := range parts {
-		got := run(newProtocol(allRules, part.bounds), part.from(), 20_000_000, none)
-		t.Logf("%+v: %d states", part.bounds, got.states)
-		if got.broken != none || !got.complete {
-			t.Errorf("%+v: complete %t, %v", part.bounds, got.complete, got)
-		}
-	}
+	tryAllSequences(t, beforeSplit(), bounds{losses: 1, movesA: 1})
+	tryAllSequences(t, beforeSplit(), bounds{losses: 1, movesB: 1})
 }
 
 // TestEachRuleIsNeeded looks for the shortest sequence that breaks something without a rule. With

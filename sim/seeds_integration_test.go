@@ -1,0 +1,57 @@
+//go:build integration
+
+package sim_test
+
+import (
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+func TestMoreSeedsAreGood(t *testing.T) { runSeeds(t, 2, 7) }
+
+// TestSchedulesOfFixedBugsPass runs every schedule that once found a bug. With later versions of
+// kvorum, such a schedule may no longer find it, so each bug also has a unit test.
+// log-store-wal.json found none: it is there because few seeds draw that store.
+func TestSchedulesOfFixedBugsPass(t *testing.T) {
+	names, err := filepath.Glob("testdata/regressions/*.json")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no regressions: %v", err)
+	}
+	l := openLab(t)
+	for _, name := range names {
+		t.Run(strings.TrimSuffix(filepath.Base(name), ".json"), func(t *testing.T) {
+			t.Parallel()
+			s, err := lab.ReadSchedule(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, f := range l.Run(t.Context(), s, sim.Options{}).Failures {
+				t.Errorf("%.3f s, %s: %s", f.At, f.Oracle, f.Detail)
+			}
+		})
+	}
+}
+
+// TestSameSeedGivesSameTrace: a run is the same on one processor alone and together with other
+// runs.
+func TestSameSeedGivesSameTrace(t *testing.T) {
+	l := openLab(t)
+	s := lab.Draw(1000, schedule.Defaults{Duration: 8 * time.Second})
+	first := l.Run(t.Context(), s, sim.Options{})
+	beside := l.Campaign(t.Context(), lab.Campaign{From: s.Seed, To: s.Seed + 1, Workers: 2, Defaults: schedule.Defaults{Duration: 8 * time.Second}})[0]
+	before := runtime.GOMAXPROCS(1)
+	alone := l.Run(t.Context(), s, sim.Options{})
+	runtime.GOMAXPROCS(before)
+	for name, again := range map[string]*sim.Result{"beside another": beside, "on one processor": alone} {
+		if again.Trace != first.Trace || again.Memory != first.Memory {
+			t.Errorf("seed %d %s: trace %.12s and %.12s, memory %.12s and %.12s", s.Seed, name, again.Trace, first.Trace, again.Memory, first.Memory)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+//go:build nightly
+
+package sim_test
+
+import (
+	"hash/fnv"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+// TestClientsAddMissingWrites: if the faults left at least half of the writes that a run needs,
+// clients add the rest after the recovery. Otherwise the run stays vacuous.
+func TestClientsAddMissingWrites(t *testing.T) {
+	l := openLab(t)
+	for duration, want := range map[time.Duration]sim.Verdict{14 * time.Second: sim.Good, 5 * time.Second: sim.Vacuous} {
+		t.Run(duration.String(), func(t *testing.T) {
+			t.Parallel()
+			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: schedule.Duration(duration),
+				Workload: schedule.Workload{Clients: 8, Keys: 4, Rate: 80, ValueBytes: 64}}, sim.Options{})
+			if r.Verdict != want || len(r.Failures) > 0 {
+				t.Errorf("%s after %d writes, %v; want %s", r.Verdict, r.Writes, r.Failures, want)
+			}
+		})
+	}
+}
+
+// TestGoroutineOrdersDiffer: with the same schedule, each goroutine seed gives another order.
+func TestGoroutineOrdersDiffer(t *testing.T) {
+	l := openLab(t)
+	const orders = 6
+	seen := map[uint64]bool{}
+	for i := range orders {
+		s := lab.Draw(7, schedule.Defaults{Duration: 5 * time.Second, All: true})
+		s.Stock, s.GoroutineSeed = false, uint64(i+1)
+		h := fnv.New64a()
+		l.Run(t.Context(), s, sim.Options{Goroutines: h})
+		seen[h.Sum64()] = true
+	}
+	if len(seen) != orders {
+		t.Errorf("%d orders of %d seeds", len(seen), orders)
+	}
+}
+
+// TestHeartbeatsDuringFsync: a leader whose sync takes 5 s still sends heartbeats and stays leader.
+// A leader that is stopped for the same time does not.
+func TestHeartbeatsDuringFsync(t *testing.T) {
+	l := openLab(t)
+	second := schedule.Duration(time.Second)
+	for _, c := range []struct {
+		fault schedule.Fault
+		lost  bool
+	}{
+		{schedule.Fault{ID: "disk-stall", At: 4 * second, For: 5 * second, Nodes: []string{"leader:0"}, Amount: 5, Mode: "sync"}, false},
+		{schedule.Fault{ID: "pause", At: 4 * second, For: 5 * second, Nodes: []string{"leader:0"}}, true},
+	} {
+		t.Run(c.fault.ID, func(t *testing.T) {
+			t.Parallel()
+			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 10 * second,
+				Workload: schedule.Workload{Clients: 3, Keys: 4, Rate: 20, ValueBytes: 64},
+				Flags:    []string{"--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms", "--disk-stall-timeout=30s"}, Faults: []schedule.Fault{c.fault}}, sim.Options{})
+			if r.Fired[c.fault.ID] == 0 || len(r.Failures) > 0 {
+				t.Errorf("fired %v, failures %v", r.Fired, r.Failures)
+			}
+			if lost := r.Reached[sim.ProbeLeader] > 0; lost != c.lost {
+				t.Errorf("another leader: %t, want %t", lost, c.lost)
+			}
+		})
+	}
+}
