@@ -13,6 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/sim/coverage"
 )
 
 // Config says what to build. Only Root is needed.
@@ -28,6 +29,8 @@ type Config struct {
 type Programs struct {
 	Node, Client []byte
 	Hash         string // SHA-256 of both in hexadecimal
+	// Blocks are what the coverage counters stand for, by file.
+	Blocks map[string][]coverage.Block
 }
 
 // What is built.
@@ -41,15 +44,18 @@ func Packages() []string { return []string{node, client} }
 
 // All builds both programs. Unchanged packages come from the cache of the go command.
 func All(ctx context.Context, c Config) (Programs, error) {
+	overlay, blocks, err := c.instrument(ctx)
+	if err != nil {
+		return Programs{}, err
+	}
 	sum := sha256.New()
 	one := func(pkg string) ([]byte, error) {
 		defer c.While("building %s for the simulation (the first time takes a minute)", pkg)()
-		b, err := Program(ctx, c, pkg)
+		b, err := program(ctx, c, overlay, pkg)
 		sum.Write(b)
 		return b, err
 	}
-	var err error
-	var p Programs
+	p := Programs{Blocks: blocks}
 	if p.Node, err = one(node); err != nil {
 		return Programs{}, err
 	}
@@ -60,24 +66,30 @@ func All(ctx context.Context, c Config) (Programs, error) {
 	return p, nil
 }
 
-// moment is the time after which Config.While reports what takes so long.
-const moment = 2 * time.Second
+// Config.While reports first after firstReport, and then every reportInterval.
+const (
+	firstReport    = time.Second
+	reportInterval = 5 * time.Second
+)
 
-// While reports what is being done if it takes longer than a moment. Call done at its end.
+// While reports what is being done, again and again until done is called. The arguments are
+// formatted each time, by another goroutine.
 func (c Config) While(format string, args ...any) (done func()) {
 	if c.Say == nil {
 		return func() {}
 	}
-	said := make(chan struct{})
-	timer := time.AfterFunc(moment, func() {
-		defer close(said)
-		c.Say(format, args...)
-	})
-	return func() {
-		if !timer.Stop() {
-			<-said // who told us to say things may go on alone
+	began, stop := time.Now(), make(chan struct{})
+	go func() {
+		for wait := firstReport; ; wait = reportInterval {
+			select {
+			case <-stop:
+				return
+			case <-time.After(wait):
+				c.Say("%5.0f s  %s", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
+			}
 		}
-	}
+	}()
+	return func() { stop <- struct{}{} }
 }
 
 // edit replaces one piece of a toolchain file.
@@ -212,16 +224,16 @@ func (c Config) work() (string, error) {
 	return filepath.Join(cache, "kvorum", "wasmbuild"), nil
 }
 
-// writeOnce writes the file unless it is there: its folder's name is its hash.
+// writeOnce writes the file unless it is there: its path contains its hash.
 func writeOnce(name, text string) error {
 	if _, err := os.Stat(name); err == nil {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		return fmt.Errorf("write the changed toolchain source: %w", err)
+		return fmt.Errorf("write the changed source: %w", err)
 	}
 	if err := atomicfile.Write(name, []byte(text), 0o600); err != nil {
-		return fmt.Errorf("write the changed toolchain source: %w", err)
+		return fmt.Errorf("write the changed source: %w", err)
 	}
 	return nil
 }

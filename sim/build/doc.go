@@ -8,5 +8,7 @@
 //   - A goroutine that reads, writes or syncs a file waits as long as the simulator says, and other
 //     goroutines go on. Otherwise a slow disk would stop the whole program.
 //
+// The build also adds the counters of package coverage.
+//
 // Start reading at All.
 package build

@@ -18,19 +18,24 @@ import (
 
 // Program builds one main package of the module for WebAssembly.
 func Program(ctx context.Context, c Config, pkg string) ([]byte, error) {
-	linked, err := link(ctx, c, pkg)
+	return program(ctx, c, c.Overlay, pkg)
+}
+
+// program builds with sources in place of c.Overlay.
+func program(ctx context.Context, c Config, sources map[string]string, pkg string) ([]byte, error) {
+	linked, err := link(ctx, c, sources, pkg)
 	if err != nil {
 		return nil, err
 	}
 	return optimize.Program(linked)
 }
 
-func link(ctx context.Context, c Config, pkg string) ([]byte, error) {
+func link(ctx context.Context, c Config, sources map[string]string, pkg string) ([]byte, error) {
 	overlay, err := c.toolchain(ctx)
 	if err != nil {
 		return nil, err
 	}
-	maps.Copy(overlay, c.Overlay)
+	maps.Copy(overlay, sources)
 	folder, err := os.MkdirTemp("", "kvsim-build-*")
 	if err != nil {
 		return nil, fmt.Errorf("build %s: %w", pkg, err)

@@ -21,7 +21,7 @@ import (
 )
 
 type campaignCmd struct {
-	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good, and the films of those that fail (default: they are not written). A folder that kvsim wrote before is replaced."`
+	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good, the films of those that fail, and the coverage profile (default: they are not written). A folder that kvsim wrote before is replaced."`
 	patched
 	many `embed:""`
 
@@ -41,8 +41,12 @@ func (c *campaignCmd) Run(p *program) error {
 	defer l.Close()
 	began := time.Now()
 	summary := lab.Summarize(c.runSeeds(p, l, patch, campaign), time.Since(began))
-	summary.Patch = patch
+	summary.Patch, summary.Coverage = patch, l.Coverage().Packages()
 	printSummary(p.stderr, summary)
+	printCoverage(p.stderr, summary.Coverage)
+	if c.Out != "" {
+		p.writeCoverage(c.Out, l.Coverage())
+	}
 	if patch != nil {
 		p.say("the program was built with the patch %s", patch.Path)
 	}

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/patch"
@@ -44,18 +43,5 @@ func NewCombined(ctx context.Context, c Config, patches map[string][]byte) (l *L
 // With returns a lab of NewCombined in which one patch is active. Close only the original.
 func (l *Lab) With(name string) *Lab {
 	variable := patch.SwitchVariable + "=" + name
-	return &Lab{programs: &sim.Programs{
-		Node: withVariable{l.programs.Node, variable}, Client: withVariable{l.programs.Client, variable}, Hash: l.programs.Hash,
-	}}
-}
-
-// withVariable is a program with one more variable in its environment.
-type withVariable struct {
-	program  machine.Program
-	variable string
-}
-
-func (p withVariable) Run(ctx context.Context, m *machine.Machine) error {
-	m.Env = append(slices.Clip(m.Env), p.variable)
-	return p.program.Run(ctx, m)
+	return &Lab{programs: l.programs, env: []string{variable}, counters: machine.Counters{}}
 }

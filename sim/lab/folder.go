@@ -58,8 +58,11 @@ func OfRun() Kind {
 	return Kind{ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportFolder, ReadmeFile, ShrunkFile, film.File, FilmOf(ShrunkFile), unfinished}
 }
 
-// OfCampaign is a folder with the schedules that failed, and their films.
-func OfCampaign() Kind { return Kind{"seed-*.json", FilmOf("seed-*.json")} }
+// CoverageFile is the profile of a campaign for "go tool cover".
+const CoverageFile = "coverage.out"
+
+// OfCampaign is a folder with the schedules that failed, their films, and the coverage.
+func OfCampaign() Kind { return Kind{"seed-*.json", FilmOf("seed-*.json"), CoverageFile} }
 
 // OfHunts is a folder with the schedules that found planted bugs, each named after its patch.
 func OfHunts() Kind { return Kind{"*.json"} }

@@ -6,10 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/kvorum/kvorum/internal/testrun"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/build"
+	"github.com/kvorum/kvorum/sim/coverage"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -18,6 +20,11 @@ import (
 type Lab struct {
 	engine   machine.Engine
 	programs *sim.Programs
+	blocks   map[string][]coverage.Block
+	env      []string // of all simulated programs
+
+	mu       sync.Mutex
+	counters machine.Counters // of all runs; guarded by mu
 }
 
 // NewEngine creates an engine that runs the machines.
@@ -64,7 +71,7 @@ func load(ctx context.Context, c Config, built build.Programs) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Lab{engine: engine, programs: programs}, nil
+	return &Lab{engine: engine, programs: programs, blocks: built.Blocks, counters: machine.Counters{}}, nil
 }
 
 // Close frees the programs.
@@ -72,8 +79,36 @@ func (l *Lab) Close() error { return l.engine.Close(context.Background()) }
 
 // Run runs one simulation.
 func (l *Lab) Run(ctx context.Context, s *schedule.Schedule, o sim.Options) *sim.Result {
-	o.Programs = l.programs
+	counters, programs := machine.Counters{}, *l.programs
+	programs.Node, programs.Client = observed{programs.Node, l.env, counters}, observed{programs.Client, l.env, counters}
+	o.Programs = &programs
+	defer l.count(counters)
 	return sim.Run(ctx, s, o)
+}
+
+// observed is a program with more environment variables, whose counters are collected.
+type observed struct {
+	program  machine.Program
+	env      []string
+	counters machine.Counters
+}
+
+func (p observed) Run(ctx context.Context, m *machine.Machine) error {
+	m.Env, m.Counters = slices.Concat(m.Env, p.env), p.counters
+	return p.program.Run(ctx, m)
+}
+
+func (l *Lab) count(counters machine.Counters) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for name, values := range counters {
+		l.counters.Add(name, values)
+	}
+}
+
+// Coverage says which statements were executed in any run so far. No run may be in progress.
+func (l *Lab) Coverage() coverage.Profile {
+	return coverage.Profile{Blocks: l.blocks, Counters: l.counters}
 }
 
 // Draw selects the schedule of a seed. Without classes in d, it uses all that kvorum must tolerate,

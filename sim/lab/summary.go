@@ -10,6 +10,7 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/coverage"
 )
 
 // CombinedHash summarizes several runs. Equal hashes mean that all runs were equal.
@@ -61,6 +62,8 @@ type Summary struct {
 	Verdict  sim.Verdict `json:"verdict"`
 	// Seeds whose log has a text, by text (Campaign.Find).
 	Found map[string][]uint64 `json:"found,omitempty"`
+	// Statement coverage by import path. Summarize does not set it.
+	Coverage map[string]coverage.Count `json:"coverage,omitempty"`
 	// Patch that the program was built with; nil: none.
 	Patch *Patch `json:"patch,omitempty"`
 }

@@ -54,6 +54,10 @@ func Imports() (list []Import) {
 func (m *Machine) Call(number uint32, stack []uint64, memory Memory) {
 	f := &m.functions[number]
 	m.memory = memory
+	if f.unobserved {
+		f.call(m, memory, stack)
+		return
+	}
 	m.enter(f.number, f.cost)
 	for i, c := range f.params {
 		if c == 'i' {

@@ -14,6 +14,7 @@ type function struct {
 	cost            time.Duration // CPU time of a call, roughly that of a real kernel
 	call            func(m *Machine, mem Memory, a []uint64) uint64
 	number          uint32
+	unobserved      bool // no fault hits it, and it is not in the trace
 }
 
 type hostModule struct {
@@ -24,7 +25,7 @@ type hostModule struct {
 const (
 	wasi    = "wasi_snapshot_preview1"
 	network = "kvorum_network" // used by package network when it is compiled for wasip1
-	runtime = "kvsim"          // used only by the changed Go runtime, see package build
+	runtime = "kvsim"          // used only by code that package build adds
 )
 
 // hostModules lists all functions that a Go program can import. Those that kvorum does not need
@@ -78,6 +79,7 @@ func hostModules() []hostModule {
 			{name: "pick", params: "i", results: "i", cost: 0, call: (*Machine).pick},
 			{name: "signal", results: "i", cost: 100, call: (*Machine).takeSignal},
 			{name: "sync_begin", params: "i", results: "I", cost: 0, call: (*Machine).syncBegin},
+			{name: "counters", params: "iiii", unobserved: true, call: (*Machine).registerCounters},
 		}},
 	}
 	number := uint32(0)

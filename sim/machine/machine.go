@@ -41,6 +41,8 @@ type Config struct {
 	Called func(function string) bool
 	// MemoryHash, if set, gets every byte of the memory when the program ends by itself.
 	MemoryHash hash.Hash
+	// Counters, if set, gets the counters of the program when it exits or is killed.
+	Counters Counters
 }
 
 // Machine is one running computer. After a crash, Start creates a new one with the same disk.
@@ -50,6 +52,8 @@ type Machine struct {
 	functions []function
 	memory    Memory // as it was at the last system call
 	fds       descriptors
+
+	counterArrays []counterArray
 
 	resume func() (struct{}, bool)
 	stop   func()
@@ -147,10 +151,10 @@ func (m *Machine) enter(number uint32, cost time.Duration) {
 		m.park()
 	}
 	if m.killed {
-		panic(errKilled)
+		m.abort(errKilled)
 	}
 	if m.busy++; m.busy > maxBusyCalls {
-		panic(errBusy)
+		m.abort(errBusy)
 	}
 }
 
@@ -184,7 +188,7 @@ func (m *Machine) park() {
 	m.parked = true
 	if !m.yield(struct{}{}) {
 		m.killed = true
-		panic(errKilled)
+		m.abort(errKilled)
 	}
 }
 

@@ -75,7 +75,8 @@ func (m *Machine) procExit(_ Memory, a []uint64) uint64 {
 	if m.MemoryHash != nil {
 		m.HashMemory(m.MemoryHash)
 	}
-	panic(errExit)
+	m.abort(errExit)
+	return 0
 }
 
 const exitNumber = 1 << 16
