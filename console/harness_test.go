@@ -11,7 +11,6 @@ import (
 
 	"github.com/kvorum/kvorum/access"
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/browsertest"
 	"github.com/kvorum/kvorum/internal/testcluster"
 	"github.com/kvorum/kvorum/node"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -65,10 +64,11 @@ func (c *cluster) start(name string) {
 
 func (c *cluster) stop(name string) {
 	if n := c.nodes[name]; n != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = n.Close(ctx) // the last nodes find nobody to hand leadership to
 		delete(c.nodes, name)
+		// After a timeout the logs stay open, and the node cannot start again in this process.
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		check(c.t, n.Close(ctx))
 	}
 }
 
@@ -133,33 +133,6 @@ func (c *cluster) send(method, path string, headers ...string) *http.Response {
 	check(c.t, err)
 	c.t.Cleanup(func() { response.Body.Close() })
 	return response
-}
-
-// confirm waits for the plan in the dialog, starts the change, and waits for its result.
-func confirm(b *browsertest.Browser, plan, button, result string) {
-	b.WaitTextIn("dialog", plan)
-	b.ClickText(button)
-	b.WaitTextIn("dialog", result)
-	b.Press(browsertest.Escape)
-}
-
-// holdRequest keeps the page's next request such as "GET /v1/kv" waiting. The function that it
-// returns waits for this request, and lets it fail as if its connection broke.
-func holdRequest(b *browsertest.Browser, request string) (fail func()) {
-	browsertest.Eval[bool](b, fmt.Sprintf(`(send => {
-		window.fetch = (path, options) => {
-			if (!(options.method + ' ' + path).startsWith(%q)) return send(path, options)
-			window.fetch = send
-			return new Promise((_, reject) => { window.failHeld = reject })
-		}
-		return delete window.failHeld
-	})(fetch)`, request))
-	return func() { b.Wait(`failHeld(new TypeError('Failed to fetch')), true`) }
-}
-
-func find(b *browsertest.Browser, prefix string) {
-	b.Type("input[type=search]", prefix)
-	b.Press(browsertest.Enter)
 }
 
 func check(t *testing.T, err error) {

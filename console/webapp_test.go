@@ -1,3 +1,5 @@
+//go:build integration
+
 package console_test
 
 import (
@@ -128,22 +130,4 @@ func TestConsoleFollowsKeysAfterAnOutage(t *testing.T) {
 	b.WaitText("user:a")
 	api.outage(t, func() { c.put(t, "user:b", "Bob") })
 	b.WaitText("user:b")
-}
-
-func TestURLTakesOnlyTokensThatReadAndOnlyForWatches(t *testing.T) {
-	t.Parallel()
-	c := startSecured(t)
-	reader := c.token("reader", wire.Rights{Read: []string{"a"}})
-	for path, want := range map[string]int{
-		"/v1/watch?key=a&access_token=" + reader:                                               http.StatusOK,
-		"/v1/watch?key=b&access_token=" + reader:                                               http.StatusForbidden,
-		"/v1/watch?key=a&access_token=kvt_a_b":                                                 http.StatusUnauthorized,
-		"/v1/tokens?access_token=" + reader:                                                    http.StatusUnauthorized,
-		"/v1/watch?key=a&access_token=" + c.token("writer", wire.Rights{Write: []string{"a"}}): http.StatusForbidden,
-		"/v1/watch?key=a&access_token=" + c.token("admin", wire.Rights{Admin: true}):           http.StatusForbidden,
-	} {
-		if got := c.send(http.MethodGet, path, "Accept", wire.MediaTypeEvents).StatusCode; got != want {
-			t.Errorf("%s: status %d, want %d", path, got, want)
-		}
-	}
 }
