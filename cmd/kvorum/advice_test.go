@@ -12,6 +12,7 @@ import (
 )
 
 func TestAdviceNamesTheFlagsForCredentials(t *testing.T) {
+	t.Parallel()
 	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		wire.Errorf(wire.CodeUnauthorized, "no token").Problem().Write(w)
 	})

@@ -10,6 +10,7 @@ import (
 // TestKeysAndValuesKeepTheirBytes checks that keys and values are stored and printed byte for byte,
 // wherever they are on the command line.
 func TestKeysAndValuesKeepTheirBytes(t *testing.T) {
+	t.Parallel()
 	for _, line := range [][]string{
 		// These two keys become equal if invalid UTF-8 is replaced.
 		{"put", "A\xe8", "caf\xe9"}, {"put", "A\xe9", "\xff\xfe"},
@@ -43,6 +44,7 @@ func TestKeysAndValuesKeepTheirBytes(t *testing.T) {
 // TestListedKeysCanBeUsed checks that list prints different keys differently, and that --quoted
 // accepts each printed key.
 func TestListedKeysCanBeUsed(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	keys := []string{"plain", "a b", "A\xe8", "A\xe9", "line\n", "nul\x00", `"quoted"`, `back\slash`, `{"json":1}`, `A\xe8`, "tab\t", "-5", "ä", "\u200b", "\x1b[31m"}
 	for _, key := range keys {
@@ -78,6 +80,7 @@ func TestSuggestedCommandsAreQuotedForTheShell(t *testing.T) {
 }
 
 func TestMisspeltWordsGetHints(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string]string{
 		"status":                      `'kvorum cluster status'?`,
 		"rm user:a":                   `'kvorum delete user:a'?`,

@@ -39,6 +39,7 @@ func serveBackup(t *testing.T, s *fakeStore, highest uint64, entries ...wire.Ent
 }
 
 func TestBackupReplacesFilesOnlyWhenForced(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	serveBackup(t, s, 1)
 	file := filepath.Join(t.TempDir(), "backup")
@@ -56,6 +57,7 @@ func TestBackupReplacesFilesOnlyWhenForced(t *testing.T) {
 
 // TestBackupWithoutAnswerWritesNothing: the server never answers, as with a shard that is down.
 func TestBackupWithoutAnswerWritesNothing(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		timeout, want string
 		interrupted   bool
@@ -86,6 +88,7 @@ func TestBackupWithoutAnswerWritesNothing(t *testing.T) {
 // TestRestoreTellsOfOtherWrites: a client writes while the keys are restored. To run the command
 // again would not help.
 func TestRestoreTellsOfOtherWrites(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	restored, expiring := wire.Entry{Key: []byte("a"), Value: []byte("1"), Revision: 7}, wire.Entry{Key: []byte("b"), Value: []byte("1"), Revision: 7, TTL: 1}
 	folder := t.TempDir()
@@ -144,9 +147,6 @@ func TestRestoreTellsOfOtherWrites(t *testing.T) {
 
 // TestBackupAndRestore restores a backup into a cluster with a different number of shards.
 func TestBackupAndRestore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts two clusters")
-	}
 	from, to := startDev(t, "--nodes=1"), startDev(t, "--nodes=1", "--shards=5")
 	folder := t.TempDir()
 	file := filepath.Join(folder, "backup")

@@ -1,35 +1,17 @@
+//go:build integration
+
 package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// shell runs a script and returns its standard output.
-func shell(t *testing.T, name, script string, environment ...string) (string, error) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), name, "-c", script)
-	cmd.Env = append(os.Environ(), environment...)
-	cmd.Stderr = t.Output()
-	out, err := cmd.Output()
-	return string(out), err
-}
-
-// ownProgram returns the path of this test binary, which acts as kvorum if actAsProgram is set.
-func ownProgram(t *testing.T) string {
-	t.Helper()
-	path, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // TestBashCompletesCommandsAndFlags requests completions from a real bash.
 func TestBashCompletesCommandsAndFlags(t *testing.T) {
+	t.Parallel()
 	folder := t.TempDir()
 	if err := os.Symlink(ownProgram(t), filepath.Join(folder, "kvorum")); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 // the log. Go writes the text of a crash directly to descriptor 2. If that blocked, no supervisor
 // would restart the server.
 func TestCrashEndsTheProcessWithFullLogPipe(t *testing.T) {
+	t.Parallel()
 	s := startRouter(t)
 	s.fillPipe()
 	s.serves() // the log line of this request cannot be written

@@ -75,6 +75,7 @@ func TestTokenOfTheEnvironmentIsNotSentInPlainText(t *testing.T) {
 }
 
 func TestPrefixesOfATokenKeepCommasAndSpaces(t *testing.T) {
+	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		body, _ := io.ReadAll(req.Body) // is compared
 		if want := `{"name":"app","read":["user "],"write":["a,b:","c"]}`; strings.TrimSpace(string(body)) != want {

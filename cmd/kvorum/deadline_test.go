@@ -12,6 +12,7 @@ import (
 )
 
 func TestDeadlinesSurviveRestoreExportImportAndBackup(t *testing.T) {
+	t.Parallel()
 	const later = "2100-01-31T18:00:00Z"
 	url := testcluster.Start(t)
 	do := func(stdin string, args ...string) string {

@@ -77,9 +77,7 @@ func startDev(t *testing.T, flags ...string) *devCluster {
 // TestDevClusterKeepsItsData runs all commands against a real cluster, and starts it a second time
 // with the same data.
 func TestDevClusterKeepsItsData(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
+	t.Parallel()
 	folder := filepath.Join(t.TempDir(), "data")
 	dev := startDev(t, "--data", folder)
 	do := func(want string, code int, args ...string) string {
@@ -145,9 +143,7 @@ func writeWithKey(t *testing.T, do func(want string, code int, args ...string) s
 // TestDevRemovesTemporaryData checks that the default data folder is temporary and removed at the
 // end.
 func TestDevRemovesTemporaryData(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
+	t.Parallel()
 	dev := startDev(t, "--shards=1", "--nodes=1")
 	stdout, stderr, code := dev.stop()
 	folder := regexp.MustCompile(`data +(\S+) \(temporary`).FindStringSubmatch(stdout)
@@ -167,6 +163,7 @@ func TestDevRemovesTemporaryData(t *testing.T) {
 // TestDevSaysWhatItDoesAtOnce checks that dev prints what it is doing before any step that can take
 // long or fail.
 func TestDevSaysWhatItDoesAtOnce(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -189,6 +186,7 @@ func TestWildcardAddressBecomesDialable(t *testing.T) {
 // TestStatusNoticesEndpointsOfTwoClusters: a node that was started without --join has a cluster of
 // its own, and clients would write to one or the other.
 func TestStatusNoticesEndpointsOfTwoClusters(t *testing.T) {
+	t.Parallel()
 	one, two := startDev(t, "--nodes=1", "--shards=1"), startDev(t, "--nodes=1", "--shards=1")
 	other := strings.Replace(two.url, "://", "://:my-token@", 1)
 	_, stderr, code := kvorum(t, "", "cluster", "status", "--endpoint", one.url, "--endpoint", other)
@@ -201,6 +199,7 @@ func TestStatusNoticesEndpointsOfTwoClusters(t *testing.T) {
 }
 
 func TestHealthPrintsNoPassword(t *testing.T) {
+	t.Parallel()
 	for _, endpoint := range []string{"http://u:my-token@127.0.0.1:1", "my-token@127.0.0.1:1", "ftp://u:my-token@a"} {
 		if _, stderr, code := kvorum(t, "", "health", endpoint); code == exitOK || strings.Contains(stderr, "my-token") {
 			t.Errorf("exit code %d: %s", code, stderr)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -104,18 +106,8 @@ func runExamples(t *testing.T, folder string, examples []example) {
 	}
 }
 
-// needTools skips the test on a machine that lacks a tool of the examples.
-func needTools(t *testing.T, tools ...string) {
-	t.Helper()
-	for _, tool := range tools {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("the examples need %s", tool)
-		}
-	}
-}
-
 func TestQuickStartOfREADMEWorks(t *testing.T) {
-	needTools(t, "bash", "curl")
+	t.Parallel()
 	blocks := examplesOf(readPage(t, "../../README.md"))
 	if len(blocks) != 2 {
 		t.Fatalf("%d console blocks, want the start of the cluster and the requests", len(blocks))
@@ -136,7 +128,7 @@ func (c *devCluster) runExamples(t *testing.T, examples []example) {
 }
 
 func TestExamplesOfHTTPPageWork(t *testing.T) {
-	needTools(t, "bash", "curl")
+	t.Parallel()
 	blocks := examplesOf(readPage(t, "../../docs/http-api.md"))
 	if len(blocks) != 4 {
 		t.Fatalf("%d console blocks, want four", len(blocks))
@@ -145,7 +137,6 @@ func TestExamplesOfHTTPPageWork(t *testing.T) {
 }
 
 func TestExamplesOfApplicationsPageWork(t *testing.T) {
-	needTools(t, "bash")
 	dev := startDev(t)
 	t.Setenv("KVORUM_ENDPOINT", dev.url)
 	dev.runExamples(t, examplesOf(readPage(t, "../../docs/applications.md"))[0])
@@ -153,7 +144,6 @@ func TestExamplesOfApplicationsPageWork(t *testing.T) {
 
 // TestExamplesOfWatchPageWork watches as the first block does, and then runs the others.
 func TestExamplesOfWatchPageWork(t *testing.T) {
-	needTools(t, "bash", "curl")
 	blocks := examplesOf(readPage(t, "../../docs/watch-and-lock.md"))
 	if len(blocks) != 3 {
 		t.Fatalf("%d console blocks, want a watch, changes, and a lock", len(blocks))
@@ -193,19 +183,24 @@ var quickerThanPerson = map[string]string{
 	"kvorum cluster rebalance": `for n in n2 n3; do until kvorum cluster status 2>&1 | grep -qw $n; do sleep 0.1; done; done; kvorum cluster rebalance`,
 }
 
-func TestDeploymentExampleWorks(t *testing.T) { runPage(t, "../../docs/deploy.md") }
+func TestDeploymentExampleWorks(t *testing.T) {
+	t.Parallel()
+	runPage(t, "../../docs/deploy.md")
+}
 
 func TestSecurityExampleWorks(t *testing.T) {
-	needTools(t, "curl")
+	t.Parallel()
 	runPage(t, "../../docs/security.md")
 }
 
-func TestGrowingExampleWorks(t *testing.T) { runPage(t, "../../docs/grow.md") }
+func TestGrowingExampleWorks(t *testing.T) {
+	t.Parallel()
+	runPage(t, "../../docs/grow.md")
+}
 
 // runPage runs the console block of a page.
 func runPage(t *testing.T, name string) {
 	t.Helper()
-	needTools(t, "bash")
 	page := withOwnAddress(readPage(t, name))
 	folder := t.TempDir()
 	blocks := examplesOf(page)

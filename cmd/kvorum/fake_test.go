@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,6 +40,10 @@ func TestMain(m *testing.M) {
 				panic(err)
 			}
 		}
+	}
+	// Most tests wait for timers or processes, so more of them fit than the machine has cores.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
 	}
 	os.Exit(m.Run())
 }
@@ -250,4 +256,24 @@ func kvorumIn(ctx context.Context, stdin string, args ...string) (stdout, stderr
 	var out, errs bytes.Buffer
 	code = run(ctx, args, strings.NewReader(stdin), &out, &errs)
 	return out.String(), strings.ReplaceAll(errs.String(), programName(), "kvorum"), code
+}
+
+// ownProgram returns the path of this test binary, which acts as kvorum if actAsProgram is set.
+func ownProgram(t *testing.T) string {
+	t.Helper()
+	path, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// shell runs a script and returns its standard output.
+func shell(t *testing.T, name, script string, environment ...string) (string, error) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, "-c", script)
+	cmd.Env = append(os.Environ(), environment...)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	return string(out), err
 }

@@ -55,6 +55,7 @@ func (s *fakeStore) set(f func(*fakeStore)) {
 }
 
 func TestImportStoresLines(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	stdout, stderr, code := kvorum(t, "", "import", "--lines", wordFile(t, 3000), "--batch=100", "--endpoint", url)
 	if code != exitOK || stderr != "" || !strings.HasPrefix(stdout, "3000 lines stored in ") {
@@ -70,6 +71,7 @@ func TestImportStoresLines(t *testing.T) {
 }
 
 func TestImportStoresEntries(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	in := `{"key":"a","value":"1"}
 {"key_base64":"/w==","value_base64":"AAE="}
@@ -105,6 +107,7 @@ not json
 // TestImportKeepsOrder checks that the last line of each key wins, even if requests are refused, or
 // their connections break before or after the execution.
 func TestImportKeepsOrder(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	var text strings.Builder
 	for i := range 100 {
@@ -152,6 +155,7 @@ func (discard) WriteHeader(int)             {}
 // batches executed. The import gives up. The next run must continue there and execute no line
 // twice.
 func TestImportResumesWithoutRepeating(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	words, progress := wordFile(t, 5000), filepath.Join(t.TempDir(), "progress")
 	s.before = func(s *fakeStore, _ http.ResponseWriter, r *http.Request) bool {
@@ -198,6 +202,7 @@ func readProgress(t *testing.T, path string) (state progressState) {
 
 // TestInterruptedImportSaysHowToResume interrupts an import during a request.
 func TestInterruptedImportSaysHowToResume(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	words, progress := wordFile(t, 2000), filepath.Join(t.TempDir(), "progress")
 	ctx, interrupt := context.WithCancel(t.Context())

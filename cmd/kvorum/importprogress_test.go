@@ -7,6 +7,7 @@ import (
 )
 
 func TestImportDoesNotGoOnInAnotherCluster(t *testing.T) {
+	t.Parallel()
 	first, other := startDev(t, "--nodes=1"), startDev(t, "--nodes=1")
 	command := []string{"import", "--lines", wordFile(t, 10), "--progress", filepath.Join(t.TempDir(), "progress"), "--attempts=1", "--endpoint"}
 	for _, dev := range []*devCluster{first, other, first} {

@@ -32,6 +32,7 @@ func TestImportResumedLateUsesNewKeys(t *testing.T) {
 }
 
 func TestImportRefusesAnotherFile(t *testing.T) {
+	t.Parallel()
 	_, url := newFakeStore(t)
 	progress := filepath.Join(t.TempDir(), "progress")
 	begin := func(file string, flags ...string) (string, int) {
@@ -67,6 +68,7 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 // cannot solve, and that it waits with one explanation if the servers have no room for idempotency
 // keys.
 func TestImportEndsOrWaitsByTheError(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	s.before = func(_ *fakeStore, w http.ResponseWriter, _ *http.Request) bool {
 		http.Error(w, "no such page", http.StatusNotFound)
@@ -99,6 +101,7 @@ func TestImportEndsOrWaitsByTheError(t *testing.T) {
 // TestImportUsesOwnKeysWithoutRoomForNumbers checks that each line is stored once with its own
 // idempotency key if other clients have used up the room for numbered keys.
 func TestImportUsesOwnKeysWithoutRoomForNumbers(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	s.refuse = func(o wire.BatchOperation) wire.Code {
 		if o.IdempotencyNumber > 0 || o.IdempotencyKey == "" {
@@ -131,6 +134,7 @@ func TestImportIntoFullStoreSaysWhy(t *testing.T) {
 // TestImportSplitsBatches checks that a batch is split if it is too large for a node with little
 // memory or for a proxy.
 func TestImportSplitsBatches(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	s.before = func(_ *fakeStore, w http.ResponseWriter, r *http.Request) bool {
 		if r.ContentLength > 1000 {
@@ -166,6 +170,7 @@ func (u *untilSaid) Write(p []byte) (int, error) {
 // TestLargeValueIsImportedAlone checks that a value larger than the limit of a batch is sent in a
 // separate request.
 func TestLargeValueIsImportedAlone(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	large := strings.Repeat("v", importBatchBytes+1)
 	in := `{"key":"a","value":"1"}` + "\n" + `{"key":"large","value":"` + large + `"}` + "\n" + `{"key":"b","value":"2"}` + "\n"

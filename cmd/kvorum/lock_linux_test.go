@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -39,9 +41,6 @@ func TestLockRunsCommand(t *testing.T) {
 		"deaf, and lost":      {[]string{"--ttl=300ms"}, "trap '' TERM; curl -s -X DELETE " + url + "/v1/kv/lock:a; while :; do :; done", "", "", "the lock was lost", exitFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if strings.Contains(test.script, "curl") {
-				needTools(t, "curl")
-			}
 			// A process of its own, as in-process its standard input would not be a file.
 			cmd := exec.Command(ownProgram(t), append(append([]string{"lock", "a", "--endpoint=" + url}, test.args...), "--", "sh", "-c", test.script)...)
 			cmd.Env = append(os.Environ(), actAsProgram+"=1")

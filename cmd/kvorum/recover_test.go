@@ -31,6 +31,7 @@ func describeFiles(t *testing.T, directory string) (all string) {
 }
 
 func TestRecoverReadsOnlyWhatItShould(t *testing.T) {
+	t.Parallel()
 	do := func(code int, want string, args ...string) {
 		t.Helper()
 		if stdout, stderr, got := kvorum(t, "", args...); got != code || !strings.Contains(stdout+stderr, want) {

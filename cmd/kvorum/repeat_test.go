@@ -12,6 +12,7 @@ import (
 // TestUnknownOutcomeSaysHowToRepeat runs the suggested command in a shell. It must be the same
 // write with the same idempotency key, so that it is executed only once.
 func TestUnknownOutcomeSaysHowToRepeat(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	for i, args := range [][]string{
 		{"put", "k", "it's\n5 $HOME"}, {"put", "--if-absent", "--", "-k", "caf\xe9"}, {"--idempotency-key=mine", "put", "a b", "-5"}, {"delete", "old"}, {"incr", "n", "--by=-5"}, {"update", "old2", "--as-is", "@x"},
@@ -52,6 +53,7 @@ func (discarded) WriteHeader(int)             {}
 // TestRepeatCommandAsksForTheInput checks that the suggested command asks for a value again if it
 // came from standard input or is too long to print.
 func TestRepeatCommandAsksForTheInput(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	s.before = func(_ *fakeStore, w http.ResponseWriter, _ *http.Request) bool {
 		wire.NewProblem(wire.CodeUnknownOutcome, "no answer").Write(w)
@@ -76,6 +78,7 @@ func TestEndpointsAreCompleted(t *testing.T) {
 // TestUnreachableClusterIsReportedSoon checks that the command gives up after few attempts, unless
 // the user asks for more.
 func TestUnreachableClusterIsReportedSoon(t *testing.T) {
+	t.Parallel()
 	const address = "127.0.0.1:1" // a port that the system gives to no other listener
 	_, stderr, code := kvorum(t, "", "put", "k", "v", "--endpoint", address)
 	if code != exitFailed || !strings.Contains(stderr, "connection refused") || !strings.Contains(stderr, "is a node running there?") || strings.Contains(stderr, "(after 8 attempts)") {

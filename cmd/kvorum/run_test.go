@@ -13,6 +13,7 @@ import (
 // TestDataCommandsInASession runs commands one after another, and checks the output and exit code
 // of each.
 func TestDataCommandsInASession(t *testing.T) {
+	t.Parallel()
 	_, url := newFakeStore(t)
 	file := filepath.Join(t.TempDir(), "value")
 	if err := os.WriteFile(file, []byte("from a file"), 0o600); err != nil {
@@ -66,6 +67,7 @@ func TestDataCommandsInASession(t *testing.T) {
 }
 
 func TestWrongUsageExitsWith2(t *testing.T) {
+	t.Parallel()
 	tests := map[string]struct {
 		args, stderr string
 		code         int
@@ -114,6 +116,7 @@ func TestWrongUsageExitsWith2(t *testing.T) {
 }
 
 func TestHelpOfEachCommand(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string][]string{
 		"help":                  {"Try it:", "kvorum dev"},
 		"help serve":            {"--heartbeat-timeout", "--join"},
@@ -140,6 +143,7 @@ func TestHelpOfEachCommand(t *testing.T) {
 
 // TestExitCodes checks the exit codes for errors of the server.
 func TestExitCodes(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	answer := func(code wire.Code) { // for all following requests
 		s.mu.Lock()
@@ -284,6 +288,7 @@ func TestCountedUsesThePlural(t *testing.T) {
 // TestRepliesArePrintedAsSentences checks that error messages contain sentences, not raw replies of
 // a server.
 func TestRepliesArePrintedAsSentences(t *testing.T) {
+	t.Parallel()
 	s, url := newFakeStore(t)
 	s.before = func(_ *fakeStore, w http.ResponseWriter, r *http.Request) bool {
 		switch {

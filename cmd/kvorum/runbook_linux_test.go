@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -5,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -23,12 +26,14 @@ $ curl -s -u :$token http://127.0.0.1:8081/v1/kv/other | grep -o problem:not-all
 problem:not-allowed`
 
 func TestRunbookForLostMajorityWorks(t *testing.T) {
-	needTools(t, "bash", "curl")
+	t.Parallel()
 	page := fmt.Sprintf("```console\n%s\n```\n%s```console\n%s\n```", beforeRunbook, readPage(t, "../../docs/majority-lost.md"), afterRunbook)
 	runExamples(t, t.TempDir(), slices.Concat(examplesOf(withOwnAddress(page))...))
 }
 
+var usedAddresses atomic.Int32
+
 // withOwnAddress gives a page a loopback address of its own, so that its ports are free.
 func withOwnAddress(page string) string {
-	return strings.ReplaceAll(page, "127.0.0.1", fmt.Sprintf("127.%d.%d.1", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff))
+	return strings.ReplaceAll(page, "127.0.0.1", fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff, usedAddresses.Add(1)))
 }

@@ -42,6 +42,7 @@ func TestSecurityFlagsReachTheConfiguration(t *testing.T) {
 
 // TestSecretCAPrintsTheAuthorityOfEachSecret: a file has two secrets while one is replaced.
 func TestSecretCAPrintsTheAuthorityOfEachSecret(t *testing.T) {
+	t.Parallel()
 	old, next := access.NewSecret(), access.NewSecret()
 	stdout, stderr, code := kvorum(t, "", "secret", "ca", writeTemporary(t, fmt.Appendln(nil, old.String()+"\n"+next.String())))
 	roots := x509.NewCertPool()
@@ -66,6 +67,7 @@ func TestSecretCAPrintsTheAuthorityOfEachSecret(t *testing.T) {
 }
 
 func TestTokenListSaysWhatTokensAllow(t *testing.T) {
+	t.Parallel()
 	created := time.Date(2026, 3, 4, 12, 0, 0, 0, time.Local).Unix()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.Method != http.MethodGet || req.URL.Path != "/v1/tokens" {

@@ -81,7 +81,7 @@ func TestLaterEndpointsReplaceEarlierOnes(t *testing.T) {
 func TestNodesAreNamedAfterTheirMachine(t *testing.T) {
 	machine, err := os.Hostname()
 	if err != nil {
-		t.Skip("this machine has no name")
+		t.Fatal(err)
 	}
 	if config, err := parseServe(t, "--data=/d").config(); err != nil || config.Node != machine {
 		t.Errorf("node %q, want %q: %v", config.Node, machine, err)

@@ -134,6 +134,7 @@ func (s *serverProcess) fillPipe() {
 // TestServerServesWithFullLogPipe checks that a server works if its log pipe is full and nobody
 // reads it.
 func TestServerServesWithFullLogPipe(t *testing.T) {
+	t.Parallel()
 	s := startRouter(t)
 	s.fillPipe()
 	s.serves()
@@ -144,6 +145,7 @@ func TestServerServesWithFullLogPipe(t *testing.T) {
 // TestSIGQUITEndsAServerAtOnce also checks that the server prints the stacks of its goroutines if
 // somebody reads its output.
 func TestSIGQUITEndsAServerAtOnce(t *testing.T) {
+	t.Parallel()
 	for _, full := range []bool{true, false} {
 		s := startRouter(t, "--log-level=info")
 		if full {
@@ -179,6 +181,7 @@ func TestInterruptEndsACommandThatHangsInItsOutput(t *testing.T) {
 // TestServerServesWithoutLogReader checks that a server works after the program that reads its log
 // has ended.
 func TestServerServesWithoutLogReader(t *testing.T) {
+	t.Parallel()
 	s := startRouter(t)
 	if err := errors.Join(s.pipe.Close(), s.log.Close()); err != nil {
 		t.Fatal(err)
@@ -215,6 +218,7 @@ func TestDevServesWithoutOutputReader(t *testing.T) {
 
 // TestSIGHUPReadsTheConfigurationAgain checks that SIGHUP has no other effect.
 func TestSIGHUPReadsTheConfigurationAgain(t *testing.T) {
+	t.Parallel()
 	config := filepath.Join(t.TempDir(), "kvorum.yaml")
 	hangUp := func(s *serverProcess, text, want string) {
 		t.Helper()

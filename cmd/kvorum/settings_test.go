@@ -112,6 +112,7 @@ func TestClientCommandsWorkInTheEnvironmentOfANode(t *testing.T) {
 // TestDurationsWithoutUnitAreRefused checks all flags with durations, and all sources of their
 // values.
 func TestDurationsWithoutUnitAreRefused(t *testing.T) {
+	t.Parallel()
 	seen := 0
 	for _, f := range allFlags(t) {
 		if _, is := f.flag.Target.Interface().(time.Duration); !is {

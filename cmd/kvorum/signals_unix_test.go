@@ -66,6 +66,7 @@ func withoutNohup(t *testing.T) {
 // configuration. The server must continue and read it again. SIGTERM must end the server even if
 // nobody writes to the pipe any more.
 func TestSIGHUPWhileReadingTheConfiguration(t *testing.T) {
+	t.Parallel()
 	s, config := startReading(t, "router", "--cluster=c", "--seeds=127.0.0.1:1", "--listen=127.0.0.1:0")
 	if err := s.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
@@ -83,6 +84,7 @@ func TestSIGHUPWhileReadingTheConfiguration(t *testing.T) {
 // TestSignalsEndACommandThatReadsItsConfiguration checks that SIGHUP ends a client command, and
 // SIGTERM any command.
 func TestSignalsEndACommandThatReadsItsConfiguration(t *testing.T) {
+	t.Parallel()
 	s, config := startReading(t, "get", "k", "--endpoint=127.0.0.1:1")
 	if err := errors.Join(s.Process.Signal(syscall.SIGHUP), config.Close()); err != nil {
 		t.Fatal(err)

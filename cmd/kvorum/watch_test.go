@@ -13,6 +13,7 @@ import (
 
 // TestWatchPrintsEvents until it is interrupted, which is no failure.
 func TestWatchPrintsEvents(t *testing.T) {
+	t.Parallel()
 	url := testcluster.Start(t)
 	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}})
 	put := func(value string) {
