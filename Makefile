@@ -6,8 +6,6 @@ FUZZ     ?= .
 BENCH    ?= .
 PACKAGES ?= ./...
 CONCURRENT = ./client ./httpapi ./httpserver ./internal/budget ./linearizability ./network ./node/... ./peer ./replica/... ./shardrouter/... ./store
-# The tests behind the build tag deploy, "TestA|TestB".
-DEPLOYED = $(shell grep -l "^//go:build deploy" jepsen-lite/*_test.go | xargs sed -n "s/^func \(Test[A-Za-z0-9]*\).t .*/\1/p" | paste -sd "|")
 
 # The release before this one. There is none yet, so it is an earlier commit.
 PREVIOUS ?= 18fe132c
@@ -24,7 +22,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: cases audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen jepsen-again soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz import-words compose-words deploy-tests haproxy-kills images nettools readable compose-v2-check build clean
+.PHONY: cases audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -97,9 +95,6 @@ upgrade: ## a rolling upgrade from the commit or tag PREVIOUS, under load and wi
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --only upgrade --previous bin/previous/kvorum --kvorum bin/kvorum --baseline 12s $(GROW)
 
-jepsen-again: ## jepsen-lite must detect a router and an HAProxy that repeat writes (minutes; tries up to three seeds)
-	$(GO) test -tags again -count 1 -v -timeout 20m -run RepeatedWrites ./cmd/jepsen-lite
-
 # Six new clusters, so that both methods can check each run completely. A failed run does not stop
 # the others: sum sets the exit code, also if a run left no result.
 soak: ## an hour of jepsen-lite: four runs with all faults but disk and grow, two with disk faults; ends with one table. SOAK=1m for six minutes, JEPSEN= for flags
@@ -144,7 +139,7 @@ bench-security: ## what TLS and tokens cost: a cluster with them and one without
 bench-applications: ## transactions against puts, a million keys that expire at once, 10,000 watchers (3 minutes)
 	$(GO) test -run '^$$' -bench '^Benchmark(TransactionLatency|Watchers)$$' -benchtime 30x ./node
 	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./node
-	$(GO) test -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
+	$(GO) test -tags integration -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
 
 microbench: ## the benchmarks of all packages; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
@@ -168,17 +163,8 @@ audit: ## known vulnerabilities of what kvorum is built from, and its licences (
 	$(GO) run github.com/google/go-licenses/v2@v2.0.1 report ./cmd/kvorum
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
-compose-words: images ## the whole Debian word list through HAProxy into containers while leaders are killed (package wamerican, docker)
-	KVORUM_FULL=1 $(GO) test -tags deploy -count 1 -v -timeout 40m -run "^TestCompose\$$/^(up_from_nothing|through_HAProxy|words|down_and_up)\$$" ./jepsen-lite
-
-import-words: ## the whole Debian word list into 3 x 3 processes while leaders are killed (package wamerican)
-	KVORUM_FULL=1 $(GO) test -count 1 -v -timeout 30m -run Word ./jepsen-lite
-
-deploy-tests: readable ## HAProxy before real processes, and docker-compose.yml in containers (package haproxy, docker)
-	$(GO) test -tags deploy -count 1 -timeout 30m $(TESTFLAGS) -run '^($(DEPLOYED))$$' ./jepsen-lite
-
 images: readable ## the images that docker-compose.yml needs: pulled, or made from Debian packages where no registry is reachable
-	@deploy/images/make.sh
+	@deploy/images/make.sh $(IMAGES)
 
 nettools: ## the image with which jepsen-lite cuts the network of containers, made from Debian packages
 	@deploy/images/nettools.sh
@@ -191,9 +177,6 @@ readable: ## fail if containers could not read what they mount (a clone under um
 
 compose-v2-check: ## docker-compose.yml read and run by docker compose v2, built from its Go module (minutes)
 	deploy/compose-v2-check.sh
-
-haproxy-kills: ## 200 kills of leaders while 8 clients write through HAProxy: no write is executed twice (package haproxy)
-	KVORUM_KILLS=200 $(GO) test -tags deploy -count 1 -v -timeout 60m -run LeaderChangesThroughHAProxy ./jepsen-lite
 
 clean:
 	rm -rf bin

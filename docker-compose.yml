@@ -5,7 +5,7 @@
 # --profile grow adds three nodes. Replicas move to them, and HAProxy uses them without a reload.
 # --profile observe adds Prometheus (KVORUM_PROMETHEUS_PORT 9090) and Grafana (KVORUM_GRAFANA_PORT 3000).
 # Settings, by the environment or .env: KVORUM_PORT (8080, the API), KVORUM_ALLOWED_HOSTS, KVORUM_OPS_PORT (8404: /metrics, /stats, /healthz),
-# HAPROXY_IMAGE, KVORUM_ANONYMOUS (write: what clients without a token may do). All ports are on loopback only; nothing else is published.
+# KVORUM_IMAGE, HAPROXY_IMAGE, KVORUM_ANONYMOUS (write: what clients without a token may do). All ports are on loopback only; nothing else is published.
 
 x-confined: &confined
   read_only: true
@@ -22,7 +22,7 @@ x-hardened: &hardened
 
 x-kvorum: &kvorum
   <<: *hardened
-  image: kvorum/kvorum:local
+  image: "${KVORUM_IMAGE:-kvorum/kvorum:local}"
   # No registry has it. Without this line docker compose v2 asks one before n1's service builds it. Not "build" there, which
   # would build at every `up` and start all nodes anew after each change of the sources: `up -d --build` says so.
   pull_policy: never
@@ -129,7 +129,7 @@ services:
   # Creates the cluster, and ends. At each later `up` it finds the cluster and changes nothing, also if a node has lost its volume.
   init:
     <<: *confined
-    image: kvorum/kvorum:local
+    image: "${KVORUM_IMAGE:-kvorum/kvorum:local}"
     pull_policy: never
     user: "65532:65532"
     command: [cluster, init, --timeout, 1m]

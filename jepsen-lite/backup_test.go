@@ -1,3 +1,5 @@
+//go:build integration && nightly
+
 package jepsenlite
 
 import (
@@ -11,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	lin "github.com/kvorum/kvorum/linearizability"
 )
@@ -88,17 +89,5 @@ func restoredItems(ctx context.Context, t *testing.T, file string, shards int) [
 	items := listItems(ctx, t, c.Endpoints(), "")
 	check(t, c.Close())
 	check(t, os.Remove(file))
-	return items
-}
-
-func listItems(ctx context.Context, t *testing.T, endpoints []string, prefix string) (items []lin.Item) {
-	t.Helper()
-	kv, err := client.New(client.Config{Endpoints: endpoints})
-	check(t, err)
-	defer kv.Close()
-	for item, err := range kv.List(ctx, client.ListOptions{Prefix: prefix}) {
-		check(t, err)
-		items = append(items, lin.Item{Key: item.Key, Value: string(item.Value), Revision: item.Revision})
-	}
 	return items
 }

@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
@@ -50,4 +51,16 @@ func (d *deployment) restored(ctx context.Context, t *testing.T, b timedBackup, 
 	}
 	return lin.Operation{Kind: lin.List, Call: b.call, Return: b.back, Outcome: lin.Applied, Output: lin.Output{Result: lin.OK},
 		Listing: &lin.Listing{Prefix: prefix, Snapshot: true, Items: items}}
+}
+
+func listItems(ctx context.Context, t *testing.T, endpoints []string, prefix string) (items []lin.Item) {
+	t.Helper()
+	kv, err := client.New(client.Config{Endpoints: endpoints})
+	check(t, err)
+	defer kv.Close()
+	for item, err := range kv.List(ctx, client.ListOptions{Prefix: prefix}) {
+		check(t, err)
+		items = append(items, lin.Item{Key: item.Key, Value: string(item.Value), Revision: item.Revision})
+	}
+	return items
 }

@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -80,7 +80,7 @@ func smallContainerIsNotKilled(ctx context.Context, t *testing.T, d *deployment)
 func (d *deployment) startSingleNode(ctx context.Context, t *testing.T, suffix string, flags ...string) (name, endpoint string) {
 	name = d.Project + "-" + suffix
 	_, err := d.Docker(ctx, slices.Concat([]string{"run", "-d", "--name", name, "-p", "127.0.0.1::8080"}, flags,
-		[]string{kvorumImage, "serve", "--insecure", "--listen=0.0.0.0:8080", "--data=/data"})...)
+		[]string{d.Image(), "serve", "--insecure", "--listen=0.0.0.0:8080", "--data=/data"})...)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()

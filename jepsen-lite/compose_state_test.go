@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -128,6 +128,7 @@ func allBecomeHealthy(ctx context.Context, t *testing.T, d *deployment) {
 		check(t, cluster.WaitFor(ctx, service+" to be healthy", func(ctx context.Context) (err error) {
 			if c, err = d.inspect(ctx, service); err == nil && c.State.Health.Status != "healthy" {
 				err = fmt.Errorf("%s: %+v", c.State.Health.Status, c.State.Health.Log)
+				_ = cluster.Sleep(ctx, time.Second) // each docker command costs much CPU time
 			}
 			return err
 		}))

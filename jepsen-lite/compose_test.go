@@ -1,10 +1,9 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -19,7 +18,6 @@ import (
 const (
 	projectFolder = ".."
 	maxImage      = 25_000_000 // bytes
-	kvorumImage   = "kvorum/kvorum:local"
 	// Long enough to include a health check of each container.
 	idleFor = 30 * time.Second
 	// Share of one core. The goal is 0.10. Between 0.084 and 0.136 was measured, for reasons that
@@ -37,11 +35,11 @@ type deployment struct {
 // TestCompose runs the unchanged docker-compose.yml. It begins with an engine that may have no
 // images, and ends with data that survived a restart.
 func TestCompose(t *testing.T) {
-	ctx := within(t, 25*time.Minute) // the complete word list takes 12 minutes on a busy machine
-	c, err := cluster.NewCompose(ctx, projectFolder, fmt.Sprintf("kvorum-test-%d", os.Getpid()), cluster.ComposeNodes)
-	if errors.Is(err, cluster.ErrNoDocker) {
-		skip(t, err.Error())
+	if !nightly { // the long form measures times
+		t.Parallel()
 	}
+	ctx := within(t, 40*time.Minute) // the complete word list takes 12 minutes on a busy machine
+	c, err := cluster.NewCompose(ctx, projectFolder, fmt.Sprintf("kvorum-test-%d", os.Getpid()), cluster.ComposeNodes)
 	check(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -50,7 +48,7 @@ func TestCompose(t *testing.T) {
 			logs, _ := c.Do(ctx, "logs", "--no-color", "--tail=40")
 			t.Log(logs)
 		}
-		if err := c.Remove(ctx); err != nil {
+		if err := c.Remove(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -65,26 +63,27 @@ func TestCompose(t *testing.T) {
 	for _, step := range []struct {
 		name string
 		run  func(context.Context, *testing.T, *deployment)
+		runs bool
 	}{
-		{"up from nothing", upFromNothing},
-		{"containers", containersAreHardened},
-		{"through HAProxy", throughHAProxy},
-		{"in step", routerKeepsHAProxyInStep},
-		{"reads after writes", readsAreFastAfterWrites},
-		{"idle", idleClusterUsesLittleCPU},
-		{"healthy", allBecomeHealthy},
-		{"memory", quotaIsBelowTheLimit},
-		{"small container", smallContainerIsNotKilled},
-		{"reload", haproxyReloads},
-		{"observe", dashboardQueriesHaveData},
-		{"kill leaders", writesAfterKills},
-		{"a leader is not heard", leaderThatNobodyHears},
-		{"words", wordsThroughHAProxy},
-		{"down and up", downAndUpKeepsData},
-		{"grow", growsWithoutReload},
-		{"wiped volume", wipedFirstNodeJoinsAgain},
+		{"up from nothing", upFromNothing, true},
+		{"containers", containersAreHardened, true},
+		{"through HAProxy", throughHAProxy, true},
+		{"in step", routerKeepsHAProxyInStep, true},
+		{"reads after writes", readsAreFastAfterWrites, nightly},
+		{"idle", idleClusterUsesLittleCPU, nightly},
+		{"memory", quotaIsBelowTheLimit, true},
+		{"small container", smallContainerIsNotKilled, true},
+		{"reload", haproxyReloads, true},
+		{"healthy", allBecomeHealthy, true},
+		{"observe", dashboardQueriesHaveData, nightly},
+		{"kill leaders", writesAfterKills, nightly},
+		{"a leader is not heard", leaderThatNobodyHears, nightly},
+		{"words", wordsThroughHAProxy, nightly},
+		{"down and up", downAndUpKeepsData, true},
+		{"grow", growsWithoutReload, nightly},
+		{"wiped volume", wipedFirstNodeJoinsAgain, nightly},
 	} {
-		if !t.Run(step.name, func(t *testing.T) { step.run(ctx, t, d) }) {
+		if step.runs && !t.Run(step.name, func(t *testing.T) { step.run(ctx, t, d) }) {
 			return
 		}
 	}
@@ -143,23 +142,20 @@ func (d *deployment) leader(ctx context.Context, t *testing.T, shard uint32, but
 // two ports.
 func upFromNothing(ctx context.Context, t *testing.T, d *deployment) {
 	start := time.Now()
-	made, err := d.Images(ctx)
-	check(t, err)
-	t.Logf("make images: %s\n%s", time.Since(start).Round(100*time.Millisecond), made)
-	built := "with the build of the kvorum image"
-	if _, err := d.Docker(ctx, "image", "inspect", kvorumImage); err == nil {
-		// The sources of an existing image are unknown, but "up" would use it.
-		start, built = time.Now(), "the kvorum image was there"
-		_, err = d.Do(ctx, "build", "n1")
+	if nightly {
+		check(t, d.BuildImages(ctx))
+	} else {
+		program, err := cluster.BuildStatic(ctx, t.TempDir())
 		check(t, err)
-		t.Logf("build of the kvorum image: %s", time.Since(start).Round(100*time.Millisecond))
+		check(t, d.BuildImagesFrom(ctx, program))
 	}
+	t.Logf("images: %s", time.Since(start).Round(100*time.Millisecond))
 	start = time.Now()
 	check(t, d.Up(ctx))
 	up := time.Since(start)
 	d.administer(ctx, t)
 	d.ready(ctx, t)
-	t.Logf("up -d: %s; from nothing to three ready nodes behind HAProxy: %s (%s)", up.Round(100*time.Millisecond), time.Since(start).Round(100*time.Millisecond), built)
+	t.Logf("up -d: %s; from nothing to three ready nodes behind HAProxy: %s", up.Round(100*time.Millisecond), time.Since(start).Round(100*time.Millisecond))
 	want := []string{"init exited"}
 	for _, service := range d.Services() {
 		want = append(want, service+" running")
@@ -256,7 +252,7 @@ func downAndUpKeepsData(ctx context.Context, t *testing.T, d *deployment) {
 	check(t, d.Up(ctx))
 	d.ready(ctx, t)
 	up := time.Since(start)
-	if down > downGoal { // HAProxy would otherwise wait 20 s for idle connections of this test
+	if nightly && down > downGoal { // HAProxy would otherwise wait 20 s for idle connections of this test
 		t.Errorf("down took %s, want at most %s", down, downGoal)
 	}
 	d.waitHAProxyInStep(ctx, t, 0)
@@ -266,5 +262,7 @@ func downAndUpKeepsData(ctx context.Context, t *testing.T, d *deployment) {
 	if string(read.Value) != "kept demo:a" {
 		t.Errorf("demo:a reads %q after down and up", read.Value)
 	}
-	d.readWordsBack(ctx, t, readWords(t))
+	if nightly {
+		d.readWordsBack(ctx, t, readWords(t))
+	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -91,6 +93,7 @@ func caughtUp(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error {
 // reject writes with 507, the others must continue, and the node must recover by itself when there
 // is space again.
 func TestNodeRecoversFromFullDisk(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	c, victim, disk := clusterOnDisk(ctx, t)
 	w := startWriters(ctx, t, 4, c.Endpoints())
@@ -123,6 +126,7 @@ func TestNodeRecoversFromFullDisk(t *testing.T) {
 // TestDiskFullAnswers507 fills the disk of a leader that cannot hand over its leadership. It must
 // reject writes with 507 and outcome not-applied, and accept them again when there is space.
 func TestDiskFullAnswers507(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	c := newCluster(t, 1, 1)
 	disk := newDisk(t, c, diskBytes)
@@ -204,6 +208,7 @@ func staysFull(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster
 // library alone, the node would stay leader forever. Another node must take over, reads must never
 // be outdated, and the node must recover by itself.
 func TestLeaderWithStalledDiskIsReplaced(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 3*time.Minute)
 	c, victim, disk := clusterOnDisk(ctx, t)
 	w := startWriters(ctx, t, 4, c.Endpoints())

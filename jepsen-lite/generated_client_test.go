@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration && nightly
 
 package jepsenlite
 
@@ -29,7 +29,7 @@ func TestGeneratedClient(t *testing.T) {
 	folder := t.TempDir()
 	check(t, os.CopyFS(folder, os.DirFS(generatedClient)))
 	if out, err := inFolder(t.Context(), folder, "go", "mod", "download").CombinedOutput(); err != nil {
-		skip(t, fmt.Sprintf("the generator can't be had: go mod download: %v\n%s", err, out))
+		t.Fatalf("the generator can't be had: go mod download: %v\n%s", err, out)
 	}
 	ctx := within(t, 5*time.Minute) // the first run also compiles the generator
 	c := startCluster(t, 3, 4, append(slowElections(), "--leader-wait=1s")...)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -94,14 +96,10 @@ func startCluster(t *testing.T, shards, nodes int, flags ...string) *cluster.Clu
 	return c
 }
 
-// newDisk returns a small file system below the cluster's folder. If that is not possible, it skips
-// the test.
+// newDisk returns a small file system below the cluster's folder.
 func newDisk(t *testing.T, c *cluster.Cluster, size int64) *cluster.Disk {
 	t.Helper()
 	d, err := cluster.NewDisk(filepath.Dir(c.Nodes[0].LogFile), size)
-	if errors.Is(err, cluster.ErrNoDisk) {
-		skip(t, err.Error())
-	}
 	check(t, err)
 	t.Cleanup(func() {
 		// This fails if the disk is not frozen. Otherwise it is necessary, because a process that
@@ -114,13 +112,12 @@ func newDisk(t *testing.T, c *cluster.Cluster, size int64) *cluster.Disk {
 	return d
 }
 
-// skip skips the test with a reason. In CI, where every test must run, it fails instead.
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("KVORUM_CI") == "1" {
-		t.Fatalf("KVORUM_CI=1 and %s", reason)
+// size returns long in the nightly run, else short.
+func size(short, long int) int {
+	if nightly {
+		return long
 	}
-	t.Skip(reason)
+	return short
 }
 
 func check(t *testing.T, err error) {

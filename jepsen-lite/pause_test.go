@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -28,9 +30,10 @@ const (
 // are sent right after. It repeats this with a follower, which handles reads differently. The node
 // may refuse a read, but must not return old data.
 func TestPausedNodeNeverAnswersWithOldData(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 4, "--request-timeout="+patience.String()) // one node has no replica of the shard
 	ctx := within(t, time.Minute)
-	for round, victimLeads := range []bool{true, true, false} {
+	for round, victimLeads := range []bool{true, false, true}[:size(2, 3)] {
 		leader, err := c.Leader(ctx, 0)
 		check(t, err)
 		victim := leader

@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -17,6 +17,7 @@ import (
 // TestHAProxyLimitsTheConnectionsOfOneClient needs no running node: HAProxy itself answers
 // /metrics.
 func TestHAProxyLimitsTheConnectionsOfOneClient(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	h := newHAProxy(t, newCluster(t, 1, 1))
 	h.SetEnv("KVORUM_LB_CLIENT_CONNECTIONS=3")

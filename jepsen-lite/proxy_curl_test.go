@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration && nightly
 
 package jepsenlite
 
@@ -48,7 +48,7 @@ func (c *curlRun) start(ctx context.Context, t *testing.T, folder, address strin
 	t.Helper()
 	curl, err := exec.LookPath("curl")
 	if err != nil {
-		skip(t, "curl is missing (Debian package curl)")
+		t.Fatal("curl is missing (Debian package curl)")
 	}
 	file := filepath.Join(folder, c.name+".curl")
 	var config strings.Builder

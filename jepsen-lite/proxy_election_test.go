@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -19,11 +19,12 @@ import (
 // HAProxy, the router and each running node. The election takes longer than one with the default
 // settings whose first vote fails. All writes must wait for it, and none may be refused.
 func TestWritesWaitForTheElection(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	// A follower starts an election after 2.2 to 4.4 s without a leader. Requests wait up to 8 s
 	// for a leader.
 	p := startHAProxyCluster(ctx, t, "--heartbeat-timeout=2200ms", "--election-timeout=2200ms", "--leader-lease-timeout=2200ms")
-	for shard := range p.Shards() {
+	for shard := range uint32(size(1, 3)) {
 		leader, err := p.Leader(ctx, shard)
 		check(t, err)
 		check(t, leader.Kill())

@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -21,6 +21,7 @@ import (
 // TestHostileRequestsDoNotPassHAProxy checks that a client cannot hide a request from HAProxy in
 // the body of another one, and cannot block other clients.
 func TestHostileRequestsDoNotPassHAProxy(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	p := startHAProxyCluster(ctx, t, "--max-request-bytes=64MiB")
 	t.Run("framing", func(t *testing.T) { bodiesAreNotExecuted(ctx, t, p.h) })

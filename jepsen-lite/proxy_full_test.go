@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -16,6 +16,7 @@ import (
 // TestFullQueueAnswers503AtOnce checks that HAProxy refuses a request at once if its queue is full,
 // with 503, Retry-After and the outcome not-applied.
 func TestFullQueueAnswers503AtOnce(t *testing.T) {
+	t.Parallel()
 	// Each server accepts two requests at a time. Writes go only to the leader, reads to all three
 	// replicas.
 	for method, sent := range map[string]int{http.MethodPut: 2, http.MethodGet: 6} {

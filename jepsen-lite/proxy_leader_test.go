@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -18,21 +16,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-const (
-	countedWriters = 8
-	planned        = 20 // leader changes by hand-over
-)
-
-// kills returns how many leaders to kill: 20, or the value of KVORUM_KILLS.
-func kills(t *testing.T) int {
-	text := os.Getenv("KVORUM_KILLS")
-	if text == "" {
-		return 20
-	}
-	n, err := strconv.Atoi(text)
-	check(t, err)
-	return n
-}
+const countedWriters = 8
 
 // percentile returns the smallest value that is not exceeded by a share q of the list, or 0 for an
 // empty list. With 20 values, the 99th percentile is the maximum.
@@ -55,7 +39,7 @@ func sorted(list []time.Duration) []time.Duration {
 func TestLeaderChangesThroughHAProxy(t *testing.T) {
 	names := []string{"none: longest gap between acknowledgements", "planned: longest gap between acknowledgements", "planned: HAProxy told, after the reply",
 		"kill: longest gap between acknowledgements", "kill: election", "kill: gap beyond the election", "kill: HAProxy told, after the election"}
-	n := kills(t)
+	planned, n := size(3, 20), size(3, 200) // leader changes by hand-over, and by kill
 	ctx := within(t, time.Minute+time.Duration(n)*10*time.Second)
 	p := startHAProxyCluster(ctx, t)
 	w := startCountingWriters(ctx, "http://"+p.h.Front.API, countedWriters, 0, 1, 2)
@@ -83,6 +67,13 @@ func TestLeaderChangesThroughHAProxy(t *testing.T) {
 		t.Errorf("replies by protocol: %v, %d connections in HTTP/2 refused: HTTP/2 was to be tried, and refused each time", w.carried, w.refused)
 	}
 	logTable(t, "leader changes under load of 8 writers", rows, names...)
+	if nightly {
+		checkDelays(t, rows, names, n)
+	}
+}
+
+// checkDelays needs many leader changes, n of them by kill, and an otherwise idle machine.
+func checkDelays(t *testing.T, rows map[string][]time.Duration, names []string, n int) {
 	// A transfer of the leadership consists of about six disk writes in sequence. This takes about
 	// 20 ms on an idle machine, which is the goal. Three times as long would mean an additional
 	// wait for a retry or a health check. On a busy machine, writes are also delayed without a
@@ -179,35 +170,4 @@ func (p *haproxyCluster) nextLeader(ctx context.Context, t *testing.T, shard uin
 	}
 	t.Fatal("nobody leads: ", ctx.Err())
 	return "", time.Time{}
-}
-
-// TestRepeatedWritesAreSeen checks that the test above can fail: it configures HAProxy to repeat
-// writes, and the repeated writes must be found.
-func TestRepeatedWritesAreSeen(t *testing.T) {
-	ctx := within(t, 3*time.Minute)
-	p := newHAProxyCluster(t)
-	check(t, cluster.MakeHAProxyRepeatWrites(p.h.Folder))
-	p.start(ctx, t)
-	w := startCountingWriters(ctx, "http://"+p.h.Front.API, 2*countedWriters, 0, 1, 2)
-	n := p.killUntilRepeated(ctx, t, w, 40)
-	w.stop()
-	repeats, _, _, err := w.repeats(ctx, p.h.Front)
-	check(t, err)
-	if len(repeats) == 0 {
-		t.Fatalf("%d kills, and no write was seen to be repeated: the counting finds nothing; replies: %v", n, w.outcomes)
-	}
-	t.Logf("seen after %d kills: %s", n, repeats[0])
-}
-
-// killUntilRepeated kills leaders until a write was executed more often than sent. It returns the
-// number of kills.
-func (p *haproxyCluster) killUntilRepeated(ctx context.Context, t *testing.T, w *countingWriters, most int) int {
-	t.Helper()
-	for n := range most {
-		if w.anyRepeated() {
-			return n
-		}
-		p.killLeader(ctx, t, w, uint32(n%3), map[string][]time.Duration{})
-	}
-	return most
 }

@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration && nightly
 
 package jepsenlite
 
@@ -27,7 +27,7 @@ func loadTool(t *testing.T, name, debian string) string {
 	t.Helper()
 	program, err := exec.LookPath(name)
 	if err != nil {
-		skip(t, fmt.Sprintf("%s is missing (Debian package %s)", name, debian))
+		t.Fatalf("%s is missing (Debian package %s)", name, debian)
 	}
 	return program
 }

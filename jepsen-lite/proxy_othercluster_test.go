@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -15,6 +15,7 @@ import (
 
 // TestHAProxyAvoidsAnotherCluster: the address of a node goes to a ready node of another cluster.
 func TestHAProxyAvoidsAnotherCluster(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	p := startHAProxyCluster(ctx, t)
 	gone := p.Nodes[2]

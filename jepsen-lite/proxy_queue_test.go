@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -19,6 +19,7 @@ import (
 // forever: they get 503, Retry-After and the outcome not-applied, and must never appear later.
 // Writes that were already forwarded get an unknown outcome.
 func TestQueuesAreBounded(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 90*time.Second)
 	p := newHAProxyCluster(t)
 	h := p.h

@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -66,7 +66,7 @@ func TestReloadAndKillsInFront(t *testing.T) {
 	p := startHAProxyCluster(ctx, t, slowElections()...)
 	g := startReadLoad(ctx, t, p.h.Front, 4)
 	w := startCountingWriters(ctx, "http://"+p.h.Front.API, countedWriters, 0, 1, 2)
-	const reloads = 5
+	reloads := size(2, 5)
 	for range reloads {
 		check(t, w.waitAcknowledged(ctx, 0, 20))
 		check(t, p.h.Reload(ctx))

@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -18,14 +18,10 @@ import (
 
 const haproxyFolder = "../haproxy"
 
-// newHAProxy returns an HAProxy for c with the project's configuration. It is not started. If
-// HAProxy is not installed, the test is skipped.
+// newHAProxy returns an HAProxy for c with the project's configuration. It is not started.
 func newHAProxy(t *testing.T, c *cluster.Cluster) *cluster.HAProxy {
 	t.Helper()
 	h, err := c.NewHAProxy(haproxyFolder)
-	if errors.Is(err, cluster.ErrNoHAProxy) {
-		skip(t, err.Error())
-	}
 	check(t, err)
 	closeFrontProcess(t, &h.FrontProcess)
 	return h
@@ -106,6 +102,7 @@ func (p *haproxyCluster) startFront(ctx context.Context, t *testing.T) {
 func keyOf(shard uint32, name string) string { return name + string(rune('a'+(shard+3-'a'%3)%3)) }
 
 func TestKeyBelongsToItsShard(t *testing.T) {
+	t.Parallel()
 	for shard := range uint32(3) {
 		if key := keyOf(shard, "k"); uint32(key[1])%3 != shard {
 			t.Errorf("key %q is not of shard %d", key, shard)
@@ -116,6 +113,7 @@ func TestKeyBelongsToItsShard(t *testing.T) {
 // TestHAProxyConfiguration checks that the configuration is valid without warnings, even if no host
 // name can be resolved.
 func TestHAProxyConfiguration(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	h := newHAProxy(t, c)
 	ctx := within(t, 20*time.Second)
@@ -132,6 +130,7 @@ func TestHAProxyConfiguration(t *testing.T) {
 // TestHAProxyWithoutRouter starts HAProxy before the nodes, and no router ever. It must reply with
 // 503 and not-applied, and use the nodes as soon as they run: they forward to each other.
 func TestHAProxyWithoutRouter(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	c := newCluster(t, 3, 3)
 	h := newHAProxy(t, c)
@@ -187,6 +186,7 @@ func TestHAProxyWithoutRouter(t *testing.T) {
 
 // TestStaleReadsPassHAProxyWithoutAMajority: no node is ready then.
 func TestStaleReadsPassHAProxyWithoutAMajority(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	c := newCluster(t, 1, 3)
 	h := newHAProxy(t, c)

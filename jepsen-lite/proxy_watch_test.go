@@ -1,4 +1,4 @@
-//go:build deploy
+//go:build integration
 
 package jepsenlite
 
@@ -18,6 +18,7 @@ import (
 
 // TestWatchesThroughHAProxy: a quiet watch stays open, and many watches leave room for reads.
 func TestWatchesThroughHAProxy(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, time.Minute)
 	p := newHAProxyCluster(t)
 	p.h.SetEnv("KVORUM_LB_SERVER_CONNECTIONS=2")
@@ -71,6 +72,7 @@ func watchThrough(ctx context.Context, t *testing.T, url string) *bufio.Scanner 
 
 // TestEventSourceSurvivesErrorsOfHAProxy: a page of another origin watches before any node runs.
 func TestEventSourceSurvivesErrorsOfHAProxy(t *testing.T) {
+	t.Parallel()
 	b := browsertest.Start(t)
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<!doctype html>") }))
 	defer page.Close()

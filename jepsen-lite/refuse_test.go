@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -28,6 +30,7 @@ type refusedStart struct {
 // TestStartWithForeignDataIsRefused starts nodes with data, flags or addresses of other nodes. Each
 // must exit with an error that says what to do, and must not change its data folder.
 func TestStartWithForeignDataIsRefused(t *testing.T) {
+	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	c := startCluster(t, 2, 2)
 	for i := range 50 {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -14,6 +16,7 @@ import (
 // TestShardIsChosenByTheLastByteOfTheKey checks H(key) = lastByte(key) % ShardCount with the shard
 // in the receipts, through every node and every kind of request.
 func TestShardIsChosenByTheLastByteOfTheKey(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 3)
 	ctx := within(t, time.Minute)
 	for key, shard := range map[string]string{"user:a": "1", "user:b": "2", "user:c": "0"} {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -18,7 +20,7 @@ func TestGracefulStopLosesNothing(t *testing.T) {
 	c := startCluster(t, 3, 3)
 	ctx := within(t, 2*time.Minute)
 	w := startWriters(ctx, t, 6, c.Endpoints())
-	for shard := range c.Shards() {
+	for shard := range uint32(size(1, 3)) {
 		check(t, w.waitAcked(ctx, 200))
 		leader, err := c.Leader(ctx, shard)
 		check(t, err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -21,6 +23,7 @@ import (
 // name. Its old replica must never vote again, because it has lost its votes and what it
 // acknowledged. The cluster makes it a new one, with another id.
 func TestWipedNodeGetsNewReplicas(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 3)
 	ctx := within(t, 2*time.Minute)
 	check(t, putUntilAcked(ctx, c.Nodes[0], "k", "v"))

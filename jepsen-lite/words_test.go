@@ -1,3 +1,5 @@
+//go:build integration
+
 package jepsenlite
 
 import (
@@ -18,7 +20,6 @@ import (
 
 const (
 	wordFile    = "/usr/share/dict/words" // package wamerican
-	everyNth    = 20                      // words imported by default; all with KVORUM_FULL=1
 	importers   = 16
 	readers     = 16
 	wholeNumber = 100_000 // the list has about 104,000 words
@@ -30,15 +31,12 @@ type word struct{ key, value string }
 func readWords(t *testing.T) []word {
 	file, err := os.Open(wordFile)
 	if errors.Is(err, os.ErrNotExist) {
-		skip(t, wordFile+" is missing: install the Debian package wamerican")
+		t.Fatal(wordFile + " is missing: install the Debian package wamerican")
 	}
 	check(t, err)
 	defer file.Close()
 	var words []word
-	nth := everyNth
-	if os.Getenv("KVORUM_FULL") == "1" {
-		nth = 1
-	}
+	nth := size(200, 1)
 	lines := bufio.NewScanner(file)
 	number := 0
 	for lines.Scan() {
@@ -140,7 +138,7 @@ func (im *wordImport) waitAcked(n int) (int, error) {
 func TestImportWords(t *testing.T) {
 	words := readWords(t)
 	c := startCluster(t, 3, 3)
-	ctx := within(t, 5*time.Minute)
+	ctx := within(t, time.Duration(size(3, 20))*time.Minute)
 	importer, err := client.New(client.Config{Endpoints: c.Endpoints(), AutoIdempotency: true, Timeout: 2 * time.Minute, AttemptTimeout: 5 * time.Second})
 	check(t, err)
 	defer importer.Close()

@@ -26,6 +26,7 @@ func ReadAll(ctx context.Context, c Config, r Recorder) error {
 		for _, key := range c.Keys {
 			if err := w.until(ctx, func() *lin.Operation { return &lin.Operation{Key: key, Client: w.number, Kind: lin.Get} }); err != nil {
 				failures = append(failures, fmt.Errorf("%s: read %q: %w", endpoint, key, err))
+				break // ctx has ended, and each further key could take a whole OperationTimeout
 			}
 		}
 		_ = cl.Close()

@@ -1,8 +1,7 @@
-//go:build again
+//go:build integration && nightly
 
 // These tests find bugs that only show if certain requests are in progress when a leader dies. That
-// depends on luck, especially on a busy machine. So they do not run for every change, but with make
-// jepsen-again.
+// depends on luck, especially on a busy machine. So they try several seeds.
 
 package main
 
@@ -35,7 +34,6 @@ func TestRepeatedWritesOfRouterAreCaught(t *testing.T) {
 // TestRepeatedWritesOfHAProxyAreCaught uses a correct program, but configures HAProxy to repeat
 // writes that it has already sent.
 func TestRepeatedWritesOfHAProxyAreCaught(t *testing.T) {
-	needHAProxy(t)
 	wantViolation(t, holdAndKill("--through", "haproxy", "--haproxy", haproxyThatRepeatsWrites(t))...)
 }
 

@@ -1,3 +1,5 @@
+//go:build integration && nightly
+
 package main
 
 import (
@@ -6,8 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/kvorum/kvorum/internal/longtest"
 	"github.com/kvorum/kvorum/internal/testrun"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/sim/mutants"
@@ -17,7 +19,6 @@ import (
 // TestStaleReadsOfFollowersAreCaught plants a bug: followers answer linearizable reads from their
 // own state without asking the leader.
 func TestStaleReadsOfFollowersAreCaught(t *testing.T) {
-	longtest.Skip(t)
 	code, l, out := runTrial(t, "--through", "nodes", "--nemesis", "pause-one", "--kvorum", buildWithBug(t, "read-follower-own-index"))
 	if code != exitViolation || l.Verdict != "violation" || len(findingsBesides(l.Findings)) > 0 {
 		t.Errorf("code %d, %s; findings %v", code, l.Verdict, l.Findings)
@@ -35,11 +36,22 @@ func TestStaleReadsOfFollowersAreCaught(t *testing.T) {
 // still once it has sent this leader a write, so there must be many: with 60 clients only 2 keys
 // may show the bug, or none, with 300 more than 20.
 func TestStaleReadsOfIsolatedLeaderAreCaught(t *testing.T) {
-	longtest.Skip(t)
-	needNetworkAndDisks(t)
 	code, l, _ := runTrial(t, "--through", "nodes", "--time", "25s", "--clients", "300", "--rate", "600", "--nemesis", "mix-stall-cut", "--kvorum", buildWithBug(t, "read-without-round"))
 	if f := l.Nemeses["mix-stall-cut"]; code != exitViolation || l.Verdict != "violation" || len(findingsBesides(l.Findings)) > 0 || f.Fired == 0 || f.Fired != f.Proved {
 		t.Errorf("code %d, %s; findings %v; mix-stall-cut %+v", code, l.Verdict, l.Findings, f)
+	}
+}
+
+// TestCommitWithoutQuorumIsCaughtInTime plants a bug after which nodes say that they are ready, but
+// answer no reads.
+func TestCommitWithoutQuorumIsCaughtInTime(t *testing.T) {
+	program := buildWithBug(t, "raft-commit-by-minority")
+	for range 3 {
+		start := time.Now()
+		code, l, _ := runTrialWith(t, "--nemesis", "kill,pause,partition", "--through", "nodes", "--time", "60s", "--seed", "9001", "--kvorum", program)
+		if took := time.Since(start); code != exitViolation || took > 3*time.Minute {
+			t.Errorf("code %d, %s after %s", code, l.Verdict, took)
+		}
 	}
 }
 

@@ -4,9 +4,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
+	"syscall"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/jepsen-lite/faultfs"
@@ -54,7 +58,24 @@ func (p *program) say(format string, args ...any) { fmt.Fprintf(p.stderr, format
 
 func main() {
 	faultfs.ServeIfAsked() // the program starts itself again to serve each fault-injecting disk
-	os.Exit(run(cli.UntilInterrupted(), os.Args[1:], os.Stdout, os.Stderr))
+	os.Exit(run(untilSignal(), os.Args[1:], os.Stdout, os.Stderr))
+}
+
+// exitAfterSignal is when the program exits even if a command has not returned. That leaves nothing
+// behind: on Linux nodes die with this process, and other processes then remove namespaces, mounts
+// and containers.
+const exitAfterSignal = 9500 * time.Millisecond
+
+// untilSignal returns a context that ends with SIGINT, SIGTERM or SIGHUP.
+func untilSignal() context.Context {
+	ctx := cli.UntilInterrupted()
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		context.AfterFunc(ctx, stop)
+	}
+	context.AfterFunc(ctx, func() { time.AfterFunc(exitAfterSignal, func() { os.Exit(exitUndecided) }) })
+	return ctx
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -74,5 +95,10 @@ func execute(p *program, args []string) error {
 	if err != nil {
 		return err
 	}
-	return command.Run(p)
+	err = command.Run(p)
+	if p.ctx.Err() != nil && !errors.Is(err, cli.ExitError{Code: exitViolation}) {
+		p.say("jepsen-lite: interrupted")
+		return cli.ExitError{Code: exitUndecided}
+	}
+	return err
 }

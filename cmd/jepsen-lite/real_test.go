@@ -1,25 +1,23 @@
+//go:build integration
+
 package main
 
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/longtest"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
-	"github.com/kvorum/kvorum/jepsen-lite/faultfs"
-	"github.com/kvorum/kvorum/jepsen-lite/netns"
+	"github.com/kvorum/kvorum/jepsen-lite/trial"
 )
-
-func TestMain(m *testing.M) {
-	faultfs.ServeIfAsked()
-	os.Exit(m.Run())
-}
 
 // line is the decoded last line of standard output.
 type line struct {
@@ -107,51 +105,64 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 	}
 }
 
-// TestCorrectClusterPasses runs a trial of a correct cluster. Both checks must find that the
-// history is linearizable.
+// TestCorrectClusterPasses has faults of processes, network and disks, behind HAProxy. Both checks
+// must find that the history is linearizable.
 func TestCorrectClusterPasses(t *testing.T) {
-	code, l, out := runTrial(t, "--through", "nodes", "--nemesis", "mix-pause-kill")
-	wantGood(t, code, l, out, "mix-pause-kill")
-}
-
-// TestRunThroughHAProxy does the same through HAProxy and a router, with faults in these too.
-func TestRunThroughHAProxy(t *testing.T) {
-	longtest.Skip(t)
-	needHAProxy(t)
-	code, l, out := runTrial(t, "--through", "haproxy", "--nemesis", "mix-reload-kill")
-	wantGood(t, code, l, out, "mix-reload-kill")
-}
-
-// needNetworkAndDisks skips the test if network and disk faults are not possible here.
-func needNetworkAndDisks(t *testing.T) {
-	t.Helper()
-	skipIf(t, errors.Join(netns.Possible(), faultfs.Possible()))
-}
-
-// needHAProxy skips the test if HAProxy is not installed.
-func needHAProxy(t *testing.T) {
-	t.Helper()
-	_, err := cluster.FindHAProxy()
-	skipIf(t, err)
-}
-
-// skipIf skips the test with a reason. In CI, where every test must run, it fails instead.
-func skipIf(t *testing.T, reason error) {
-	t.Helper()
-	if reason == nil {
-		return
-	}
-	if os.Getenv("KVORUM_CI") == "1" {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
-}
-
-// TestRunWithCutsOfNetworkAndPower uses a network and a fault-injecting disk for each node.
-func TestRunWithCutsOfNetworkAndPower(t *testing.T) {
-	longtest.Skip(t)
-	needNetworkAndDisks(t)
-	injected := []string{"partition-leader", "disk-power-cut-all", "disk-eio-read"}
-	code, l, out := runTrial(t, "--through", "nodes", "--time", "40s", "--nemesis", strings.Join(injected, ","))
+	injected := []string{"kill-leader", "partition-leader", "disk-power-cut-all"}
+	code, l, out := runTrial(t, "--through", "haproxy", "--time", "26s", "--rate", "100", "--nemesis", strings.Join(injected, ","))
 	wantGood(t, code, l, out, injected...)
+}
+
+func TestContainers(t *testing.T) {
+	program, err := cluster.BuildStatic(t.Context(), t.TempDir())
+	check(t, err)
+	flags := []string{"--target", "compose", "--kvorum", program, "--rate", "100"}
+	t.Run("pass", func(t *testing.T) {
+		code, l, _ := runTrialWith(t, append(flags, "--time", "18s", "--nemesis", "kill-leader,partition-leader")...)
+		if code != exitLinearizable || len(l.DecidedBy) != 2 {
+			t.Errorf("code %d, %s by %v", code, l.Verdict, l.DecidedBy)
+		}
+		wantNoContainers(t, os.Getpid())
+	})
+	t.Run("signal", func(t *testing.T) {
+		p := startProgram(t, append([]string{"run", "--nemesis", "pause-one"}, flags...)...)
+		p.readUntil(t, "pause-one: n")
+		p.endBy(t, syscall.SIGTERM)
+		wantNoContainers(t, p.cmd.Process.Pid)
+	})
+}
+
+func wantNoContainers(t *testing.T, pid int) {
+	t.Helper()
+	for _, list := range []string{"ps -a", "volume ls", "image ls"} {
+		text, err := exec.Command("docker", strings.Fields(list)...).CombinedOutput()
+		if err != nil || bytes.Contains(text, fmt.Appendf(nil, "kvorum-jepsen-%d", pid)) {
+			t.Errorf("docker %s: %v\n%s", list, err, text)
+		}
+	}
+}
+
+// TestSignalLeavesNoNamespacesOrMounts sends the signal while a node is stopped.
+func TestSignalLeavesNoNamespacesOrMounts(t *testing.T) {
+	p := startProgram(t, "run", "--through", "haproxy", "--rate", "30", "--nemesis", "pause-one,partition-one,disk-eio")
+	p.readUntil(t, "pause-one: n")
+	network := regexp.MustCompile(`(kv[0-9a-f]{6})-switch`).FindStringSubmatch(strings.Join(p.processes(), " "))
+	if network == nil {
+		t.Fatalf("no process names the namespaces: %q", p.processes())
+	}
+	wantMounts := func(want bool) {
+		mounts, err := os.ReadFile("/proc/self/mounts")
+		check(t, err)
+		for _, name := range []string{"/netns/" + network[1], p.out} {
+			if bytes.Contains(mounts, []byte(name)) != want {
+				t.Errorf("%s is mounted: %t", name, !want)
+			}
+		}
+	}
+	wantMounts(true)
+	p.endBy(t, syscall.SIGTERM)
+	wantMounts(false)
+	if r, err := trial.Load(p.out); err != nil || !r.Interrupted || r.Writes == 0 {
+		t.Errorf("the result is %+v, %v", r.Result, err)
+	}
 }

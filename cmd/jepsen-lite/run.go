@@ -25,14 +25,14 @@ import (
 type runCmd struct {
 	Target     string        `enum:"processes,compose" default:"processes" placeholder:"processes|compose" help:"What the cluster is made of: processes, on loopback or, where a nemesis needs it, each in a network of its own; or the containers of docker-compose.yml (default ${default})."`
 	Nemesis    string        `default:"all" placeholder:"LIST" help:"Names or families, comma separated; all: what this machine can do; single: each fault of one part that leaves a quorum, at leaders and at followers, one at a time, for the table of times without service; none (default ${default})."`
-	Time       time.Duration `default:"60s" help:"How long clients work and faults are injected (default ${default})."`
+	Time       time.Duration `default:"60s" help:"How long clients work and faults are injected. The run ends at most 2 minutes later (default ${default})."`
 	Rate       int           `default:"200" help:"Operations a second that all clients together aim at, at least 15: fewer could prove nothing (default ${default})."`
 	Nodes      int           `default:"3" help:"Number of nodes, 3 to 7; in containers at most 6. Each of the three shards has three replicas (default ${default})."`
 	Clients    int           `default:"24" help:"Concurrent clients, the same number for each shard: what is left over of a multiple of 3 is not started (default ${default})."`
 	Seed       uint64        `default:"1" help:"Of the schedule and of what the clients do (default ${default})."`
 	Through    string        `enum:",haproxy,nodes" default:"" placeholder:"haproxy|nodes" help:"Where clients go. Default: haproxy where it is installed (or where the environment variable HAPROXY says), else nodes."`
 	TLS        bool          `name:"tls" help:"All clients use TLS and a token, and nodes refuse others. Only of processes."`
-	Kvorum     string        `placeholder:"PATH" help:"The program to break. Default: built from this checkout."`
+	Kvorum     string        `placeholder:"PATH" help:"The program to break; for containers a static one. Default: built from this checkout."`
 	HAProxy    string        `name:"haproxy" placeholder:"DIR" help:"Folder of another configuration of HAProxy, as haproxy/ is. Default: haproxy/ of this checkout."`
 	Out        string        `placeholder:"DIR" help:"Folder for schedule, history, logs and report (default jepsen-lite-SEED). One of an earlier run is replaced, whatever its verdict."`
 	ServeFlags []string      `name:"serve-flag" sep:"none" placeholder:"--FLAG=X" help:"A further flag of each kvorum serve, such as --heartbeat-timeout=400ms; may be repeated. Default: none, the node's own defaults."`
@@ -103,8 +103,8 @@ func (c *runCmd) checkFlags() error {
 		return fmt.Errorf("--nodes %d: give 3 to 7", c.Nodes)
 	case c.Nodes > cluster.ComposeNodesMost && c.Target == trial.Compose:
 		return fmt.Errorf("--nodes %d needs --target processes: docker-compose.yml has %d", c.Nodes, cluster.ComposeNodesMost)
-	case c.Target == trial.Compose && (c.Through == trial.ThroughNodes || c.TLS || c.Kvorum != "" || c.HAProxy != "" || len(c.ServeFlags) > 0):
-		return errors.New("--target compose is docker-compose.yml as it is: through HAProxy, its own image, its own flags")
+	case c.Target == trial.Compose && (c.Through == trial.ThroughNodes || c.TLS || c.HAProxy != "" || len(c.ServeFlags) > 0):
+		return errors.New("--target compose is docker-compose.yml as it is: through HAProxy, with its own flags")
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -73,14 +72,12 @@ func TestWrongUsageIsRefusedBeforeTheStart(t *testing.T) {
 // TestContainersWithoutNftablesHaveNoPartitions uses an engine whose kernel does not support
 // nftables. Nemeses that need it are left out of "all", and refused if the user names them.
 func TestContainersWithoutNftablesHaveNoPartitions(t *testing.T) {
-	if _, err := exec.LookPath("make"); err != nil {
-		t.Skip("no make, by which the image would be made")
-	}
 	bin := t.TempDir()
 	docker := "#!/bin/sh\nif [ \"$1\" = run ]; then echo the kernel knows no nft; exit 1; fi\n"
 	if err := os.WriteFile(filepath.Join(bin, "docker"), []byte(docker), 0o755); err != nil {
 		t.Fatal(err)
 	}
+	check(t, os.WriteFile(filepath.Join(bin, "make"), []byte("#!/bin/sh\n"), 0o755))
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	c := runCmd{Target: trial.Compose, Nemesis: "all", Time: 600e9, Rate: leastRate, Clients: 3, Nodes: nodes}
 	config, err := c.plan(withoutOutput(t))

@@ -6,6 +6,13 @@ as_root() {
 	if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
 }
 
+# one_at_a_time waits for other scripts that make images: they share apt and the file .env.
+one_at_a_time() {
+	command -v flock >/dev/null || return 0
+	exec 8<"${BASH_SOURCE[0]}"
+	flock 8
+}
+
 # present IMAGE: the engine has it.
 present() { docker image inspect "$1" >/dev/null 2>&1; }
 

@@ -5,6 +5,7 @@
 #                    packages and the local toolchain
 #   make.sh --local  asks no registry
 #   make.sh --again  makes anew what an earlier run has made
+#   make.sh haproxy  only the image of HAProxy
 # An image made here carries the version that is really in it. Where that is not the version
 # docker-compose.yml names by default, .env says so: docker-compose and `docker compose` read that
 # file by themselves. Needs docker; to make images also go and, for what is not installed, apt-get
@@ -17,11 +18,13 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 local_only=false
 again=false
+haproxy_only=false
 for option; do
 	case $option in
 	--local) local_only=true ;;
 	--again) again=true ;;
-	*) echo "usage: make.sh [--local] [--again]" >&2; exit 2 ;;
+	haproxy) haproxy_only=true ;;
+	*) echo "usage: make.sh [--local] [--again] [haproxy]" >&2; exit 2 ;;
 	esac
 done
 
@@ -62,6 +65,9 @@ image() {
 	echo "$wanted is not available here: made $name"
 }
 
+one_at_a_time
+image HAPROXY_IMAGE haproxy.sh busybox-static haproxy
+if $haproxy_only; then exit; fi
 golang=$(sed -n 's/^FROM \(golang:[^ ]*\) AS build$/\1/p' "$top/Dockerfile")
 if available "$golang"; then
 	echo "$golang: there"
@@ -70,5 +76,4 @@ else
 	"$here/golang.sh" "$work/golang" "$golang"
 	echo "$golang is not available here: made it from the toolchain $(go env GOROOT)"
 fi
-image HAPROXY_IMAGE haproxy.sh busybox-static haproxy
 image PROMETHEUS_IMAGE prometheus.sh

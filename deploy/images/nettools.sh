@@ -7,6 +7,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"
 name=kvorum/nettools:local
+one_at_a_time
 if [ "${1:-}" != --again ] && present "$name"; then
 	echo "$name: there"
 	exit

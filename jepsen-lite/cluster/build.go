@@ -17,7 +17,14 @@ func Build(ctx context.Context, dir string, race bool) (string, error) {
 	if race {
 		return build(ctx, dir, "-race")
 	}
-	return build(ctx, dir)
+	return build(ctx, dir, "-ldflags=-w") // links faster without data for debuggers
+}
+
+// BuildStatic is like Build, but the program needs no shared libraries, so that it runs in an empty
+// container. It needs Linux and a C compiler. CGO_ENABLED=0 would need neither, but would compile
+// most packages a second time.
+func BuildStatic(ctx context.Context, dir string) (string, error) {
+	return build(ctx, dir, "-ldflags=-s -w -linkmode=external -extldflags=-static")
 }
 
 // Changed is a dependency with changed files. The keys are paths relative to the module, the values
@@ -103,7 +110,13 @@ func copyFile(to, from string) error {
 func build(ctx context.Context, dir string, flags ...string) (string, error) {
 	program := filepath.Join(dir, "kvorum")
 	arguments := append([]string{"build", "-o", program}, flags...)
-	cmd := exec.CommandContext(ctx, "go", append(arguments, "github.com/kvorum/kvorum/cmd/kvorum")...)
+	cmd := command(ctx, "go", append(arguments, "github.com/kvorum/kvorum/cmd/kvorum")...)
+	work, err := os.MkdirTemp("", "kvorum-build-") // an interrupted go command leaves its files
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(work)
+	cmd.Env = append(os.Environ(), "GOTMPDIR="+work)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build kvorum: %w\n%s", err, out)
 	}

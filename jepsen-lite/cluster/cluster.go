@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/access"
 	"github.com/kvorum/kvorum/wire"
@@ -328,52 +327,18 @@ func (c *Cluster) Close() error {
 func (c *Cluster) LogTails(lines int) string {
 	var b strings.Builder
 	for _, n := range c.Nodes {
-		text, err := os.ReadFile(n.LogFile)
-		if err != nil {
-			continue
-		}
-		all := strings.Split(strings.TrimSpace(string(text)), "\n")
-		fmt.Fprintf(&b, "--- %s (%s, last %d of %d lines)\n", n.Name, n.LogFile, min(lines, len(all)), len(all))
-		b.WriteString(strings.Join(all[max(0, len(all)-lines):], "\n") + "\n")
+		b.WriteString(LogTail(n.LogFile, lines))
 	}
 	return b.String()
 }
 
-// pollInterval is the time between two checks of a condition.
-const pollInterval = 20 * time.Millisecond
-
-// Sleep waits for d. If ctx ends first, it returns the error of ctx.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+// LogTail returns the last lines of a file with a heading, or "" if it cannot be read.
+func LogTail(file string, lines int) string {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return ""
 	}
-}
-
-// WaitFor waits until condition returns nil. If ctx ends first, the error contains what and the
-// last error of condition.
-func WaitFor(ctx context.Context, what string, condition func(context.Context) error) error {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	start := time.Now()
-	var said error
-	for {
-		err := condition(ctx)
-		if err == nil {
-			return nil
-		}
-		if said == nil || ctx.Err() == nil { // an interrupted check says nothing about the condition
-			said = err
-		}
-		select {
-		case <-ctx.Done():
-			if cause := context.Cause(ctx); cause != ctx.Err() {
-				return fmt.Errorf("waited in vain for %s: %w", what, cause)
-			}
-			return fmt.Errorf("waited %s for %s: %w", time.Since(start).Round(time.Millisecond), what, said)
-		case <-tick.C:
-		}
-	}
+	all := strings.Split(strings.TrimSpace(string(text)), "\n")
+	last := all[max(0, len(all)-lines):]
+	return fmt.Sprintf("--- %s (last %d of %d lines)\n%s\n", file, len(last), len(all), strings.Join(last, "\n"))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,14 +29,17 @@ type Compose struct {
 	folder  string
 	command []string
 	ports   portBlock // reserved until Close
-	// The environment: the two ports that a user sets, and no other variable that
+	// The environment: the two ports that a user sets, the image, and no other variable that
 	// docker-compose.yml reads.
 	env     []string
 	observe []string // additional variable with the port of Prometheus
+
+	cleaner      *exec.Cmd
+	cleanerInput io.Closer // closing it makes the cleaner remove everything
 }
 
 // NewCompose prepares the deployment and starts nothing. folder contains docker-compose.yml.
-// Nodes beyond ComposeNodes are those of the profile grow.
+// Nodes beyond ComposeNodes are those of the profile grow. The caller must call Remove.
 func NewCompose(ctx context.Context, folder, project string, nodes int) (*Compose, error) {
 	command, err := findCompose(ctx)
 	if err != nil {
@@ -50,9 +54,9 @@ func NewCompose(ctx context.Context, folder, project string, nodes int) (*Compos
 		Project: project, API: loopback(ports[0]), Ops: loopback(ports[1]), Prometheus: loopback(ports[2]),
 		nodes: nodes, folder: folder, command: append(command, "-p", project), ports: block,
 	}
-	c.env = append(withoutSettings(os.Environ()), fmt.Sprintf("KVORUM_PORT=%d", ports[0]), fmt.Sprintf("KVORUM_OPS_PORT=%d", ports[1]))
+	c.env = append(withoutSettings(os.Environ()), fmt.Sprintf("KVORUM_PORT=%d", ports[0]), fmt.Sprintf("KVORUM_OPS_PORT=%d", ports[1]), "KVORUM_IMAGE="+c.Image())
 	c.observe = append(slices.Clone(c.env), fmt.Sprintf("KVORUM_PROMETHEUS_PORT=%d", ports[2]))
-	return c, nil
+	return c, c.startCleaner()
 }
 
 // withoutSettings removes the variables that docker-compose.yml or compose itself reads, so that
@@ -72,11 +76,6 @@ func (c *Compose) Services() []string {
 
 // Nodes returns those of the services that run nodes.
 func (c *Compose) Nodes() []string { return Names(c.nodes) }
-
-// Images runs `make images`.
-func (c *Compose) Images(ctx context.Context) (string, error) {
-	return c.run(ctx, c.env, "make", "--no-print-directory", "images")
-}
 
 // Do runs a compose command for the project, such as "stop", "n1".
 func (c *Compose) Do(ctx context.Context, arguments ...string) (string, error) {
@@ -173,25 +172,12 @@ func keepsNetwork(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "error while removing network") && strings.Contains(err.Error(), "has active endpoints")
 }
 
-// Remove removes all containers, networks and volumes of the project.
-func (c *Compose) Remove(ctx context.Context) error {
-	_, err := c.Observe(ctx, "--profile", "grow", "down", "-v", "--remove-orphans", "-t", "2")
-	if !keepsNetwork(err) {
-		return err
-	}
-	volumes, err := c.Docker(ctx, "volume", "ls", "-q", "--filter", "label=com.docker.compose.project="+c.Project)
-	if names := strings.Fields(volumes); err == nil && len(names) > 0 {
-		_, err = c.Docker(ctx, append([]string{"volume", "rm"}, names...)...)
-	}
-	return err
-}
-
 func (c *Compose) run(ctx context.Context, env []string, program string, arguments ...string) (string, error) {
 	return c.feed(ctx, env, "", program, arguments...)
 }
 
 func (c *Compose) feed(ctx context.Context, env []string, input, program string, arguments ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, program, arguments...)
+	cmd := command(ctx, program, arguments...)
 	cmd.Dir, cmd.Env, cmd.Stdin = c.folder, env, strings.NewReader(input)
 	var out, failed bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &failed

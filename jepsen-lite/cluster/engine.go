@@ -45,7 +45,7 @@ func findCompose(ctx context.Context) ([]string, error) {
 func NetTools(ctx context.Context, checkout string) error {
 	ctx, cancel := context.WithTimeout(ctx, netToolsTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "make", "--no-print-directory", "nettools")
+	cmd := command(ctx, "make", "--no-print-directory", "nettools")
 	cmd.Dir = checkout
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("make nettools: %w: %s", err, strings.TrimSpace(string(out)))

@@ -154,19 +154,19 @@ func (n *Node) Kill() error {
 }
 
 // Pause sends SIGSTOP. It returns when every thread has stopped, if the operating system shows
-// that.
+// that, or when the process has ended.
 func (n *Node) Pause(ctx context.Context) error {
 	n.mu.Lock()
-	defer n.mu.Unlock()
 	p, err := n.alive()
-	if err != nil {
-		return err
+	if err == nil {
+		err = p.cmd.Process.Signal(syscall.SIGSTOP)
+		n.paused = err == nil
 	}
-	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	n.mu.Unlock() // Close must be able to kill a process that does not stop
+	if err != nil {
 		return fmt.Errorf("pause %s: %w", n.Name, err)
 	}
-	n.paused = true
-	return WaitFor(ctx, n.Name+" to stop", func(context.Context) error { return stopped(p.cmd.Process.Pid) })
+	return n.waitFor(ctx, n.Name+" to stop", func(context.Context) error { return stopped(p.cmd.Process.Pid) })
 }
 
 // Resume sends SIGCONT.

@@ -65,3 +65,24 @@ func resources(pid int) (memory int64, used time.Duration, err error) {
 	system, err2 := strconv.ParseInt(times[12], 10, 64)
 	return resident * int64(os.Getpagesize()), time.Duration(user+system) * time.Second / ticksPerSecond, errors.Join(err, err1, err2)
 }
+
+// descendants returns the children of a process, their children, and so on.
+func descendants(pid int) []int {
+	children := map[int][]int{}
+	files, _ := filepath.Glob("/proc/[0-9]*/stat") // fails only for a malformed pattern
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // empty if the process has ended
+		before, after, _ := strings.Cut(string(text), ") ")
+		id, _, _ := strings.Cut(before, " ")
+		var child, parent int
+		var state string
+		if _, err := fmt.Sscan(id+" "+after, &child, &state, &parent); err == nil {
+			children[parent] = append(children[parent], child)
+		}
+	}
+	all := children[pid]
+	for i := 0; i < len(all); i++ {
+		all = append(all, children[all[i]]...)
+	}
+	return all
+}

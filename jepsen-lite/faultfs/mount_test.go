@@ -1,3 +1,5 @@
+//go:build integration
+
 package faultfs
 
 import (
@@ -9,25 +11,14 @@ import (
 	"testing"
 )
 
-// mounted returns a mounted file system. If that is not possible, it skips the test, or fails in
-// CI, where every test must run.
+// mounted returns a mounted file system.
 func mounted(t *testing.T) *Mount {
 	t.Helper()
 	dir := t.TempDir()
 	m, err := New(filepath.Join(dir, "mount"), filepath.Join(dir, "backing"))
-	if errors.Is(err, ErrNoFUSE) && os.Getenv("KVORUM_CI") != "1" {
-		t.Skip(err)
-	}
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
 	return m
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // write writes to a file at the offset, and syncs it if sync is set.

@@ -20,3 +20,10 @@ func TestUnsyncedNameBelowARemovedFolder(t *testing.T) {
 	check(t, v.makeFolderDurable(v.root, v.lastName))
 	check(t, v.shutdown())
 }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package faultfs
 
 import (
@@ -38,6 +40,7 @@ func (l *singleNode) putAcknowledged(ctx context.Context) (number int, err error
 // not acknowledge writes that its disk rejects or blocks, and must accept writes again when the
 // fault is over. It must then have all acknowledged writes, also after a power cut.
 func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	l := startSingleNode(ctx, t)
@@ -105,6 +108,7 @@ func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
 // TestNodeUnderReadErrors makes reads fail. The node may end then. It must not acknowledge writes
 // that are not stored, and must start again on a healthy disk.
 func TestNodeUnderReadErrors(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	l := startSingleNode(ctx, t)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package faultfs
 
 import (
@@ -120,6 +122,7 @@ func (l *singleNode) lost(ctx context.Context, acked []int) (int, error) {
 // TestNodeSurvivesPowerCuts repeatedly cuts the power of a real node during writes and snapshots.
 // After each restart the node must have all acknowledged writes.
 func TestNodeSurvivesPowerCuts(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	l := startSingleNode(ctx, t)
@@ -148,6 +151,7 @@ func TestNodeSurvivesPowerCuts(t *testing.T) {
 // TestLyingFsyncIsBeyondRaft checks that the test above can fail. With a disk that lies about
 // fsync, the node must lose acknowledged writes or refuse its data folder.
 func TestLyingFsyncIsBeyondRaft(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	l := startSingleNode(ctx, t)

@@ -70,7 +70,7 @@ func (m Measurement) Measure(ctx context.Context, c Config) (worst []Figure, err
 		if err := os.MkdirAll(r.folder, 0o755); err != nil {
 			return worst, err
 		}
-		if err := m.run(ctx, r); err != nil {
+		if err := m.runInTime(ctx, r); err != nil {
 			return worst, fmt.Errorf("%s, run %d: %w", m.Name, number+1, err)
 		}
 		var values []string
@@ -84,6 +84,14 @@ func (m Measurement) Measure(ctx context.Context, c Config) (worst []Figure, err
 		}
 	}
 	return worst, nil
+}
+
+// runInTime ends a run whose nodes never answer, also in steps without a limit of their own.
+func (m Measurement) runInTime(ctx context.Context, r *run) error {
+	limit := 2*startTimeout + 10*r.Baseline + time.Duration(r.Keys)*time.Millisecond
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the run has not ended within %s", limit))
+	defer cancel()
+	return m.run(ctx, r)
 }
 
 // removeData deletes the data of the nodes after a run without wrong replies. The logs stay.

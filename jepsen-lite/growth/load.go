@@ -139,7 +139,9 @@ const checkTimeout = 5 * time.Minute
 // were lost or changed.
 func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Operation, wrong Figure, err error) {
 	l.stop()
-	l.working.Wait()
+	if err := cluster.Await(ctx, func() error { l.working.Wait(); return nil }); err != nil {
+		return nil, newWrongKeys(), err
+	}
 	during := len(l.History().Operations)
 	var endpoints []string
 	for _, n := range c.Nodes {
@@ -149,7 +151,9 @@ func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Op
 	}
 	reading, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	l.err = errors.Join(l.err, workload.ReadAll(reading, workload.Config{First: l.next, Endpoints: endpoints, Keys: l.keys}, l))
+	l.err = errors.Join(l.err, cluster.Await(reading, func() error {
+		return workload.ReadAll(reading, workload.Config{First: l.next, Endpoints: endpoints, Keys: l.keys}, l)
+	}))
 	history := l.History()
 	operations = history.Operations
 	file := filepath.Join(l.run.folder, "history.jsonl")

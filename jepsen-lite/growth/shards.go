@@ -73,7 +73,12 @@ func (r *run) putOnly(ctx context.Context, c *cluster.Cluster, turn int) ([]lin.
 	}
 	var failures []error
 	for range working {
-		failures = append(failures, <-results)
+		select {
+		case err := <-results:
+			failures = append(failures, err)
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
 	}
 	return recorder.History().Operations, errors.Join(failures...)
 }

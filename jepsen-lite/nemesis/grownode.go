@@ -52,7 +52,7 @@ func removeUnderFault(ctx context.Context, t *Target, b Injection, node Node) (v
 		return nil, "", injecting
 	}
 	wait(b.For, ctx.Done())
-	healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // also after an interrupt
+	healing, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if _, err = fault.Heal(healing); err == nil {
 		err = t.Grower.Remove(ctx, node.ID())

@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"errors"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -59,13 +58,7 @@ func TestNemesisForMoreNodesIsRefused(t *testing.T) {
 // TestFamilyLeavesOutNemesisForMoreNodes checks that the other members of the family are
 // selected.
 func TestFamilyLeavesOutNemesisForMoreNodes(t *testing.T) {
-	place := Environment{Nodes: 3}
-	if reason := place.Missing(OwnNetwork); reason != "" {
-		if os.Getenv("KVORUM_CI") == "1" {
-			t.Fatal(reason)
-		}
-		t.Skip(reason)
-	}
+	place := Environment{Nodes: 3, Containers: true, Rules: func() error { return nil }}
 	chosen, leftOut, err := place.Select("partition")
 	if err != nil || len(chosen) != 6 || slices.Contains(names(chosen), "partition-ring") || !strings.Contains(leftOut["partition-ring"], "4 nodes") {
 		t.Errorf("%v, left out %v, %v", names(chosen), leftOut, err)

@@ -14,7 +14,7 @@ import (
 // the run.
 type Schedule struct {
 	Seed uint64 `json:"seed"`
-	// How long the clients work. They work longer if the last fault is not over.
+	// How long the clients work. They work somewhat longer if the last fault is not over.
 	Time testrun.Duration `json:"time"`
 	// OneAtATime makes every fault wait until the previous one is over and the cluster has been
 	// healthy for a short time, even if it was in another shard.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package netns
 
 import (
@@ -15,16 +17,12 @@ import (
 	"time"
 )
 
-// connected returns a network. If that is not possible, it skips the test, or fails in CI, where
-// every test must run.
+// connected returns a network.
 func connected(t *testing.T, members ...string) (context.Context, *Network) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	t.Cleanup(cancel)
 	n, err := New(ctx, members...)
-	if errors.Is(err, ErrNoNamespaces) && os.Getenv("KVORUM_CI") != "1" {
-		t.Skip(err)
-	}
 	check(t, err)
 	t.Cleanup(func() { check(t, n.Close()) })
 	return ctx, n

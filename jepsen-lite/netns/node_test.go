@@ -1,10 +1,11 @@
+//go:build integration && nightly
+
 package netns_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -16,9 +17,6 @@ import (
 func startShard(ctx context.Context, t *testing.T) (*cluster.Cluster, *netns.Network) {
 	t.Helper()
 	n, err := netns.New(ctx, cluster.Names(3)...)
-	if errors.Is(err, netns.ErrNoNamespaces) && os.Getenv("KVORUM_CI") != "1" {
-		t.Skip(err)
-	}
 	check(t, err)
 	t.Cleanup(func() { check(t, n.Close()) })
 	dir := t.TempDir()

@@ -3,10 +3,12 @@ package trial
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/workload"
 )
 
@@ -33,7 +35,8 @@ type clients struct {
 	rec         *Recorder
 	written     atomic.Int64 // acknowledged writes, not counting those of the probes
 	set         *workload.Set
-	report      workload.ApplicationsReport // set when run returns
+	report      workload.ApplicationsReport // valid after wait has succeeded
+	finishing   sync.WaitGroup
 
 	registers []string
 	lists     []string
@@ -59,8 +62,12 @@ func (c *clients) unexpectedReply(err error) {
 	}
 }
 
-// unexpectedReplies returns the reported replies. Call it after all clients have ended.
-func (c *clients) unexpectedReplies() []string { return c.unexpected.told }
+// unexpectedReplies returns the replies that were reported so far.
+func (c *clients) unexpectedReplies() []string {
+	c.unexpected.Lock()
+	defer c.unexpected.Unlock()
+	return slices.Clone(c.unexpected.told)
+}
 
 func newClients(c Config, p system, rec *Recorder) *clients {
 	urls, only := p.endpoints()
@@ -85,9 +92,8 @@ func (c *clients) applications(name string) workload.Applications {
 // run runs the clients until ctx ends. Clients of one episode finish their last operations while
 // those of the next begin.
 func (c *clients) run(ctx context.Context) {
-	var finishing sync.WaitGroup
-	finishing.Go(func() { c.set.Write(ctx) })
-	finishing.Go(func() {
+	c.finishing.Go(func() { c.set.Write(ctx) })
+	c.finishing.Go(func() {
 		var err error
 		if c.report, err = c.applications("applications").Run(ctx); err != nil {
 			panic(err) // invalid endpoints are a bug in this package
@@ -110,13 +116,17 @@ func (c *clients) run(ctx context.Context) {
 				}
 			})
 		}
-		finishing.Go(func() {
+		c.finishing.Go(func() {
 			defer cancel()
 			working.Wait()
 		})
 		<-limited.Done()
 	}
-	finishing.Wait()
+}
+
+// wait waits after run until all clients have finished their last operations.
+func (c *clients) wait(ctx context.Context) error {
+	return cluster.Await(ctx, func() error { c.finishing.Wait(); return nil })
 }
 
 // episode creates the keys and clients of one episode. Each shard has its own clients, except for

@@ -60,6 +60,7 @@ func TestProgressDoesNotCountProbes(t *testing.T) {
 	c := Config{Seed: 1, Shards: 1, Rate: 200, Clients: 4, Through: ThroughHAProxy}
 	clients := newClients(c, fakeSystem{url: server.URL}, rec)
 	clients.run(ctx)
+	clients.finishing.Wait()
 	r := newResult(c)
 	r.measure(c, rec.History(), clients)
 	probes := -r.Writes
@@ -90,6 +91,7 @@ func TestUnexpectedRepliesAreFindings(t *testing.T) {
 	defer server.Close()
 	clients := newClients(Config{Seed: 1, Shards: 1, Rate: 200, Clients: 4, Through: ThroughHAProxy}, fakeSystem{url: server.URL}, NewRecorder())
 	clients.run(ctx)
+	clients.finishing.Wait()
 	if told := clients.unexpectedReplies(); len(told) == 0 || len(told) > maxUnexpected || !strings.Contains(told[0], "no such letters") {
 		t.Errorf("told: %q", told)
 	}

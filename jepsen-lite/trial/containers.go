@@ -28,8 +28,6 @@ type containers struct {
 	logs   string         // folder
 	data   string         // folder, for what is on the volumes in the end
 	target *nemesis.Target
-	up     bool // or half of it
-	closed bool
 
 	network *dockernet.Network
 
@@ -55,8 +53,8 @@ const (
 	// A request across the network. This is much longer than it takes, even on a busy machine.
 	probeTimeout = 2 * time.Second
 	// One request for the state of the cluster, which waits for replicas that are down.
-	statusTimeout = 3 * time.Second
-	removeTimeout = 2 * time.Minute // to remove all
+	statusTimeout   = 3 * time.Second
+	lastLogsTimeout = time.Second
 )
 
 func newContainers(ctx context.Context, c Config) (*containers, error) {
@@ -71,24 +69,26 @@ func newContainers(ctx context.Context, c Config) (*containers, error) {
 	if s.Compose, err = cluster.NewCompose(ctx, c.Checkout, fmt.Sprintf("kvorum-jepsen-%d", os.Getpid()), c.Nodes); err != nil {
 		return nil, err
 	}
+	c.Say("building the images")
+	if err := s.buildImages(ctx, c.Program); err != nil {
+		return nil, errors.Join(err, s.Remove())
+	}
 	s.shards = c.Shards
 	s.network = &dockernet.Network{Name: s.Project + "_cluster", Engine: s.Compose}
 	s.target = s.newTarget()
 	return s, nil
 }
 
-func (s *containers) prepare(ctx context.Context) error {
+func (s *containers) buildImages(ctx context.Context, program string) error {
 	ctx, cancel := context.WithTimeout(ctx, imagesTimeout)
 	defer cancel()
-	if _, err := s.Images(ctx); err != nil {
-		return err
+	if program != "" {
+		return s.BuildImagesFrom(ctx, program)
 	}
-	_, err := s.Do(ctx, "build", s.Nodes()[0])
-	return err
+	return s.BuildImages(ctx)
 }
 
 func (s *containers) start(ctx context.Context) error {
-	s.up = true
 	if err := errors.Join(s.Up(ctx), s.Administer(ctx)); err != nil {
 		return err
 	}
@@ -225,19 +225,29 @@ func (s *containers) folder(node string) string { return filepath.Join(s.data, n
 // close stops the nodes, saves logs and data, and removes containers, network and volumes. It
 // returns an error if the engine had to restart a container, because that container had ended by
 // itself.
-func (s *containers) close() error {
-	if s.closed {
-		return nil
-	}
-	s.closed = true
+func (s *containers) close(ctx context.Context) error {
 	if s.kv != nil {
 		s.kv.Close()
 	}
-	if !s.up {
-		return nil
+	var err error
+	if ctx.Err() == nil {
+		err = errors.Join(s.checkRestarts(ctx), s.stopNodes(ctx))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
-	defer cancel()
+	return errors.Join(err, s.saveLogs(ctx), s.Remove())
+}
+
+// saveLogs saves the logs of all services. It tries that for a short time even if ctx has ended.
+func (s *containers) saveLogs(ctx context.Context) error {
+	if ctx.Err() != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), lastLogsTimeout)
+		defer cancel()
+	}
+	return s.onEach(s.Services(), func(c container) error { return c.saveLog(ctx) })
+}
+
+// checkRestarts returns an error that names the containers that have ended by themselves.
+func (s *containers) checkRestarts(ctx context.Context) error {
 	var errs []error
 	for _, service := range s.Services() {
 		part := container{s, service}
@@ -249,24 +259,23 @@ func (s *containers) close() error {
 		}
 		errs = append(errs, err)
 	}
-	errs = append(errs, s.stopNodes(ctx))
-	for _, service := range s.Services() {
-		errs = append(errs, container{s, service}.saveLog(ctx))
-	}
-	return errors.Join(append(errs, s.Remove(ctx))...)
+	return errors.Join(errs...)
 }
 
-// stopNodes stops all nodes at the same time, in an orderly way, and then copies their data.
+// stopNodes stops all nodes in an orderly way, and then copies their data.
 func (s *containers) stopNodes(ctx context.Context) error {
-	nodes := s.Nodes()
-	errs := make([]error, len(nodes))
+	return s.onEach(s.Nodes(), func(c container) error {
+		_, err := c.Terminate(ctx)
+		return errors.Join(err, c.saveData(ctx))
+	})
+}
+
+// onEach calls do for the containers of the services, all at the same time.
+func (s *containers) onEach(services []string, do func(container) error) error {
+	errs := make([]error, len(services))
 	var done sync.WaitGroup
-	for i, node := range nodes {
-		done.Go(func() {
-			part := container{s, node}
-			_, ending := part.Terminate(ctx)
-			errs[i] = errors.Join(ending, part.saveData(ctx))
-		})
+	for i, service := range services {
+		done.Go(func() { errs[i] = do(container{s, service}) })
 	}
 	done.Wait()
 	return errors.Join(errs...)
@@ -278,14 +287,8 @@ func (s *containers) alarms() ([]string, error) {
 
 func (s *containers) logTails(lines int) string {
 	var b strings.Builder
-	ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
-	defer cancel()
 	for _, service := range s.Services() {
-		out, err := s.Do(ctx, "logs", "--no-color", "--tail", fmt.Sprint(lines), service)
-		fmt.Fprintf(&b, "--- %s\n%s", service, out)
-		if err != nil {
-			fmt.Fprintln(&b, err)
-		}
+		b.WriteString(cluster.LogTail(filepath.Join(s.logs, service+".log"), lines))
 	}
 	return b.String()
 }

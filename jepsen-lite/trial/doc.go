@@ -18,7 +18,7 @@ type Config struct {
 	Clients  int
 	Through  string   // ThroughHAProxy or ThroughNodes
 	TLS      bool     // all clients use TLS and a token; of Processes only
-	Program  string   // kvorum
+	Program  string   // kvorum; for Compose a static one, or "" to build the Dockerfile
 	Flags    []string // of kvorum serve, beyond those that every node needs
 	Out      string   // folder, there already
 	HAProxy  string   // folder of HAProxy's configuration
@@ -30,9 +30,8 @@ type Config struct {
 	Shards   int
 	Nodes    int
 	Say      func(format string, args ...any) // progress
-	// limit for healing a fault, and for the recovery at the end; default 60 s
-	RecoveryTimeout time.Duration
-	CheckTimeout    time.Duration // what the judgement may take; default 5 min
+
+	limits limits // default: defaultLimits
 }
 
 // Ways to the cluster.

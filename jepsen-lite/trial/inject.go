@@ -61,25 +61,27 @@ func newInjector(c Config, t *nemesis.Target, rec *Recorder) *injector {
 	return s
 }
 
-// run returns when all faults are over. When ctx ends, it heals the current faults and begins no
-// more.
+// run returns when all faults are over. Faults that are delayed too long are left out. When ctx
+// ends, the cluster may stay broken.
 func (s *injector) run(ctx context.Context) (all []InjectedFault) {
 	waiting := s.config.Schedule.Faults
 	over := make(chan InjectedFault)
+	mayBegin, cancel := context.WithDeadline(ctx, s.rec.start.Add(s.config.Time+s.config.limits.lateFault))
+	defer cancel()
+	tooLate := mayBegin.Done()
 	for len(waiting)+len(s.running) > 0 {
 		var due <-chan time.Time // nil, which never comes, while the next one would collide
-		if len(waiting) > 0 && !s.collides(waiting[0]) {
+		if len(waiting) > 0 && mayBegin.Err() == nil && !s.collides(waiting[0]) {
 			due = time.After(s.wait(waiting[0]))
 		}
 		select {
-		case <-ctx.Done():
-			// The current faults react to the end of ctx themselves.
-			waiting, ctx = nil, context.WithoutCancel(ctx)
+		case <-tooLate:
+			waiting, tooLate = nil, nil
 		case <-due:
 			p := waiting[0]
 			waiting = waiting[1:]
 			s.running = append(s.running, p)
-			go func(ctx context.Context) { over <- s.inject(ctx, p) }(ctx) // run waits for it
+			go func() { over <- s.injectInTime(ctx, p) }() // run waits for it
 		case done := <-over:
 			s.remove(done.PlannedFault)
 			s.lastEnd = time.Now()
@@ -119,12 +121,28 @@ func (s *injector) remove(p nemesis.PlannedFault) {
 	}
 }
 
+// injectInTime is like inject, but returns soon after ctx ends even if the nemesis does not.
+func (s *injector) injectInTime(ctx context.Context, p nemesis.PlannedFault) InjectedFault {
+	from := s.rec.Now()
+	var result InjectedFault
+	err := s.config.limits.await(ctx, func(ctx context.Context) error {
+		result = s.inject(ctx, p)
+		return nil
+	})
+	if err == nil {
+		return result
+	}
+	unfinished := InjectedFault{PlannedFault: p, NotProved: err.Error(), from: from, to: s.rec.Now()}
+	s.say(&unfinished, s.byName[p.Nemesis])
+	return unfinished
+}
+
 // inject injects one fault, holds it for the planned time, heals it, and returns the result.
 func (s *injector) inject(ctx context.Context, p nemesis.PlannedFault) InjectedFault {
 	n := s.byName[p.Nemesis]
 	// Some nemeses hold and heal a fault within Inject. That is no time in which the cluster fails
 	// to recover.
-	limited, cancel := context.WithTimeout(ctx, s.config.RecoveryTimeout+n.Lasts+time.Duration(p.For))
+	limited, cancel := context.WithTimeout(ctx, s.config.limits.recovery+n.Lasts+time.Duration(p.For))
 	defer cancel()
 	leader := s.leader(limited, p.Shard)
 	result := InjectedFault{PlannedFault: p, from: s.rec.Now()}
@@ -153,8 +171,7 @@ func (s *injector) inject(ctx context.Context, p nemesis.PlannedFault) InjectedF
 // heal ends the fault. It records whether the fault took effect and whether all parts recovered.
 // injecting is the error of the injection.
 func (s *injector) heal(ctx context.Context, fault *nemesis.Fault, injecting error, result *InjectedFault) {
-	// Faults must be healed after an interrupt too.
-	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.config.RecoveryTimeout)
+	limited, cancel := context.WithTimeout(ctx, s.config.limits.recovery)
 	defer cancel()
 	proof, healing := fault.Heal(limited)
 	result.to = s.rec.Now()
@@ -165,7 +182,7 @@ func (s *injector) heal(ctx context.Context, fault *nemesis.Fault, injecting err
 	switch {
 	case errors.Is(injecting, nemesis.ErrBroken) && ctx.Err() == nil:
 		notProved, notHealed = nil, errors.Join(injecting, healing)
-	case errors.Is(healing, nemesis.ErrNoProof):
+	case errors.Is(healing, nemesis.ErrNoProof), ctx.Err() != nil:
 		notProved, notHealed = errors.Join(injecting, healing), nil
 	}
 	if notProved == nil && result.Proof == "" {

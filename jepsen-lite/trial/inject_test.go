@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testrun"
@@ -97,27 +98,33 @@ func TestFaultsAtNodesDoNotOverlap(t *testing.T) {
 	}
 }
 
-// TestSingleFaultsWaitForEachOther checks that single faults do not overlap even in different
-// shards, and that there is a pause between them.
-func TestSingleFaultsWaitForEachOther(t *testing.T) {
-	quiet := harmless("quiet", nemesis.AtNodes, "x", nil, func() {})
-	all := runSchedule(t.Context(), Config{Nemeses: []nemesis.Nemesis{quiet}, Schedule: nemesis.Schedule{
-		OneAtATime: true, Faults: []nemesis.PlannedFault{planned("quiet", 0, 10*time.Millisecond), planned("quiet", 1, 0)},
-	}})
-	if len(all) != 2 || time.Duration(all[1].from-all[0].to) < nemesis.PauseBetweenSingles {
+func TestInterruptIsNoFailureToHeal(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	n := harmless("long", nemesis.Whole, "x", context.Canceled, cancel)
+	if all := runWithFakes(t, ctx, []nemesis.Nemesis{n}, planned("long", 0, time.Hour), planned("long", 0, time.Hour)); len(all) != 1 || all[0].NotHealed != "" {
 		t.Errorf("%+v", all)
 	}
 }
 
-// TestFaultsAreHealedAfterAnInterrupt checks that no node stays paused after Ctrl-C.
-func TestFaultsAreHealedAfterAnInterrupt(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	healed := false
-	n := nemesis.Nemesis{Name: "long", Scope: nemesis.Whole, Inject: func(context.Context, *nemesis.Target, nemesis.Injection) (*nemesis.Fault, error) {
-		cancel()
-		return &nemesis.Fault{Proof: "x", Heal: func(ctx context.Context) (string, error) { healed = ctx.Err() == nil; return "", nil }}, nil
-	}}
-	if all := runWithFakes(t, ctx, []nemesis.Nemesis{n}, planned("long", 0, time.Hour), planned("long", 0, time.Hour)); len(all) != 1 || !healed {
-		t.Errorf("%d faults, healed %v", len(all), healed)
-	}
+func TestLateFaultsAreLeftOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := harmless("long", nemesis.Whole, "x", nil, func() {})
+		if all := runWithFakes(t, t.Context(), []nemesis.Nemesis{n}, planned("long", 0, time.Minute), planned("long", 1, 0)); len(all) != 1 {
+			t.Errorf("%+v", all)
+		}
+	})
+}
+
+// TestSingleFaultsWaitForEachOther checks that single faults do not overlap even in different
+// shards, and that there is a pause between them.
+func TestSingleFaultsWaitForEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quiet := harmless("quiet", nemesis.AtNodes, "x", nil, func() {})
+		all := runSchedule(t.Context(), Config{Nemeses: []nemesis.Nemesis{quiet}, Schedule: nemesis.Schedule{
+			OneAtATime: true, Faults: []nemesis.PlannedFault{planned("quiet", 0, 10*time.Millisecond), planned("quiet", 1, 0)},
+		}})
+		if len(all) != 2 || time.Duration(all[1].from-all[0].to) < nemesis.PauseBetweenSingles {
+			t.Errorf("%+v", all)
+		}
+	})
 }

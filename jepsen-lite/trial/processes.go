@@ -25,8 +25,6 @@ type processes struct {
 	target  *nemesis.Target
 }
 
-func (p *processes) prepare(context.Context) error { return nil }
-
 func (p *processes) nemesisTarget() *nemesis.Target { return p.target }
 
 func (p *processes) alarms() ([]string, error) { return p.Alarms() }
@@ -50,7 +48,7 @@ func newProcesses(ctx context.Context, c Config) (p *processes, err error) {
 	p = &processes{}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, p.close())
+			err = errors.Join(err, p.close(ctx))
 		}
 	}()
 	options := cluster.Options{Binary: c.Program, Dir: data, Name: "jepsen-lite", Shards: c.Shards, Nodes: c.Nodes, TLS: c.TLS, Flags: append(wholeLog(), c.Flags...)}
@@ -171,7 +169,7 @@ func (p *processes) frontProcesses() (all []*cluster.FrontProcess) {
 }
 
 // close ends all processes, and reports those that had already ended by themselves.
-func (p *processes) close() error {
+func (p *processes) close(context.Context) error {
 	var errs []error
 	if p.Cluster != nil {
 		errs = append(errs, p.Close())

@@ -12,6 +12,8 @@ import (
 
 	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/workload"
 )
@@ -75,6 +77,8 @@ type Result struct {
 
 	Report lin.Report `json:"-"`
 
+	unfinished []string // steps that a deadline or an interrupt has ended
+
 	reads   int            // linearizable ones that were answered
 	written map[uint32]int // writes acknowledged, by shard
 
@@ -95,21 +99,30 @@ func newResult(c Config) *Result {
 // that the watchers of the set saw. With less, the trial proves nothing.
 const leastWrites = 5
 
-// finish checks the history and writes the result files.
-func (r *Result) finish(ctx context.Context, c Config, h lin.History, clients *clients, known order) error {
+// check measures and checks the history. Keys without a verdict at the end of ctx are undecided.
+func (r *Result) check(ctx context.Context, c Config, h lin.History, clients *clients, known order) {
 	r.measure(c, h, clients)
-	r.Findings = append(r.Findings, known.findings...)
 	if known.commits != nil {
 		r.DecidedBy = append(r.DecidedBy, "replay")
-		r.judgeWeak(known.commits, h.Operations)
 	}
 	r.NoReplay = known.why
 	c.Say("judging %d operations by %s", len(h.Operations), strings.Join(r.DecidedBy, " and "))
-	r.Report = lin.Check(ctx, h.Operations, lin.Options{Timeout: c.CheckTimeout, Commits: known.commits})
+	if known.commits != nil {
+		r.judgeWeak(ctx, known.commits, h.Operations)
+	}
+	r.Report = lin.Check(ctx, h.Operations, lin.Options{Commits: known.commits})
+}
+
+// conclude sets the verdict and the texts of the report.
+func (r *Result) conclude(c Config, known order) {
 	r.judge(c)
 	r.Caught = r.firstSign(r.clock())
 	r.Report.Headline, r.Report.Details, r.Report.Files = r.headline(), r.details(), files(c.Out, known)
 	r.Report.Film = "../" + film.File
+}
+
+// writeFiles writes the files of the result, the most important first. It does not change r.
+func (r *Result) writeFiles(ctx context.Context, c Config, h lin.History, known order) error {
 	folder := func(name string) string { return filepath.Join(c.Out, name) }
 	err := errors.Join(
 		testrun.WriteFile(folder(HistoryFile), func(w io.Writer) error { return testrun.WriteHistory(w, h) }),
@@ -142,9 +155,17 @@ func files(out string, known order) []string {
 const maxBrokenReads = 10
 
 // judgeWeak checks the reads that the search ignores.
-func (r *Result) judgeWeak(order []lin.Commit, operations []lin.Operation) {
+func (r *Result) judgeWeak(ctx context.Context, order []lin.Commit, operations []lin.Operation) {
 	var broken []workload.Violation
-	r.WeakReads, broken = workload.CheckWeakReads(order, operations)
+	var judged int
+	err := cluster.Await(ctx, func() error {
+		judged, broken = workload.CheckWeakReads(order, operations)
+		return nil
+	})
+	if !r.succeeded(ctx, "the check of weak reads", err) {
+		return
+	}
+	r.WeakReads = judged
 	for _, b := range broken[:min(len(broken), maxBrokenReads)] {
 		r.addFindingAt(b.At, "A reply broke the promise of "+b.Promise, b.Promise+": "+b.Detail)
 	}
@@ -167,7 +188,7 @@ func (r *Result) beforeRecovery(h lin.History) lin.History {
 
 // measure computes the numbers of the result.
 func (r *Result) measure(c Config, h lin.History, clients *clients) {
-	r.written, r.Applications = map[uint32]int{}, clients.report
+	r.written = map[uint32]int{}
 	r.Operations = map[lin.Outcome]int{lin.Applied: 0, lin.NotApplied: 0, lin.Unknown: 0}
 	for i := range h.Operations {
 		o := &h.Operations[i]
@@ -221,11 +242,15 @@ func (r *Result) judge(c Config) {
 	}
 	unproved := len(r.Doubts) > 0
 	if missing := len(c.Schedule.Faults) - len(r.faults); missing > 0 {
-		unproved = true
+		// A long run may fall behind its schedule. It still counts if each nemesis was used.
+		unproved = unproved || slices.ContainsFunc(c.Schedule.Faults, func(p nemesis.PlannedFault) bool { return r.Nemeses[p.Nemesis].Fired == 0 })
 		r.Doubts = append(r.Doubts, fmt.Sprintf("%d faults of the schedule never began", missing))
 	}
 	vacuous := r.tooLittle(c)
-	r.Doubts = append(r.Doubts, vacuous...)
+	if len(r.unfinished) > 0 {
+		vacuous = nil // the counts are incomplete
+	}
+	r.Doubts = slices.Concat(r.Doubts, vacuous, r.unfinished)
 	if r.Interrupted {
 		r.Doubts = append(r.Doubts, "it was interrupted")
 	}
@@ -237,7 +262,7 @@ func (r *Result) judge(c Config) {
 		r.Verdict = Violation
 	case r.Report.Verdict != lin.Linearizable:
 		r.Verdict = Verdict(r.Report.Verdict)
-	case r.Interrupted || r.Applications.Undecided != "":
+	case r.Interrupted || len(r.unfinished) > 0 || r.Applications.Undecided != "":
 		r.Verdict = Undecided
 	case len(vacuous) > 0:
 		r.Verdict = Vacuous

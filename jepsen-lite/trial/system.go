@@ -15,8 +15,6 @@ const (
 
 // system is a cluster that a trial can run against.
 type system interface {
-	// prepare creates what start needs and what may take long, such as images.
-	prepare(ctx context.Context) error
 	// start starts everything and waits until it serves.
 	start(ctx context.Context) error
 	// nemesisTarget returns the cluster in the form that nemeses use.
@@ -34,9 +32,9 @@ type system interface {
 	watchEndpoints() []string
 	// replicaStates asks every replica for its last applied index and the digest of its state.
 	replicaStates(ctx context.Context) ([]replicaState, error)
-	// close ends all processes, and reports those that had already ended by themselves. A second
-	// call does nothing.
-	close() error
+	// close ends all processes, and reports those that had already ended by themselves. If ctx has
+	// ended, it takes the fastest way, and the data of the nodes may be lost.
+	close(ctx context.Context) error
 	// The following methods return what remains after close.
 	alarms() ([]string, error)
 	order(states []replicaState) order

@@ -25,7 +25,7 @@ func (s *containers) throttle(ctx context.Context, member string) (nemesis.Netwo
 		return nil, err
 	}
 	if _, err = c.do(ctx, func(s state) bool { return s.throttled }, "update", "--cpu-period", fmt.Sprint(quotaPeriod.Microseconds()), "--cpu-quota", fmt.Sprint(quota.Microseconds())); err != nil {
-		return nil, errors.Join(err, c.unthrottle(context.WithoutCancel(ctx)))
+		return nil, errors.Join(err, c.unthrottle(ctx))
 	}
 	return throttled{c, before[member], time.Now()}, nil
 }

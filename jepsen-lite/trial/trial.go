@@ -12,101 +12,118 @@ import (
 	"github.com/kvorum/kvorum/workload"
 )
 
-// Defaults of a Config.
-const (
-	defaultRecoveryTimeout = time.Minute
-	defaultCheckTimeout    = 5 * time.Minute
-)
-
 func (c *Config) fillDefaults() {
-	if c.RecoveryTimeout == 0 {
-		c.RecoveryTimeout = defaultRecoveryTimeout
-	}
-	if c.CheckTimeout == 0 {
-		c.CheckTimeout = defaultCheckTimeout
+	if c.limits == (limits{}) {
+		c.limits = defaultLimits()
 	}
 	if c.Say == nil {
 		c.Say = func(string, ...any) {}
 	}
 }
 
-// Run runs the trial. It returns an error only if there was no trial, because the cluster could not
-// be created or started. All findings about the cluster are in the Result, which is also written to
-// the folder.
+// Run runs the trial. The Result is nil if the cluster could not be created or started. Otherwise
+// it has all findings, and an error says which files of the folder could not be written.
+//
+// Whatever the nodes do, Run returns within Config.Time plus 2 minutes, not counting the build of
+// images, and within 10 s after ctx ends. It then judges the history that it has. Goroutines that
+// have missed their deadline may still run.
 func Run(ctx context.Context, c Config) (*Result, error) {
 	c.fillDefaults()
 	p, err := newSystem(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer p.close() // for early returns; a second call does nothing
-	if err := startCluster(ctx, c, p); err != nil {
-		return nil, err
+	return runOn(ctx, c, p)
+}
+
+// runOn runs the trial on a system that has not started, and closes it.
+func runOn(ctx context.Context, c Config, p system) (*Result, error) {
+	phase, cancel := c.limits.begin(ctx, c.Time)
+	defer cancel()
+	closeSystem := func() error {
+		return c.limits.await(phase.cleanup, func(context.Context) error { return p.close(phase.cluster) })
+	}
+	c.Say("starting %d nodes with %d shards%s", c.Nodes, c.Shards, map[bool]string{true: ", HAProxy and a router"}[c.Through == ThroughHAProxy])
+	if err := c.limits.awaitRecovery(phase.cluster, p.start); err != nil {
+		err = errors.Join(err, closeSystem())
+		return nil, fmt.Errorf("the cluster does not start: %w\n%s", err, p.logTails(5))
 	}
 	rec := NewRecorder()
 	r := newResult(c)
 	r.clock = rec.Now
 	clients := newClients(c, p, rec)
 	clients.set.StartWatchers()
-	r.faults, r.to = runWorkloadAndFaults(ctx, c, p, clients, rec)
+	r.faults, r.to = runWorkloadAndFaults(phase.cluster, c, p, clients, rec)
 	r.periods = rec.film.Periods()
-	if ctx.Err() != nil {
-		r.Interrupted = true
+	states, recovered := r.inspect(phase.cluster, c, p, clients)
+	history := rec.History()
+
+	c.Say("%6.1fs removing the cluster", seconds(rec.Now()))
+	go clients.set.StopWatchers() // what they see from now on is not judged
+	r.succeeded(phase.cluster, "the shutdown", closeSystem())
+	alarms, err := p.alarms()
+	r.succeeded(phase.cluster, "reading the logs", err)
+	r.Findings = append(r.Findings, alarms...)
+
+	known := order{why: "the final state of the cluster is not known"}
+	if recovered && len(r.unfinished) == 0 {
+		known = r.checkFinalState(phase.check, p, states, history, clients.lists)
 	}
-	ctx = context.WithoutCancel(ctx) // after an interrupt, the history until now is still checked
-	c.Say("%6.1fs the clients are done: repairing, and reading everything at %d endpoints", seconds(r.to), len(p.everyEndpoint()))
-	known := r.inspect(ctx, c, p, clients, rec)
-	return r, r.finish(ctx, c, rec.History(), clients, known)
+	r.check(phase.check, c, history, clients, known)
+	r.Interrupted = ctx.Err() != nil
+	r.conclude(c, known)
+	return r, c.limits.await(phase.report, func(ctx context.Context) error { return r.writeFiles(ctx, c, history, known) })
 }
 
-// inspect repairs and closes the cluster. It adds problems of the cluster to the findings, and
-// returns the order in which the shards executed all writes.
-func (r *Result) inspect(ctx context.Context, c Config, p system, clients *clients, rec *Recorder) order {
-	err := recoverAll(ctx, c, p, clients, rec)
-	recovered := err == nil
-	r.addFinding("the cluster did not recover: ", err)
-	if recovered {
-		r.Set = checkSet(ctx, c, clients.set)
+// inspect waits for the clients, repairs the cluster and reads its final state. recovered says
+// whether all keys were read.
+func (r *Result) inspect(ctx context.Context, c Config, p system, clients *clients) (states []replicaState, recovered bool) {
+	c.Say("%6.1fs stopping the clients, repairing, and reading everything at %d endpoints", seconds(r.to), len(p.everyEndpoint()))
+	if r.succeeded(ctx, "the work of the clients", clients.wait(ctx)) {
+		r.Applications = clients.report
+		recovered = r.succeeded(ctx, "the recovery", c.limits.awaitRecovery(ctx, p.repair)) &&
+			r.succeeded(ctx, "the final read", clients.readAll(ctx, p.everyEndpoint()))
 	}
-	clients.set.StopWatchers()
-	r.Findings = append(clients.unexpectedReplies(), r.Findings...)
-	var states []replicaState
-	if recovered {
-		states, err = waitUntilCaughtUp(ctx, c, p)
-		r.addFinding("", err)
+	replies := clients.unexpectedReplies()
+	if recovered && r.succeeded(ctx, "the check of the set", r.checkSet(ctx, c, clients.set)) {
+		replies = clients.unexpectedReplies()
 	}
-	r.addFinding("", p.close())
-	alarms, err := p.alarms()
-	r.addFinding("", err)
-	r.Findings = append(r.Findings, alarms...)
+	r.Findings = append(replies, r.Findings...)
 	if !recovered {
-		return order{why: "the cluster did not recover"}
+		return nil, false
 	}
-	r.Findings = append(r.Findings, judgeLists(rec.History().Operations, clients.lists)...)
-	return p.order(states)
+	states, err := waitUntilCaughtUp(ctx, c, p)
+	r.succeeded(ctx, "the comparison of the replicas", err)
+	return states, true
+}
+
+// checkFinalState checks the lists, and returns the order in which the shards executed all writes.
+func (r *Result) checkFinalState(ctx context.Context, p system, states []replicaState, h lin.History, lists []string) order {
+	var known order
+	err := cluster.Await(ctx, func() error {
+		known = p.order(states)
+		known.findings = append(judgeLists(h.Operations, lists), known.findings...)
+		return nil
+	})
+	if !r.succeeded(ctx, "the check of lists and disks", err) {
+		return order{why: err.Error()}
+	}
+	r.Findings = append(r.Findings, known.findings...)
+	return known
 }
 
 // checkSet gives the watchers of the set as much time to catch up as the cluster has to recover.
-func checkSet(ctx context.Context, c Config, set *workload.Set) workload.SetCounts {
-	ctx, cancel := context.WithTimeout(ctx, c.RecoveryTimeout)
-	defer cancel()
-	n := set.Check(ctx)
-	c.Say("the set: %d adds and %d deletes acknowledged; %d watchers saw %d changes and %d gaps", n.Adds, n.Deletes, n.Watchers, n.Changes, n.Gaps)
-	return n
-}
-
-// startCluster starts the cluster.
-func startCluster(ctx context.Context, c Config, p system) error {
-	c.Say("starting %d nodes with %d shards%s", c.Nodes, c.Shards, map[bool]string{true: ", HAProxy and a router"}[c.Through == ThroughHAProxy])
-	if err := p.prepare(ctx); err != nil {
-		return err
+func (r *Result) checkSet(ctx context.Context, c Config, set *workload.Set) error {
+	var n workload.SetCounts
+	err := c.limits.awaitRecovery(ctx, func(limited context.Context) error {
+		n = set.Check(limited)
+		return context.Cause(ctx)
+	})
+	if err == nil {
+		r.Set = n
+		c.Say("the set: %d adds and %d deletes acknowledged; %d watchers saw %d changes and %d gaps", n.Adds, n.Deletes, n.Watchers, n.Changes, n.Gaps)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.RecoveryTimeout)
-	defer cancel()
-	if err := p.start(ctx); err != nil {
-		return fmt.Errorf("the cluster does not start: %w\n%s", err, p.logTails(5))
-	}
-	return nil
+	return err
 }
 
 // progressEvery is the time between two progress messages if nothing else happens.
@@ -152,30 +169,17 @@ func runWorkloadAndFaults(ctx context.Context, c Config, p system, clients *clie
 	return all, until
 }
 
-// recoverAll heals all faults and reads every key at every endpoint.
-func recoverAll(ctx context.Context, c Config, p system, clients *clients, rec *Recorder) error {
-	limited, cancel := context.WithTimeout(ctx, c.RecoveryTimeout)
-	defer cancel()
-	if err := p.repair(limited); err != nil {
-		return err
-	}
-	limited, cancel = context.WithTimeout(ctx, c.RecoveryTimeout+time.Duration(len(clients.keys())+len(clients.probeKeys))*time.Second)
-	defer cancel()
-	everywhere := p.everyEndpoint()
-	err := workload.ReadAll(limited, workload.Config{Credentials: clients.credentials, Seed: c.Seed, First: clients.next, Endpoints: everywhere, Keys: clients.keys()}, rec)
-	// Each key of the probes is read only once, because there are many. The states of all replicas
-	// are compared anyway.
-	once := workload.Config{Credentials: clients.credentials, Seed: c.Seed, First: clients.next + len(everywhere), Endpoints: everywhere[:1], Keys: clients.probeKeys}
-	return errors.Join(err, workload.ReadAll(limited, once, rec))
-}
-
 // waitUntilCaughtUp waits until all replicas of each shard have executed the same entries, and
 // returns their states. At this point nobody writes any more.
 func waitUntilCaughtUp(ctx context.Context, c Config, p system) (states []replicaState, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.RecoveryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.limits.recovery)
 	defer cancel()
 	err = cluster.WaitFor(ctx, "all replicas to execute the same entries", func(ctx context.Context) error {
-		all, err := p.replicaStates(ctx)
+		var all []replicaState
+		err := cluster.Await(ctx, func() (err error) {
+			all, err = p.replicaStates(ctx)
+			return err
+		})
 		if err == nil {
 			states, err = all, findLagging(all)
 		}
@@ -199,13 +203,6 @@ func findLagging(all []replicaState) error {
 		}
 	}
 	return nil
-}
-
-// addFinding adds a problem of the cluster to the findings.
-func (r *Result) addFinding(what string, err error) {
-	if err != nil {
-		r.Findings = append(r.Findings, what+err.Error())
-	}
 }
 
 // CheckSocketPath returns an error if the path of the folder is too long for the path of HAProxy's
