@@ -23,7 +23,7 @@ import (
 func TestHostileRequestsDoNotPassHAProxy(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Minute)
-	p := startHAProxyCluster(ctx, t, "--max-request-bytes=64MiB")
+	p := startHAProxyCluster(ctx, t, append(slowElections(), "--max-request-bytes=64MiB")...)
 	t.Run("framing", func(t *testing.T) { bodiesAreNotExecuted(ctx, t, p.h) })
 	t.Run("silent batches", func(t *testing.T) { silentBatchesDoNotBlockOthers(ctx, t, p.Cluster, p.h) })
 }

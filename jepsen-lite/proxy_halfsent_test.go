@@ -45,7 +45,6 @@ func sendBeginning(t *testing.T, address, part string) *cluster.Reply {
 // TestIncompleteRequestsAreNotExecuted checks that a client that stops in the middle of a request
 // gets a reply, and that no part of the request is executed.
 func TestIncompleteRequestsAreNotExecuted(t *testing.T) {
-	t.Parallel()
 	ctx := within(t, 90*time.Second)
 	p := newHAProxyCluster(t, slowElections()...)
 	// Shorter timeouts make the test faster. Their order must stay: the timeout for the client's

@@ -27,7 +27,6 @@ import (
 // TestHAProxyTerminatesTLS: clients connect by HTTPS, with a token, and the rights of the token
 // count. Administration needs a token that allows it. The console works, too.
 func TestHAProxyTerminatesTLS(t *testing.T) {
-	t.Parallel()
 	ctx := within(t, 3*time.Minute)
 	p := newHAProxyCluster(t, "--anonymous=none")
 	file, authority := certificateFor(t, "localhost")

@@ -20,7 +20,7 @@ import (
 func TestWatchesThroughHAProxy(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Minute)
-	p := newHAProxyCluster(t)
+	p := newHAProxyCluster(t, slowElections()...)
 	p.h.SetEnv("KVORUM_LB_SERVER_CONNECTIONS=2")
 	check(t, p.h.Replace("timeout server 15s", "timeout server 7s"))
 	p.start(ctx, t)
@@ -72,7 +72,6 @@ func watchThrough(ctx context.Context, t *testing.T, url string) *bufio.Scanner 
 
 // TestEventSourceSurvivesErrorsOfHAProxy: a page of another origin watches before any node runs.
 func TestEventSourceSurvivesErrorsOfHAProxy(t *testing.T) {
-	t.Parallel()
 	b := browsertest.Start(t)
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<!doctype html>") }))
 	defer page.Close()

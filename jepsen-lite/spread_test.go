@@ -17,7 +17,7 @@ import (
 // in the receipts, through every node and every kind of request.
 func TestShardIsChosenByTheLastByteOfTheKey(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, 3)
+	c := startCluster(t, 3, 3, slowElections()...)
 	ctx := within(t, time.Minute)
 	for key, shard := range map[string]string{"user:a": "1", "user:b": "2", "user:c": "0"} {
 		for i, n := range c.Nodes {

@@ -309,23 +309,6 @@ func TestEachNemesisBreaksAndHealsItsVictims(t *testing.T) {
 	}
 }
 
-// TestFaultsInAShardHitItsReplicas checks that no node without a replica of the shard is a victim.
-// Faults of the network affect all nodes.
-func TestFaultsInAShardHitItsReplicas(t *testing.T) {
-	for _, n := range List() {
-		if n.Scope != AtNodes || n.NoShard || n.Family == "slow" || slices.Contains(n.Needs, OwnNetwork) {
-			continue
-		}
-		for seed := range uint64(10) {
-			target, _ := fakeCluster(false)
-			s, err := n.Inject(t.Context(), target, Injection{Shard: 0, For: time.Millisecond, Draw: rand.New(rand.NewPCG(seed, 1))})
-			if err != nil || slices.Contains(s.Victims, "n3") {
-				t.Errorf("%s, seed %d: %+v, %v", n.Name, seed, s, err)
-			}
-		}
-	}
-}
-
 // TestKillWithUnreadMessages checks that the leader is paused, resumed, and killed while the
 // followers are paused, and that these are resumed. If they do not stop, there is no proof.
 func TestKillWithUnreadMessages(t *testing.T) {

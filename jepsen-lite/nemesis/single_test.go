@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -79,5 +80,24 @@ func TestSinglesLeaveOutWithAReason(t *testing.T) {
 	}
 	if _, _, err := (Environment{}).Select("single,kill-all"); err == nil {
 		t.Error("single with others was not refused")
+	}
+}
+
+// TestFaultsInAShardHitItsReplicas checks that no node without a replica of the shard is a victim.
+// Faults of the network affect all nodes.
+func TestFaultsInAShardHitItsReplicas(t *testing.T) {
+	for _, n := range List() {
+		if n.Scope != AtNodes || n.NoShard || n.Family == "slow" || slices.Contains(n.Needs, OwnNetwork) {
+			continue
+		}
+		for seed := range uint64(10) {
+			synctest.Test(t, func(t *testing.T) {
+				target, _ := fakeCluster(false)
+				s, err := n.Inject(t.Context(), target, Injection{Shard: 0, For: time.Millisecond, Draw: rand.New(rand.NewPCG(seed, 1))})
+				if err != nil || slices.Contains(s.Victims, "n3") {
+					t.Errorf("%s, seed %d: %+v, %v", n.Name, seed, s, err)
+				}
+			})
+		}
 	}
 }
