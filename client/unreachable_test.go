@@ -79,6 +79,7 @@ func TestMachineThatIsOffIsLeftEarly(t *testing.T) {
 // TestRestartingNodeIsRetried: a node that has answered before may refuse connections while it
 // restarts.
 func TestRestartingNodeIsRetried(t *testing.T) {
+	t.Parallel()
 	busy := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Connection", "close")
 		wire.NewProblem(wire.CodeDraining, "being stopped").Write(w)

@@ -103,6 +103,7 @@ func TestWatchLeavesANodeThatEndsItAtOnce(t *testing.T) {
 // TestWatchLeavesANodeThatFallsSilent: its machine may be off, and then connecting takes as long
 // again. Found by seeds 6797 and 6799.
 func TestWatchLeavesANodeThatFallsSilent(t *testing.T) {
+	t.Parallel()
 	ready := value("event: ready\nid: x\ndata: {}\n\n")
 	var asked atomic.Int32
 	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {

@@ -48,6 +48,7 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 // TestRequestsKeepTheirPlaces: no request under way is ended to make room; a new client gets an
 // error instead.
 func TestRequestsKeepTheirPlaces(t *testing.T) {
+	t.Parallel()
 	places := NewConnectionLimiter(8, nil, nil)
 	h := newWorking()
 	address := serve(t, Options{Handler: h, Limiter: places})

@@ -14,6 +14,7 @@ import (
 // TestShutdownWaitsForRequestsOnly: a request under way gets its reply. Idle clients, and those
 // that still send a refused body, do not delay the end.
 func TestShutdownWaitsForRequestsOnly(t *testing.T) {
+	t.Parallel()
 	h := newWorking()
 	l, err := network.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"os"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // TestAddressesInThePlanCanBeDialed: nodes that listen on all interfaces are in the plan with a
@@ -29,13 +31,13 @@ func TestAddressesInThePlanCanBeDialed(t *testing.T) {
 func TestNodeAloneIsReachedByTheMachinesName(t *testing.T) {
 	machine, err := os.Hostname()
 	if err != nil {
-		t.Skip("this machine has no name")
+		t.Fatal(err)
 	}
 	for _, test := range []struct{ api, peers, wantAPI, wantPeers string }{
 		{"[::]:8080", "0.0.0.0:7080", machine + ":8080", machine + ":7080"},
 		{"kv.example.org:80", "127.0.0.1:7080", "kv.example.org:80", "127.0.0.1:7080"},
 	} {
-		m, err := Open(Config{Folder: t.TempDir(), Cluster: "test", Name: "n1", APIAddress: test.api, PeerAddress: test.peers,
+		m, err := Open(Config{Folder: memdir.New(t), Cluster: "test", Name: "n1", APIAddress: test.api, PeerAddress: test.peers,
 			Settings: Settings{ShardCount: 1, SlotFunction: "last-byte"}, Logger: slog.New(slog.DiscardHandler), Network: &testNetwork{}})
 		if err != nil {
 			t.Fatal(err)

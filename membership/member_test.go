@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -203,7 +204,7 @@ func TestOthersReachANodeUnderItsAddressInJoin(t *testing.T) {
 // looks like a new one. If replicas of its cluster look for it, it waits, and joins that cluster
 // when it is told where the others are.
 func TestNodeThatLostItsDataCreatesNoCluster(t *testing.T) {
-	n := newTestNodes(t, t.TempDir(), 2)
+	n := newTestNodes(t, memdir.New(t), 2)
 	n.join = []string{"n1:7080", "n2:7080"}
 	for range 2 {
 		n.start(0)
@@ -241,7 +242,7 @@ func TestNodeThatLostItsDataCreatesNoCluster(t *testing.T) {
 }
 
 func TestOnlyOneOfManyInitsCreates(t *testing.T) {
-	n := newTestNodes(t, t.TempDir(), 3)
+	n := newTestNodes(t, memdir.New(t), 3)
 	first := n.start(0)
 	n.start(1)
 	if _, err := first.Init(t.Context()); err == nil || wire.AsError(err).Outcome() != wire.NotApplied || !strings.Contains(err.Error(), "n3:7080") {

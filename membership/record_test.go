@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
 // TestOldFolderIsRefused: the folder stays unchanged, and the advice works with any older program.
 func TestOldFolderIsRefused(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	for _, name := range []string{raftstore.IdentityFile, "raft.db"} {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte("old"), 0o600); err != nil {
 			t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/network"
 )
 
@@ -32,7 +33,7 @@ func TestWrongAddressesAreExplained(t *testing.T) {
 		"somebody else": {func(c *Config) { c.PeerListen = "192.0.2.1:7080" }, "this machine does not have the address: give another address with --peer-listen"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := Config{Cluster: "c", Node: "n1", ShardCount: 1, Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", DataDir: t.TempDir()}
+			cfg := Config{Cluster: "c", Node: "n1", ShardCount: 1, Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", DataDir: memdir.New(t)}
 			test.change(&cfg)
 			_, err := Open(t.Context(), cfg)
 			if err == nil || !strings.Contains(err.Error(), test.want) || (name != "in use" && strings.Contains(err.Error(), "another program")) {
@@ -45,7 +46,7 @@ func TestWrongAddressesAreExplained(t *testing.T) {
 			t.Errorf("%+v: %v", router, err)
 		}
 	}
-	if _, err := OpenDev(t.Context(), DevConfig{Listen: "foo", Shards: 1, Nodes: 1, DataDir: t.TempDir()}); err == nil || !strings.Contains(err.Error(), `"foo" is not host:port`) {
+	if _, err := OpenDev(t.Context(), DevConfig{Listen: "foo", Shards: 1, Nodes: 1, DataDir: memdir.New(t)}); err == nil || !strings.Contains(err.Error(), `"foo" is not host:port`) {
 		t.Error(err)
 	}
 }

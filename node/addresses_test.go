@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -83,7 +84,7 @@ func TestAllNodesMoveToNewAddresses(t *testing.T) {
 
 func testAllNodesMove(t *testing.T, to move) {
 	names := []string{"n1", "n2", "n3", "n4", "n5", "n6", "n7"} // one has no replica
-	c := (&growingCluster{t: t, network: new(memnet.Network)}).begin(len(names))
+	c := newMemoryCluster(t, len(names))
 	if _, err := c.client.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +124,7 @@ func testAllNodesMove(t *testing.T, to move) {
 // must use the host from which they are called.
 func TestMovedNodesThatGiveTheirOldAddresses(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := (&growingCluster{t: t, network: new(memnet.Network)}).begin(0)
+		c := newMemoryCluster(t, 0)
 		startAll := func(host string, join ...string) {
 			for i := 1; i <= 3; i++ {
 				peers, err := c.network.Listen(t.Context(), fmt.Sprintf("%s:708%d", host, i))
@@ -161,7 +162,7 @@ func testSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
 	c := (&growingCluster{t: t, network: new(memnet.Network), log: loggerThatSignals("another node of this name is running", refused)}).begin(3)
 	c.awaitStoredTable()
 	disk := c.nodes["n3"].member.Disk()
-	c.openSecond("n3", t.TempDir())
+	c.openSecond("n3", memdir.New(t))
 	select {
 	case <-refused:
 	case <-time.After(time.Minute):
@@ -186,7 +187,7 @@ func TestOldFolderOfMovedNodeIsRefused(t *testing.T) {
 func testOldFolderOfMovedNodeIsRefused(t *testing.T) {
 	c := newClusterInMemory(t, 3, 0)
 	c.awaitStoredTable()
-	start, folder := c.stopAndKeepPorts("n3"), t.TempDir()
+	start, folder := c.stopAndKeepPorts("n3"), memdir.New(t)
 	if err := os.CopyFS(filepath.Join(folder, "n3"), os.DirFS(filepath.Join(c.folder, "n3"))); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +240,7 @@ func TestNameAndValueLimitAreChecked(t *testing.T) {
 		"contains ~":            {Node: "n4~x"},
 		"may be at most 16 MiB": {Node: "n1", MaxValueBytes: wire.HighestMaxValueBytes + 1},
 	} {
-		cfg.Cluster, cfg.DataDir, cfg.Listen, cfg.PeerListen = "c", t.TempDir(), "127.0.0.1:0", "127.0.0.1:0"
+		cfg.Cluster, cfg.DataDir, cfg.Listen, cfg.PeerListen = "c", memdir.New(t), "127.0.0.1:0", "127.0.0.1:0"
 		if _, err := Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

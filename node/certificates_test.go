@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/access"
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 )
@@ -80,7 +81,7 @@ func newCertificateFor(t *testing.T, signer *testCertificate, validity time.Dura
 
 func writePEM(t *testing.T, kind string, content []byte) (file string) {
 	t.Helper()
-	file = filepath.Join(t.TempDir(), "file.pem")
+	file = filepath.Join(memdir.New(t), "file.pem")
 	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: content}), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 func TestDevWithoutTuningTakesWrites(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := &virtualCluster{t: t}
-		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: t.TempDir(), Shards: 1, Nodes: 3, Network: &c.network})
+		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: memdir.New(t), Shards: 1, Nodes: 3, Network: &c.network})
 		c.must(err)
 		defer d.Close(context.Background())
 		_, err = c.connect(client.Config{}, "127.0.0.1").Put(t.Context(), "a", nil)
@@ -24,7 +25,7 @@ func TestDevWithoutTuningTakesWrites(t *testing.T) {
 }
 
 func TestIncompleteConfigurationsAreRefused(t *testing.T) {
-	t.Chdir(t.TempDir())
+	t.Chdir(memdir.New(t))
 	const address = "127.0.0.1:0"
 	want := func(err error, parts ...string) {
 		t.Helper()

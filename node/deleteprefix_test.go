@@ -1,3 +1,5 @@
+//go:build integration
+
 package node
 
 import (
@@ -11,7 +13,7 @@ import (
 )
 
 // TestPrefixIsDeletedWhileShardsSplit: keys are in one shard when a request begins, and in another
-// one when their turn comes.
+// one when their turn comes. It needs seconds of full load in real time.
 func TestPrefixIsDeletedWhileShardsSplit(t *testing.T) {
 	c := newGrowingCluster(t, 1)
 	c.replicasOn("n1", 2)

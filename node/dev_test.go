@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -76,7 +77,7 @@ func call(t testing.TB, d *Dev, method, path, body string) (int, http.Header, st
 
 func TestDevClusterServesAndKeepsItsData(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	d := openDev(t, folder)
 	for key, shard := range map[string]string{"user:a": "1", "user:b": "2", "user:c": "0"} {
 		// last bytes 97, 98, 99

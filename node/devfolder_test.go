@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/network"
 )
 
@@ -38,7 +39,7 @@ func TestDevPortInUseLeavesFolderAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	folder := filepath.Join(t.TempDir(), "new")
+	folder := filepath.Join(memdir.New(t), "new")
 	if text := mustRefuseDev(t, folder, l.Addr().String(), 5); !strings.Contains(text, "--listen") {
 		t.Errorf("%q does not say --listen", text)
 	}
@@ -50,7 +51,7 @@ func TestDevPortInUseLeavesFolderAlone(t *testing.T) {
 
 // TestDevRefusesFolderWithOtherFiles: the folder stays unchanged, and the port is free again.
 func TestDevRefusesFolderWithOtherFiles(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	thesis := filepath.Join(folder, "thesis.tex")
 	if err := os.WriteFile(thesis, []byte("years of work"), 0o600); err != nil {
 		t.Fatal(err)
@@ -80,7 +81,7 @@ func TestDevRefusesFolderWithOtherFiles(t *testing.T) {
 // TestDevTakesFreshFolder: it may have lost+found of a new file system, or a temporary file from a
 // crash.
 func TestDevTakesFreshFolder(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	err := errors.Join(os.Mkdir(filepath.Join(folder, "lost+found"), 0o700), os.WriteFile(filepath.Join(folder, devFile+".123456.tmp"), []byte(`{"sha`), 0o600))
 	if err != nil {
 		t.Fatal(err)
@@ -95,7 +96,7 @@ func TestDevTakesFreshFolder(t *testing.T) {
 // TestDevFolderIsPrivate: other users lose access to a folder that existed before, and to all files
 // in it.
 func TestDevFolderIsPrivate(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	if err := os.Chmod(folder, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +119,7 @@ func TestDevFolderIsPrivate(t *testing.T) {
 // TestDevRefusesOldFolder: the folder stays unchanged, and the advice works with any older program.
 func TestDevRefusesOldFolder(t *testing.T) {
 	const old = `{"shards":2,"replicas":3}`
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	if err := os.WriteFile(filepath.Join(folder, devFile), []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,8 @@ package node
 import (
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/memnet"
 )
 
 // leaders are the replicas that lead, by the name of their node.
@@ -22,32 +24,33 @@ func (c *growingCluster) leaders() map[string]int {
 // leadership of all its shards. Those without writes would otherwise notice nothing, and the next
 // write to each would wait in vain.
 func TestIdleLeadersLeaveAStalledDisk(t *testing.T) {
-	t.Parallel()
-	c := newGrowingCluster(t, 3)
-	next := time.Tick(10 * time.Millisecond)
-	stalled := c.nodes["n1"]
-	for deadline := time.Now().Add(time.Minute); c.leaders()["n1"] < 2; <-next {
-		for _, name := range []string{"n2", "n3"} {
-			for _, r := range c.nodes[name].Replicas().All() {
-				if r.Controller().Leading() {
-					_ = r.Controller().TransferLeadership(t.Context(), "n1") // tried again
+	memnet.Test(t, func(t *testing.T) {
+		c := newMemoryCluster(t, 3)
+		next := time.Tick(10 * time.Millisecond)
+		stalled := c.nodes["n1"]
+		for deadline := time.Now().Add(time.Minute); c.leaders()["n1"] < 2; <-next {
+			for _, name := range []string{"n2", "n3"} {
+				for _, r := range c.nodes[name].Replicas().All() {
+					if r.Controller().Leading() {
+						_ = r.Controller().TransferLeadership(t.Context(), "n1") // tried again
+					}
 				}
 			}
+			if time.Now().After(deadline) {
+				t.Fatalf("n1 does not lead both shards: %v", c.leaders())
+			}
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("n1 does not lead both shards: %v", c.leaders())
+		release, ended := make(chan struct{}), make(chan error, 1)
+		go func() { ended <- stalled.disk.Watch(func() error { <-release; return nil }) }()
+		for deadline := time.Now().Add(time.Minute); c.leaders()["n2"]+c.leaders()["n3"] < 2; <-next {
+			if time.Now().After(deadline) {
+				t.Errorf("nobody took over from the node with the stalled disk: %v", c.leaders())
+				break
+			}
 		}
-	}
-	release, ended := make(chan struct{}), make(chan error, 1)
-	go func() { ended <- stalled.disk.Watch(func() error { <-release; return nil }) }()
-	for deadline := time.Now().Add(time.Minute); c.leaders()["n2"]+c.leaders()["n3"] < 2; <-next {
-		if time.Now().After(deadline) {
-			t.Errorf("nobody took over from the node with the stalled disk: %v", c.leaders())
-			break
+		close(release)
+		if err := <-ended; err != nil {
+			t.Error(err)
 		}
-	}
-	close(release)
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
+	})
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -37,6 +39,11 @@ func newGrowingCluster(t *testing.T, nodes int) *growingCluster {
 	return newSecuredCluster(t, nodes, Security{})
 }
 
+// newMemoryCluster is newGrowingCluster for a test under memnet.Test.
+func newMemoryCluster(t *testing.T, nodes int) *growingCluster {
+	return (&growingCluster{t: t, network: new(memnet.Network)}).begin(nodes)
+}
+
 func newSecuredCluster(t testing.TB, nodes int, security Security) *growingCluster {
 	return newLoggedCluster(t, nodes, security, nil)
 }
@@ -48,7 +55,7 @@ func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logg
 // begin starts the first nodes.
 func (c *growingCluster) begin(nodes int) *growingCluster {
 	t := c.t
-	c.folder, c.nodes = t.TempDir(), map[string]*Node{}
+	c.folder, c.nodes = memdir.New(t), map[string]*Node{}
 	listeners := map[string]devListeners{}
 	for i := range nodes {
 		l, err := listenTwoOn(t.Context(), c.network)
@@ -131,7 +138,7 @@ func (c *growingCluster) stop(name string) {
 func (c *growingCluster) eventually(what string, holds func(wire.PlacementPlan) bool) {
 	c.t.Helper()
 	var last wire.PlacementPlan
-	next := time.Tick(10 * time.Millisecond)
+	next := time.Tick(100 * time.Millisecond)
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-next {
 		plan, err := c.client.Plan(c.t.Context())
 		if err == nil && holds(plan) {
@@ -181,7 +188,8 @@ func (c *growingCluster) split(shard uint32) {
 // counter is a client that writes rising numbers to its own key, and reads each back.
 type counter struct {
 	key     string
-	written int // the last number that was acknowledged
+	pause   time.Duration // after each read; virtual time stands still without one
+	written int           // the last number that was acknowledged
 }
 
 // run ends with ctx. Nobody else writes the key, so a read gives the last number that was
@@ -198,6 +206,7 @@ func (w *counter) run(ctx context.Context, kv *client.Client) error {
 		if err := w.check(kv, tried); err != nil {
 			return err
 		}
+		time.Sleep(w.pause)
 	}
 	return nil
 }
@@ -216,10 +225,10 @@ func (w *counter) check(kv *client.Client, tried int) error {
 // TestNothingIsLostWhileTheClusterChanges: shards split, a node joins, one loses its disk, and one
 // is drained and removed, while clients write and read.
 func TestNothingIsLostWhileTheClusterChanges(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes some ten seconds")
-	}
-	c := newGrowingCluster(t, 3)
+	memnet.Test(t, func(t *testing.T) { changeWhileClientsWrite(t, newMemoryCluster(t, 3), 100*time.Millisecond) })
+}
+
+func changeWhileClientsWrite(t *testing.T, c *growingCluster, pause time.Duration) {
 	c.replicasOn("n3", 2)
 	counters := make([]counter, 8)
 	errs := make([]error, len(counters))
@@ -227,7 +236,7 @@ func TestNothingIsLostWhileTheClusterChanges(t *testing.T) {
 	defer cancel()
 	var running sync.WaitGroup
 	for i := range counters {
-		counters[i].key = "counter-" + string(rune('a'+i))
+		counters[i] = counter{key: "counter-" + string(rune('a'+i)), pause: pause}
 		running.Go(func() { errs[i] = counters[i].run(ctx, c.client) })
 	}
 

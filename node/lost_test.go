@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/wire"
@@ -96,113 +97,116 @@ func TestNoReplicaIsPreparedWithoutMembers(t *testing.T) {
 // be made again from its parent. So the node must refuse to start without its folder, and not wait
 // for ever.
 func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
-	n := openAlone(t)
-	if err := n.makePart(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
-		t.Fatal(err)
-	}
-	for independent := false; !independent; runtime.Gosched() {
+	memnet.Test(t, func(t *testing.T) {
+		n := openAloneOn(t, new(memnet.Network), nil)
+		if err := n.makePart(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the first snapshot", func() bool {
+			made, _ := n.member.Replica(7)
+			return made.Independent
+		})
 		made, _ := n.member.Replica(7)
-		independent = made.Independent
-	}
-	made, _ := n.member.Replica(7)
-	if err := n.replicas.Get(7).Controller().Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	n.replicas.Remove(n.replicas.Get(7))
-	if err := os.RemoveAll(n.replicaFolder(7)); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.reopenReplicas(); err == nil || !strings.Contains(err.Error(), "shard-7 is gone") {
-		t.Errorf("opened without its folder: %v", err)
-	}
-	// before the first snapshot it waits for its parent
-	waits := membership.Replica{Shard: 8, ID: "a", Parent: made.Parent}
-	if err := n.member.SetMade(waits); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.member.SetRemoved(7, "a"); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.reopenReplicas(); err != nil || n.replicas.Get(8) != nil {
-		t.Errorf("a replica without a snapshot: %v", err)
-	}
+		if err := n.replicas.Get(7).Controller().Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		n.replicas.Remove(n.replicas.Get(7))
+		if err := os.RemoveAll(n.replicaFolder(7)); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.reopenReplicas(); err == nil || !strings.Contains(err.Error(), "shard-7 is gone") {
+			t.Errorf("opened without its folder: %v", err)
+		}
+		// before the first snapshot it waits for its parent
+		waits := membership.Replica{Shard: 8, ID: "a", Parent: made.Parent}
+		if err := n.member.SetMade(waits); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.member.SetRemoved(7, "a"); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.reopenReplicas(); err != nil || n.replicas.Get(8) != nil {
+			t.Errorf("a replica without a snapshot: %v", err)
+		}
+	})
 }
 
 // TestCopyOfRunningNodeIsRefused: two processes with the same data would vote twice.
 func TestCopyOfRunningNodeIsRefused(t *testing.T) {
-	t.Parallel()
-	c := newGrowingCluster(t, 1)
-	c.replicasOn("n1", 2)
-	c.stop("n1")
-	folder := t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS(filepath.Join(c.folder, "n1"))); err != nil {
-		t.Fatal(err)
-	}
-	l, err := listenTwo(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.join = []string{l.peers.Addr().String()}
-	c.startOn("n1", l)
-	c.connect("n1")
-	c.eventually("the new address in the slot table", func(wire.PlacementPlan) bool {
-		table, err := c.client.Table(t.Context())
-		return err == nil && len(table.Nodes) == 1 && table.Nodes[0].PeerAddress == c.join[0]
-	})
-	for { // the copy knows the address, too, if it is in its record
-		copied := c.nodes["n1"].member.Table()
-		if copied != nil && len(copied.Nodes) == 1 && copied.Nodes[0].PeerAddress == c.join[0] {
-			break
+	memnet.Test(t, func(t *testing.T) {
+		c := newMemoryCluster(t, 1)
+		c.replicasOn("n1", 2)
+		c.stop("n1")
+		folder := memdir.New(t)
+		if err := os.CopyFS(folder, os.DirFS(filepath.Join(c.folder, "n1"))); err != nil {
+			t.Fatal(err)
 		}
-		runtime.Gosched()
-	}
-	record, err := os.ReadFile(filepath.Join(c.folder, "n1", "node.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(folder, "node.json"), record, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	other, err := listenTwo(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := open(Config{Cluster: "grow", Node: "n1", ShardCount: 2, DataDir: folder, MemoryQuota: 64 << 20, Tuning: devTuning()}, other.api, other.peers)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.closeNow(t.Context())
-	if err := n.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "this data folder is a copy") {
-		t.Errorf("the copy ended with %v", err)
-	}
+		l, err := listenTwoOn(t.Context(), c.network)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.join = []string{l.peers.Addr().String()}
+		c.startOn("n1", l)
+		c.connect("n1")
+		c.eventually("the new address in the slot table", func(wire.PlacementPlan) bool {
+			table, err := c.client.Table(t.Context())
+			return err == nil && len(table.Nodes) == 1 && table.Nodes[0].PeerAddress == c.join[0]
+		})
+		await(t, "the address in the record, which the copy gets", func() bool {
+			copied := c.nodes["n1"].member.Table()
+			return copied != nil && len(copied.Nodes) == 1 && copied.Nodes[0].PeerAddress == c.join[0]
+		})
+		record, err := os.ReadFile(filepath.Join(c.folder, "n1", "node.json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(folder, "node.json"), record, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		other, err := listenTwoOn(t.Context(), c.network)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, err := open(Config{Cluster: "grow", Node: "n1", ShardCount: 2, DataDir: folder, MemoryQuota: 64 << 20, Tuning: devTuning(), dial: c.network.Dial}, other.api, other.peers)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.closeNow(t.Context())
+		if err := n.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "this data folder is a copy") {
+			t.Errorf("the copy ended with %v", err)
+		}
+	})
 }
 
 // TestDataFolderHasOneProcess: also that of a node without replicas, which has no log to lock.
 func TestDataFolderHasOneProcess(t *testing.T) {
-	n := openAlone(t)
-	l, err := listenTwo(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	made, _ := n.member.Replica(0)
-	if err := n.drop(t.Context(), made); err != nil {
-		t.Fatal(err)
-	}
-	if second, err := open(n.cfg, l.api, l.peers); err == nil || !strings.Contains(err.Error(), "in use by another process") {
-		t.Errorf("opened twice: %v, %v", second != nil, err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		n := openAloneOn(t, new(memnet.Network), nil)
+		l, err := listenTwoOn(t.Context(), new(memnet.Network))
+		if err != nil {
+			t.Fatal(err)
+		}
+		made, _ := n.member.Replica(0)
+		if err := n.drop(t.Context(), made); err != nil {
+			t.Fatal(err)
+		}
+		if second, err := open(n.cfg, l.api, l.peers); err == nil || !strings.Contains(err.Error(), "in use by another process") {
+			t.Errorf("opened twice: %v, %v", second != nil, err)
+		}
+	})
 }
 
 // TestPlanCountsShardsWithoutLeader: a node whose shards have no leader at the moment still has
 // their replicas. Otherwise a drain would seem to have ended.
 func TestPlanCountsShardsWithoutLeader(t *testing.T) {
-	t.Parallel()
-	c := newGrowingCluster(t, 3)
-	c.replicasOn("n1", 2)
-	c.stop("n2")
-	c.stop("n3")
-	c.eventually("a plan without leaders that has all replicas", func(plan wire.PlacementPlan) bool {
-		return len(plan.Shards) == 2 && len(plan.Blocked) >= 2 && len(plan.Nodes) == 3 && plan.Nodes[0].Leads == 0 && plan.Nodes[0].Replicas == 2 && plan.Nodes[1].Replicas == 2
+	memnet.Test(t, func(t *testing.T) {
+		c := newMemoryCluster(t, 3)
+		c.replicasOn("n1", 2)
+		c.stop("n2")
+		c.stop("n3")
+		c.eventually("a plan without leaders that has all replicas", func(plan wire.PlacementPlan) bool {
+			return len(plan.Shards) == 2 && len(plan.Blocked) >= 2 && len(plan.Nodes) == 3 && plan.Nodes[0].Leads == 0 && plan.Nodes[0].Replicas == 2 && plan.Nodes[1].Replicas == 2
+		})
 	})
 }
 

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
@@ -19,15 +21,15 @@ import (
 )
 
 // openAlone opens a node that creates a cluster of its own, and waits for it.
-func openAlone(t *testing.T) *Node { return openAloneWith(t, nil) }
+func openAlone(t *testing.T) *Node { return openAloneOn(t, sockets{}, nil) }
 
-func openAloneWith(t *testing.T, logger *slog.Logger) *Node {
+func openAloneOn(t *testing.T, on Network, logger *slog.Logger) *Node {
 	t.Helper()
-	l, err := listenTwo(t.Context())
+	l, err := listenTwoOn(t.Context(), on)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: t.TempDir(), Tuning: devTuning(), Logger: logger}, l.api, l.peers)
+	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: memdir.New(t), Tuning: devTuning(), Logger: logger, dial: on.Dial}, l.api, l.peers)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,9 +40,7 @@ func openAloneWith(t *testing.T, logger *slog.Logger) *Node {
 			t.Errorf("close: %v", err)
 		}
 	})
-	for !n.hasJoined.Load() {
-		runtime.Gosched()
-	}
+	await(t, "the cluster", n.hasJoined.Load)
 	return n
 }
 
@@ -144,8 +144,8 @@ func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 		"move":  {Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}},
 		"split": {Shard: 7, Parent: &parent},
 	} {
-		t.Run(name, func(t *testing.T) {
-			n := openAlone(t)
+		memnet.Run(t, name, func(t *testing.T) {
+			n := openAloneOn(t, new(memnet.Network), nil)
 			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
 			await(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
 			await(t, "the folder", func() bool {
@@ -222,19 +222,21 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 }
 
 func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
-	var log syncBuffer
-	n := openAloneWith(t, slog.New(slog.NewTextHandler(&log, nil)))
-	await(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
-	obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
-	await(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
-	table, _ := n.router.Table()
-	table.Version += 100
-	n.router.SetTable(table)
-	await(t, "the failed write", func() bool { return strings.Contains(log.String(), "could not be stored") })
-	if err := os.Remove(obstacle); err != nil {
-		t.Fatal(err)
-	}
-	await(t, "the newer slot table", func() bool { return n.member.Table().Version == table.Version })
+	memnet.Test(t, func(t *testing.T) {
+		var log syncBuffer
+		n := openAloneOn(t, new(memnet.Network), slog.New(slog.NewTextHandler(&log, nil)))
+		await(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
+		obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
+		await(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
+		table, _ := n.router.Table()
+		table.Version += 100
+		n.router.SetTable(table)
+		await(t, "the failed write", func() bool { return strings.Contains(log.String(), "could not be stored") })
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the newer slot table", func() bool { return n.member.Table().Version == table.Version })
+	})
 }
 
 // A record whose write has failed may be on the disk, and a node does not start without its folder.

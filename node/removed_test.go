@@ -4,10 +4,10 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -16,19 +16,19 @@ import (
 // TestReplicaIsNotDeletedWithoutMajority: a replica that has no leader can't know whether it was
 // removed from its shard. Its data may be the last copy.
 func TestReplicaIsNotDeletedWithoutMajority(t *testing.T) {
-	c := newGrowingCluster(t, 3)
-	c.replicasOn("n1", 2)
-	c.stop("n2")
-	c.stop("n3")
-	n := c.nodes["n1"]
-	for _, made := range n.member.Replicas() {
-		for n.replicas.Get(made.Shard).Controller().IsMember() { // until it has lost its leader
-			runtime.Gosched()
+	memnet.Test(t, func(t *testing.T) {
+		c := newMemoryCluster(t, 3)
+		c.replicasOn("n1", 2)
+		c.stop("n2")
+		c.stop("n3")
+		n := c.nodes["n1"]
+		for _, made := range n.member.Replicas() {
+			await(t, "the loss of the leader", func() bool { return !n.replicas.Get(made.Shard).Controller().IsMember() })
+			if n.wasRemoved(t.Context(), made, unusedReplicas{}) {
+				t.Errorf("the replica of shard %d counts as removed", made.Shard)
+			}
 		}
-		if n.wasRemoved(t.Context(), made, unusedReplicas{}) {
-			t.Errorf("the replica of shard %d counts as removed", made.Shard)
-		}
-	}
+	})
 }
 
 // TestUnusedReplicasAreRemoved: a replica is made before it becomes a member. If the plan changes

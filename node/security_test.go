@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/access"
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // listenerAt is a listener that says where it listens.
@@ -55,7 +56,7 @@ func TestUnprotectedStartIsRefused(t *testing.T) {
 	type server interface{ Close(context.Context) error }
 	node := func(api, peers string) (server, error) {
 		return Open(t.Context(), Config{
-			Cluster: "c", Node: "n1", ShardCount: 1, DataDir: t.TempDir(),
+			Cluster: "c", Node: "n1", ShardCount: 1, DataDir: memdir.New(t),
 			Listen: api, PeerListen: peers, AdvertiseAPI: "192.0.2.1:8080", AdvertisePeer: "192.0.2.1:7080",
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/network"
 )
 
@@ -20,7 +21,7 @@ func openSingle(t *testing.T, cfg Config) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Cluster, cfg.Node, cfg.ShardCount, cfg.DataDir, cfg.Tuning = "single", "a", 1, t.TempDir(), devTuning()
+	cfg.Cluster, cfg.Node, cfg.ShardCount, cfg.DataDir, cfg.Tuning = "single", "a", 1, memdir.New(t), devTuning()
 	n, err := open(cfg, l.api, l.peers)
 	if err != nil {
 		t.Fatal(err)

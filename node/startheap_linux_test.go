@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -40,7 +41,7 @@ func storeSnapshot(t *testing.T, folder string, index uint64, valueBytes int) ui
 }
 
 func TestDataOfTheNewestSnapshotsIsExpected(t *testing.T) {
-	data := t.TempDir()
+	data := memdir.New(t)
 	storeSnapshot(t, filepath.Join(data, "shard-0"), 9, 5000)
 	want := storeSnapshot(t, filepath.Join(data, "shard-0"), 10, 1000) + storeSnapshot(t, filepath.Join(data, "shard-3"), 1, 200)
 	if got := snapshotDataBytes(data); got != want || want < 1200 {
@@ -52,7 +53,7 @@ func TestDataOfTheNewestSnapshotsIsExpected(t *testing.T) {
 }
 
 func TestCollectorWaitsOnceForTheSnapshots(t *testing.T) {
-	data := t.TempDir()
+	data := memdir.New(t)
 	storeSnapshot(t, filepath.Join(data, "shard-0"), 1, leastStartHeap)
 	tuneCollectorWith(t, "400", "") // restores the settings afterwards
 	t.Setenv("GOGC", "")

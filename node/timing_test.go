@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/network"
 	"github.com/kvorum/kvorum/store"
 )
@@ -51,7 +52,7 @@ func TestTimingReachesTheNode(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			n, err := Open(t.Context(), Config{
-				Cluster: "alone", Node: "n0", ShardCount: 1, SlotFunction: store.LastByte, DataDir: t.TempDir(), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", Tuning: devTuning(),
+				Cluster: "alone", Node: "n0", ShardCount: 1, SlotFunction: store.LastByte, DataDir: memdir.New(t), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0", Tuning: devTuning(),
 				Join:   []string{"127.0.0.1:1", "127.0.0.1:2"}, // nobody is there
 				Timing: test.timing,
 			})

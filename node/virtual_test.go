@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 )
 
@@ -36,7 +37,7 @@ func newVirtualCluster(t *testing.T, security Security, hosts ...string) *virtua
 
 // newChangedCluster is newVirtualCluster with a change of each node's configuration.
 func newChangedCluster(t *testing.T, security Security, hosts []string, change func(host string, cfg *Config)) *virtualCluster {
-	c := &virtualCluster{t: t, change: change, folder: t.TempDir(), hosts: hosts, nodes: make([]*Node, len(hosts))}
+	c := &virtualCluster{t: t, change: change, folder: memdir.New(t), hosts: hosts, nodes: make([]*Node, len(hosts))}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
 			if n != nil {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // folder describes a data folder to create: a log file with the terms of its entries, and
@@ -70,7 +72,7 @@ func (f folder) files(t testing.TB) map[string][]byte {
 
 func (f folder) log(t testing.TB) []byte {
 	t.Helper()
-	name := filepath.Join(t.TempDir(), logName)
+	name := filepath.Join(memdir.New(t), logName)
 	db, err := bolt.Open(name, 0o600, &bolt.Options{NoFreelistSync: true, NoSync: true, PageSize: 4096})
 	must(t, err)
 	must(t, db.Update(func(tx *bolt.Tx) error {

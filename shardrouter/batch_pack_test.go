@@ -41,25 +41,26 @@ func (c *cluster) packCodes(t *testing.T, base, lines string) (codes []wire.Code
 }
 
 func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
-	c := ownCluster(t, 2, 3)
-	c.put(t, c.front(), "large:b", string(make([]byte, wire.MaxPackedValueBytes+1)))
-	c.put(t, c.front(), "free:b", "")
-	leader := c.leader(t, 0)
-	over, cancel := context.WithCancel(t.Context())
-	cancel()
-	for _, n := range c.shard(1) {
-		_ = n.Close(over) // without time to hand over
-	}
-	// The shard that decides this transaction is down, so the lock stays.
-	lock := store.Command{Kind: store.CommandPrepare, Key: []byte("a"), Transaction: &store.Transaction{
-		ID: store.TransactionID{1}, Then: []store.Command{{Kind: store.CommandPut, Key: []byte("locked:b")}},
-	}}
-	if _, err := leader.Controller().Propose(t.Context(), lock); err != nil {
-		t.Fatal(err)
-	}
-	const alone = wire.CodeSendAlone
-	for _, base := range []string{c.front(), c.base(leader)} {
-		lines := `{"op":"get","key":""}
+	memnet.Test(t, func(t *testing.T) {
+		c := memoryCluster(t, 2, 3)
+		c.put(t, c.front(), "large:b", string(make([]byte, wire.MaxPackedValueBytes+1)))
+		c.put(t, c.front(), "free:b", "")
+		leader := c.leader(t, 0)
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		for _, n := range c.shard(1) {
+			_ = n.Close(over) // without time to hand over
+		}
+		// The shard that decides this transaction is down, so the lock stays.
+		lock := store.Command{Kind: store.CommandPrepare, Key: []byte("a"), Transaction: &store.Transaction{
+			ID: store.TransactionID{1}, Then: []store.Command{{Kind: store.CommandPut, Key: []byte("locked:b")}},
+		}}
+		if _, err := leader.Controller().Propose(t.Context(), lock); err != nil {
+			t.Fatal(err)
+		}
+		const alone = wire.CodeSendAlone
+		for _, base := range []string{c.front(), c.base(leader)} {
+			lines := `{"op":"get","key":""}
 			{"op":"get","key":"locked:b"}
 			{"op":"put","key":"locked:b","value":""}
 			{"op":"delete","key":"locked:b"}
@@ -67,14 +68,15 @@ func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
 			{"op":"get","key":"large:b"}
 			{"op":"put","key":"free:b","value":""}
 			{"op":"get","key":"free:b"}`
-		want := []wire.Code{wire.CodeInvalidRequest, alone, alone, alone, alone, alone, "", ""}
-		eventually(t, "the pack is answered", func() error { // after a slow read all gets go alone
-			if got := c.packCodes(t, base, lines); !slices.Equal(got, want) {
-				return fmt.Errorf("got %q, want %q", got, want)
-			}
-			return nil
-		})
-	}
+			want := []wire.Code{wire.CodeInvalidRequest, alone, alone, alone, alone, alone, "", ""}
+			eventually(t, "the pack is answered", func() error { // after a slow read all gets go alone
+				if got := c.packCodes(t, base, lines); !slices.Equal(got, want) {
+					return fmt.Errorf("got %q, want %q", got, want)
+				}
+				return nil
+			})
+		}
+	})
 }
 
 func TestPackCannotFillTheQueueOfWrites(t *testing.T) {
@@ -150,6 +152,7 @@ func lossyProxy(t *testing.T, c *cluster, packs *atomic.Int64) (url string) {
 }
 
 func TestSharedClientIsLinearizable(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, 1, 3)
 	var packs atomic.Int64
 	var history packHistory

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
@@ -18,13 +19,18 @@ import (
 // description is the OpenAPI file, which every reply of every test is checked against.
 type description struct{ spec *openapi3.T }
 
-func loadDescription(t *testing.T) *description {
-	t.Helper()
+var parsedDescription = sync.OnceValues(func() (*openapi3.T, error) {
 	spec, err := openapi3.NewLoader().LoadFromData([]byte(wire.OpenAPI()))
 	if err != nil {
-		t.Fatalf("the description is no OpenAPI: %v", err)
+		return nil, err
 	}
-	if err := spec.Validate(context.Background()); err != nil {
+	return spec, spec.Validate(context.Background())
+})
+
+func loadDescription(t *testing.T) *description {
+	t.Helper()
+	spec, err := parsedDescription()
+	if err != nil {
 		t.Fatalf("the description is not valid: %v", err)
 	}
 	return &description{spec}

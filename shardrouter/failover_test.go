@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/shardrouter"
@@ -108,6 +109,7 @@ func TestTransferUnderLoadCausesNoErrors(t *testing.T) {
 // TestWaitingRequestsGoOnWithNewLeader: requests that wait at a replica of the shard continue as
 // soon as that replica knows the new leader, not after the next pause.
 func TestWaitingRequestsGoOnWithNewLeader(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, 1, 3)
 	old, to := c.leader(t, 0).Controller(), c.follower(t, 0).Controller().Node()
 	var members []wire.Member
@@ -153,6 +155,7 @@ func TestWaitingRequestsGoOnWithNewLeader(t *testing.T) {
 // TestStoppingLeaderCausesNoErrors: the leader is stopped gracefully under load. Requests to the
 // other nodes are not refused.
 func TestStoppingLeaderCausesNoErrors(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, 1, 3)
 	leader := c.leader(t, 0)
 	var others []string
@@ -212,7 +215,7 @@ func TestClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
 }
 
 func testClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	first := openClusterOn(t, atFakeHost{&fakeNetwork}, folder, 2, 3, patient())
 	for _, key := range []string{"ports/a", "ports/b"} {
 		first.put(t, first.front(), key, "v")

@@ -42,13 +42,15 @@ func TestInvalidWritesOfAStreamDoNotReachTheLog(t *testing.T) {
 }
 
 func TestForwardedWriteWaitsForTransaction(t *testing.T) {
-	c := sharedCluster(t)
-	key := []byte("forwarded-locked-b")
-	locked := store.Transaction{ID: store.TransactionID{24}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
-	if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Transact(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, false); err != nil {
-		t.Fatal(err)
-	}
-	wantStatus(t, c.put(t, c.front(), string(key), "v"), http.StatusCreated, wire.Applied)
+	memnet.Test(t, func(t *testing.T) {
+		c := memoryCluster(t, 3, 3)
+		key := []byte("forwarded-locked-b")
+		locked := store.Transaction{ID: store.TransactionID{24}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
+		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Transact(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, false); err != nil {
+			t.Fatal(err)
+		}
+		wantStatus(t, c.put(t, c.front(), string(key), "v"), http.StatusCreated, wire.Applied)
+	})
 }
 
 // A client that disconnects gives back its place and its memory. If its request to the leader went

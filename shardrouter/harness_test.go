@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/node"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -95,7 +96,7 @@ func sharedCluster(t *testing.T) *cluster {
 	shared.Lock()
 	defer shared.Unlock()
 	if shared.c == nil {
-		folder, err := os.MkdirTemp("", "kvorum-router-test-")
+		folder, err := os.MkdirTemp(memdir.Parent(), "kvorum-router-test-")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +120,7 @@ func memoryCluster(t *testing.T, shards, replicas int) *cluster {
 
 func ownClusterOn(t *testing.T, on node.Network, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
-	c := openClusterOn(t, on, t.TempDir(), shards, replicas, tuning)
+	c := openClusterOn(t, on, memdir.New(t), shards, replicas, tuning)
 	t.Cleanup(func() {
 		if err := c.close(); err != nil {
 			t.Log("closing the cluster:", err)
@@ -135,6 +136,7 @@ func openCluster(t *testing.T, folder string, shards, replicas int, tuning contr
 
 func openClusterOn(t *testing.T, on node.Network, folder string, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
+	tuning.DiskReserveBytes = 64 << 10
 	dev, err := node.OpenDev(context.Background(), node.DevConfig{
 		Listen: "127.0.0.1:0", DataDir: folder, Shards: shards, Nodes: shards * replicas, Tuning: tuning, Version: "test", Network: on,
 	})

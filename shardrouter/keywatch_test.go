@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -73,6 +74,7 @@ func (w *watched) want(events ...string) (last client.Event) {
 
 // TestWatchSeesPresentKeysThenChanges checks this at each node.
 func TestWatchSeesPresentKeysThenChanges(t *testing.T) {
+	t.Parallel()
 	c := sharedCluster(t)
 	for i, base := range c.bases() {
 		p := fmt.Sprintf("watch%d:", i)
@@ -150,6 +152,7 @@ func TestWatchGoesOnAtAnotherNode(t *testing.T) {
 // TestWatchSurvivesFailoverAndSplit: writers count up their keys while leaders change, nodes
 // restart and a shard splits. Each watcher must see each number once and in order.
 func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, 2, 3)
 	const keys, writes = 8, 120
 	var watching sync.WaitGroup
@@ -216,9 +219,10 @@ func (c *cluster) transferAll(t *testing.T) {
 
 // TestWatchWithoutHistory ends with the reason, so that the client can begin anew.
 func TestWatchWithoutHistory(t *testing.T) {
+	t.Parallel()
 	tuning := patient()
 	tuning.WatchHistoryBytes = 1
-	c := openCluster(t, t.TempDir(), 1, 1, tuning)
+	c := openCluster(t, memdir.New(t), 1, 1, tuning)
 	defer func() { _ = c.close() }()
 	w := watch(t, connect(t, c.front()), client.WatchOptions{AllKeys: true})
 	ready := w.want("ready")
@@ -235,7 +239,8 @@ func TestWatchWithoutHistory(t *testing.T) {
 // TestWatchDuringRestore: a watch sees the rows that a restore stores, though they have old
 // revisions, and can go on after a break. After the first ordinary write it has to begin anew once.
 func TestWatchDuringRestore(t *testing.T) {
-	c := openCluster(t, t.TempDir(), 2, 1, patient())
+	t.Parallel()
+	c := openCluster(t, memdir.New(t), 2, 1, patient())
 	defer func() { _ = c.close() }()
 	if r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":100}`)}); r.status != 200 {
 		t.Fatalf("%d %s", r.status, r.body)
@@ -269,7 +274,7 @@ func TestWatchDuringRestore(t *testing.T) {
 func TestRefusedWatchLeavesNothing(t *testing.T) {
 	tuning := patient()
 	tuning.WatchHistoryBytes = 1
-	c := openCluster(t, t.TempDir(), 3, 3, tuning)
+	c := openCluster(t, memdir.New(t), 3, 3, tuning)
 	defer func() { _ = c.close() }()
 	ready := watch(t, connect(t, c.front()), client.WatchOptions{AllKeys: true}).want("ready")
 	// The first watch stays, and may go on at other replicas: two goroutines for each shard.
@@ -332,6 +337,7 @@ func testSlowWatcherIsCutOff(t *testing.T) {
 
 // TestLargeDeletionEndsOnlyWatchesOfItsOldValues: the replica does not keep all of these.
 func TestLargeDeletionEndsOnlyWatchesOfItsOldValues(t *testing.T) {
+	t.Parallel()
 	tuning := patient()
 	tuning.WatchHistoryBytes = 1 << 20
 	c := ownClusterOn(t, nil, 1, 1, tuning)

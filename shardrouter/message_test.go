@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/node"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -95,7 +96,7 @@ func TestBatchRefusalsNameFields(t *testing.T) {
 // that are missing, not just "no leader".
 func TestWriteToIncompleteClusterSaysWhatIsMissing(t *testing.T) {
 	n, err := node.Open(t.Context(), node.Config{
-		Cluster: "half", Node: "n0", ShardCount: 2, SlotFunction: store.LastByte, DataDir: t.TempDir(), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0",
+		Cluster: "half", Node: "n0", ShardCount: 2, SlotFunction: store.LastByte, DataDir: memdir.New(t), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0",
 		Join: []string{"127.0.0.1:1", "127.0.0.1:2"}, Tuning: patient(), Timing: node.Timing{LeaderWait: 1e6}, DrainTime: 1,
 	})
 	if err != nil {

@@ -25,6 +25,7 @@ func unsealed(token string) string {
 // TestSessionOfOtherDataIsRefused: a token that this cluster cannot have given is refused at once,
 // with an error that does not say "try again".
 func TestSessionOfOtherDataIsRefused(t *testing.T) {
+	t.Parallel()
 	c := sharedCluster(t)
 	key := keyPath("other-data/a") // shard 1
 	c.put(t, c.front(), "other-data/a", "v")

@@ -146,6 +146,7 @@ func TestConditionOnSeveralRevisionsIsAtomic(t *testing.T) {
 // TestClustersOfOneNameAreDistinguished: cursors and sessions of another cluster with the same name
 // are refused, too.
 func TestClustersOfOneNameAreDistinguished(t *testing.T) {
+	t.Parallel()
 	c, other := sharedCluster(t), ownCluster(t, 1, 1)
 	var token, cursor string
 	eventually(t, "all know their cluster's id", func() error { // before, they can't tell

@@ -148,23 +148,26 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 
 // TestBatchWaitsForTransaction, as single writes do.
 func TestBatchWaitsForTransaction(t *testing.T) {
-	c := sharedCluster(t)
-	key := []byte("batch-locked-b")
-	locked := store.Transaction{ID: store.TransactionID{2}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
-	if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Transact(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, false); err != nil {
-		t.Fatal(err)
-	}
-	results := c.batch(t, c.front(), []wire.BatchOperation{{Op: "put", Key: key, Value: []byte("1")}, {Op: "increment", Key: []byte("batch-free-b"), By: 1}})
-	for _, r := range results {
-		if r.Outcome != wire.Applied {
-			t.Errorf("%+v", r)
+	memnet.Test(t, func(t *testing.T) {
+		c := memoryCluster(t, 3, 3)
+		key := []byte("batch-locked-b")
+		locked := store.Transaction{ID: store.TransactionID{2}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
+		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Transact(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, false); err != nil {
+			t.Fatal(err)
 		}
-	}
+		results := c.batch(t, c.front(), []wire.BatchOperation{{Op: "put", Key: key, Value: []byte("1")}, {Op: "increment", Key: []byte("batch-free-b"), By: 1}})
+		for _, r := range results {
+			if r.Outcome != wire.Applied {
+				t.Errorf("%+v", r)
+			}
+		}
+	})
 }
 
 // TestTransfersKeepTheTotal: clients move money between accounts in different shards, while leaders
 // change and a shard splits. Every transaction that reads all accounts must see the same total.
 func TestTransfersKeepTheTotal(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, 2, 3)
 	const accounts, clients, transfers, start = 6, 4, 40, 100
 	var reads []string

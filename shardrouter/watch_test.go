@@ -40,6 +40,7 @@ func (n *leaderNews) last(shard uint32) (latest shardrouter.Leader, count int) {
 // TestWatchLeadersTellsEachLeaderOnce: each leader is reported once for its term, as soon as it
 // leads.
 func TestWatchLeadersTellsEachLeaderOnce(t *testing.T) {
+	t.Parallel()
 	c := ownCluster(t, 2, 3)
 	var seeds []string
 	for _, n := range c.nodes() {

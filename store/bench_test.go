@@ -232,9 +232,6 @@ func (n *countingWriter) Write(b []byte) (int, error) {
 
 // TestSizesMatchTheHeap compares the sizes that the machine reports with the memory on the heap.
 func TestSizesMatchTheHeap(t *testing.T) {
-	if testing.Short() {
-		t.Skip("measures the heap")
-	}
 	const rows = 50_000
 	for _, kind := range []string{"data", "operations", "expiring"} {
 		t.Run(kind, func(t *testing.T) {

@@ -63,7 +63,7 @@ func runHolders(t *testing.T, seed uint64) {
 	f := startFake(t, seed)
 	f.mu.slow, f.mu.loss = time.Duration(seed%5)*500*time.Millisecond, float64(seed%4)*0.1
 	h := &holders{t: t}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	var working sync.WaitGroup
 	for i := range workers {
@@ -96,7 +96,7 @@ func runHolders(t *testing.T, seed uint64) {
 	}
 	working.Wait()
 	if h.count < 2 {
-		t.Errorf("the lock was taken %d times in 10 minutes", h.count)
+		t.Errorf("the lock was taken %d times in 5 minutes", h.count)
 	}
 }
 

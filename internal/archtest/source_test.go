@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -73,12 +74,10 @@ func parse(name string, content []byte) (source, error) {
 	return source{name: name, lines: strings.Count(string(content), "\n"), text: strings.Split(string(content), "\n"), files: files, tree: tree}, err
 }
 
-// repository parses all Go files of the module: not those in testdata, hidden folders or nested
-// modules.
-func repository(t *testing.T) []source {
-	t.Helper()
-	var all []source
-	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
+// parseRepository parses all Go files of the module: not those in testdata, hidden folders or
+// nested modules.
+var parseRepository = sync.OnceValues(func() (all []source, err error) {
+	err = filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -105,6 +104,13 @@ func repository(t *testing.T) []source {
 		all = append(all, s)
 		return err
 	})
+	return all, err
+})
+
+// repository returns the files of the module. Tests share them, and must not change them.
+func repository(t *testing.T) []source {
+	t.Helper()
+	all, err := parseRepository()
 	if err != nil {
 		t.Fatal(err)
 	}

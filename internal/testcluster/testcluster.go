@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/node"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -33,7 +34,7 @@ func start(t testing.TB, on node.Network, config client.Config) client.Config {
 	tuning := controller.DefaultTuning()
 	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
 	tuning.DiskReserveBytes = 64 << 10
-	dev, err := node.OpenDev(t.Context(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: t.TempDir(), Shards: 2, Nodes: 1, Tuning: tuning, Version: "test", Network: on})
+	dev, err := node.OpenDev(t.Context(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: memdir.New(t), Shards: 2, Nodes: 1, Tuning: tuning, Version: "test", Network: on})
 	if err != nil {
 		t.Fatal(err)
 	}

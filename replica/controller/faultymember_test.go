@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -195,7 +196,7 @@ func faultyMembers(data []byte) []byte {
 type victim struct{ *testShard }
 
 func newVictim(t *testing.T) victim {
-	v := victim{&testShard{t: t, nodes: make([]*Controller, 1), folders: []string{t.TempDir()}, change: func(_ int, cfg *Config) {
+	v := victim{&testShard{t: t, nodes: make([]*Controller, 1), folders: []string{memdir.New(t)}, change: func(_ int, cfg *Config) {
 		cfg.Tuning.TrailingLogs, cfg.Tuning.DiskStallTimeout = 2, time.Minute
 	}}}
 	for _, id := range []string{"n0", "n1", "n2"} {

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -34,7 +35,7 @@ func TestG12RefusedAppendEndsThePipeline(t *testing.T) {
 	}()
 	inner, err := leader.AppendEntriesPipeline("n1", follower.LocalAddr())
 	must(t, err)
-	c := &Controller{disk: raftstore.NewDisk(t.TempDir(), 0, time.Hour), stores: &raftstore.Store{Log: &raftstore.Log{}}}
+	c := &Controller{disk: raftstore.NewDisk(memdir.New(t), 0, time.Hour), stores: &raftstore.Store{Log: &raftstore.Log{}}}
 	p := newRaftPipeline(&raftTransport{g: &group{c: c}, contacts: newContacts(time.Second)}, "n1", inner)
 	defer p.Close()
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 )
@@ -169,7 +170,7 @@ func TestG6RestoreIsAllOrNothing(t *testing.T) {
 // newTestFSM is the machine under raft's interface, without raft.
 func newTestFSM(t *testing.T) *fsm {
 	t.Helper()
-	s := testShard{t: t, members: testMembers(1), folders: []string{t.TempDir()}}
+	s := testShard{t: t, members: testMembers(1), folders: []string{memdir.New(t)}}
 	c := &Controller{cfg: s.config(0).withDefaults(), fatal: make(chan error, 1)}
 	c.log = c.cfg.Logger
 	c.metrics = newMetrics(c, nil)

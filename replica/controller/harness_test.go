@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/network"
 	"github.com/kvorum/kvorum/peer"
@@ -67,7 +68,7 @@ func newTestShard(t testing.TB, n int, change func(i int, cfg *Config)) *testSha
 		l := s.listen("127.0.0.1:0")
 		listeners = append(listeners, l)
 		s.members = append(s.members, wire.Member{ID: fmt.Sprintf("n%d", i), PeerAddress: l.Addr().String()})
-		s.folders = append(s.folders, filepath.Join(t.TempDir(), fmt.Sprintf("n%d", i)))
+		s.folders = append(s.folders, filepath.Join(memdir.New(t), fmt.Sprintf("n%d", i)))
 	}
 	for i := range n {
 		s.openOn(i, listeners[i])

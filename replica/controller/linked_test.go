@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/peer"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -31,7 +32,7 @@ func newLinkedShard(t testing.TB, n int, change func(i int, cfg *Config)) *linke
 		listeners = append(listeners, l)
 		id := "n" + string(rune('0'+i))
 		s.members = append(s.members, wire.Member{ID: id, PeerAddress: l.Addr().String()})
-		s.folders = append(s.folders, filepath.Join(t.TempDir(), id))
+		s.folders = append(s.folders, filepath.Join(memdir.New(t), id))
 	}
 	for i := range n {
 		s.links = append(s.links, make([]*link, n))
@@ -217,7 +218,7 @@ func newUnstartedShard(t testing.TB, n int) *testShard {
 		l := s.listen("127.0.0.1:0")
 		s.members[i].PeerAddress = l.Addr().String()
 		l.Close()
-		s.folders = append(s.folders, filepath.Join(t.TempDir(), s.members[i].ID))
+		s.folders = append(s.folders, filepath.Join(memdir.New(t), s.members[i].ID))
 	}
 	t.Cleanup(func() {
 		for i := range s.nodes {

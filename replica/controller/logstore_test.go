@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -24,7 +25,7 @@ func TestLogStoreFlagChoosesTheStoreOfNewFolders(t *testing.T) {
 
 // TestValuesTooLargeForWALAreRefused: it is the store of the folder that counts, not the flag.
 func TestValuesTooLargeForWALAreRefused(t *testing.T) {
-	folder, err := raftstore.OpenFolder(t.TempDir(), raftstore.Identity{LogStore: raftstore.LogStoreWAL})
+	folder, err := raftstore.OpenFolder(memdir.New(t), raftstore.Identity{LogStore: raftstore.LogStoreWAL})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,13 +5,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/store"
 )
 
 // TestMetricsOfHalfOpenReplicaAreNotShown: a node serves /metrics while it opens a replica, whose
 // disk, log and queue do not exist yet.
 func TestMetricsOfHalfOpenReplicaAreNotShown(t *testing.T) {
-	s := testShard{t: t, members: testMembers(1), folders: []string{t.TempDir()}}
+	s := testShard{t: t, members: testMembers(1), folders: []string{memdir.New(t)}}
 	c := &Controller{cfg: s.config(0)}
 	c.fsm = &fsm{c: c, machine: store.New()}
 	registry := prometheus.NewRegistry()

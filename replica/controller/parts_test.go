@@ -7,6 +7,7 @@ import (
 	"testing"
 	"weak"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -39,7 +40,7 @@ func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
 	for i, id := range part.Members {
 		l := s.listen("127.0.0.1:0")
 		s.members = append(s.members, wire.Member{ID: id, PeerAddress: l.Addr().String()})
-		s.folders = append(s.folders, filepath.Join(t.TempDir(), NodeOf(id)))
+		s.folders = append(s.folders, filepath.Join(memdir.New(t), NodeOf(id)))
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}

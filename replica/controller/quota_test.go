@@ -115,7 +115,7 @@ func TestQuotaHoldsInBursts(t *testing.T) {
 			c := s.nodes[0]
 			value := strings.Repeat("x", size)
 			var burst []*Proposal
-			for n := range 8000 {
+			for n := range min(8000, 16*quota/size) {
 				burst = append(burst, c.Start(put(fmt.Sprint("burst", n), value)))
 				if used := c.MemoryUsed(); used > quota {
 					t.Fatalf("%d bytes are used of %d after %d writes", used, quota, n+1)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
@@ -184,7 +185,7 @@ func testSessionIndexBeyondLogIsRefused(t *testing.T) {
 // index.
 func TestPatienceLimitsWholeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Controller{started: time.Now(), closed: make(chan struct{}), disk: raftstore.NewDisk(t.TempDir(), 0, time.Hour)}
+		c := &Controller{started: time.Now(), closed: make(chan struct{}), disk: raftstore.NewDisk(memdir.New(t), 0, time.Hour)}
 		c.fsm = &fsm{c: c, machine: store.New()}
 		c.followerReads = &readRounds{limit: 1, ctx: t.Context(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
 			started := time.Now()

@@ -5,11 +5,13 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // TestDiskIsStalledWhileOldestWriteHangs: also if later writes succeed.
 func TestDiskIsStalledWhileOldestWriteHangs(t *testing.T) {
-	d := NewDisk(t.TempDir(), 0, time.Nanosecond)
+	d := NewDisk(memdir.New(t), 0, time.Nanosecond)
 	if s := d.State(); s != DiskOK {
 		t.Fatalf("%v before any write", s)
 	}
@@ -36,7 +38,7 @@ func TestDiskIsStalledWhileOldestWriteHangs(t *testing.T) {
 
 // TestDiskStaysFullUntilProbeSucceeds: also if other writes succeed.
 func TestDiskStaysFullUntilProbeSucceeds(t *testing.T) {
-	d := NewDisk(t.TempDir(), 1, time.Hour)
+	d := NewDisk(memdir.New(t), 1, time.Hour)
 	if err := d.Watch(func() error { return os.ErrClosed }); !errors.Is(err, os.ErrClosed) || d.State() != DiskFull {
 		t.Errorf("after a failed write: %v, %v", err, d.State())
 	}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // bbolt sees the meta page of a failed commit in the page cache. Then the kernel drops that page.
@@ -16,7 +18,7 @@ func TestLogGoesOnAfterTheKernelDropsAFailedCommit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	path := filepath.Join(t.TempDir(), logFile)
+	path := filepath.Join(memdir.New(t), logFile)
 	f, err := openRaftFile(path)
 	check(err)
 	store := func(index uint64) error { return f.StoreLog(&raft.Log{Index: index, Data: make([]byte, 3000)}) }

@@ -8,8 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // TestFolderOfOtherNodeIsRefused: a folder of another replica is refused with what differs, and
@@ -219,11 +222,13 @@ func TestDamagedPagesAreAnError(t *testing.T) {
 // TestLogFileInUseIsRefused: two processes on one folder.
 func TestLogFileInUseIsRefused(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedFolderWith(t, logStore)
-		db, err := bolt.Open(f.file(logFile), 0o600, nil)
-		must(t, err)
-		defer db.Close()
-		f.mustRefuse("in use by another process", "--data")
+		synctest.Test(t, func(t *testing.T) { // it waits a second for the lock
+			f := newUsedFolderWith(t, logStore)
+			db, err := bolt.Open(f.file(logFile), 0o600, nil)
+			must(t, err)
+			defer db.Close()
+			f.mustRefuse("in use by another process", "--data")
+		})
 	})
 }
 
@@ -231,7 +236,7 @@ func TestLogFileInUseIsRefused(t *testing.T) {
 // refused, or says what it said. (Found by the simulator, seed 1745: a peer's disk id was another,
 // so a healthy peer was turned away, and ended itself.)
 func TestFlippedBitInIdentityIsRefused(t *testing.T) {
-	path := t.TempDir()
+	path := memdir.New(t)
 	want := Identity{Cluster: "c", Shard: 1, Node: "a", ShardCount: 2, SlotFunction: "last-byte"}
 	d, err := OpenFolder(path, want)
 	must(t, err)
@@ -265,7 +270,7 @@ func TestIdentityIsNeverWrittenInPlace(t *testing.T) {
 	f := newEmptyFolder(t)
 	folder, err := OpenFolder(f.path, f.identity)
 	must(t, err)
-	old := t.TempDir() + "/old"
+	old := memdir.New(t) + "/old"
 	must(t, os.Link(f.file(IdentityFile), old))
 	before, err := os.ReadFile(old)
 	must(t, err)

@@ -11,13 +11,15 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	bolt "go.etcd.io/bbolt"
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 func fixedBytes(n uint64) func() uint64 { return func() uint64 { return n } }
 
 func newTestLog(t *testing.T, inner raft.LogStore, cacheBytes uint64) *Log {
 	t.Helper()
-	s, err := newLog(inner, newTestDisk(t.TempDir()), fixedBytes(cacheBytes))
+	s, err := newLog(inner, newTestDisk(memdir.New(t)), fixedBytes(cacheBytes))
 	must(t, err)
 	return s
 }

@@ -5,11 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // TestMakePrivateFollowsNoLinks: what a symbolic link names is not the folder's.
 func TestMakePrivateFollowsNoLinks(t *testing.T) {
-	folder, outside := t.TempDir(), filepath.Join(t.TempDir(), "file")
+	folder, outside := memdir.New(t), filepath.Join(memdir.New(t), "file")
 	must(t, os.WriteFile(outside, []byte("of somebody else"), 0o600))
 	must(t, os.Chmod(outside, 0o644))
 	must(t, os.Symlink(outside, filepath.Join(folder, "link")))

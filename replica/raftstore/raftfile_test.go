@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 func openTestFile(t *testing.T) *raftFile {
 	t.Helper()
-	f, err := openRaftFile(filepath.Join(t.TempDir(), logFile))
+	f, err := openRaftFile(filepath.Join(memdir.New(t), logFile))
 	must(t, err)
 	t.Cleanup(func() { _ = f.store.Close() }) // may be closed already
 	return f

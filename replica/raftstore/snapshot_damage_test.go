@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // TestFlippedBitInSnapshotDescriptionIsFound: whatever single bit of a snapshot's description or of
@@ -18,7 +20,7 @@ import (
 // membership, at start or later. (Found by the simulator, seed 1520: "Term" became another word, so
 // that the term was 0.)
 func TestFlippedBitInSnapshotDescriptionIsFound(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	inner, err := raft.NewFileSnapshotStore(folder, 2, io.Discard)
 	must(t, err)
 	snapshots := filepath.Join(folder, "snapshots")
@@ -75,7 +77,7 @@ func TestFlippedBitInSnapshotDescriptionIsFound(t *testing.T) {
 // TestSnapshotWithoutChecksumIsAccepted: folders of a kvorum that wrote no checksums are taken as
 // they are.
 func TestSnapshotWithoutChecksumIsAccepted(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	store, err := raft.NewFileSnapshotStore(folder, 2, io.Discard)
 	must(t, err)
 	_, transport := raft.NewInmemTransport("a")
@@ -90,7 +92,7 @@ func TestSnapshotWithoutChecksumIsAccepted(t *testing.T) {
 // TestRestOfARemovedSnapshotGoesAtTheStart: a snapshot that is newer than all whole ones was not
 // being removed. It is damaged, and stays for whoever looks for the cause.
 func TestRestOfARemovedSnapshotGoesAtTheStart(t *testing.T) {
-	parent := t.TempDir()
+	parent := memdir.New(t)
 	store, err := openSnapshots(parent, 3, nil, hclog.NewNullLogger())
 	must(t, err)
 	_, transport := raft.NewInmemTransport("a")
@@ -111,7 +113,7 @@ func TestRestOfARemovedSnapshotGoesAtTheStart(t *testing.T) {
 
 // The parent of a split keeps its part until the new shard has a durable snapshot.
 func TestSnapshotIsDurableOnlyAfterItsFolderIsSynced(t *testing.T) {
-	store, err := openSnapshots(t.TempDir(), 2, nil, hclog.NewNullLogger())
+	store, err := openSnapshots(memdir.New(t), 2, nil, hclog.NewNullLogger())
 	must(t, err)
 	if store.Durable() {
 		t.Error("durable without a snapshot")

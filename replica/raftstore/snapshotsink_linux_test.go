@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // withFileLimit runs f while no file of this process can grow beyond so many bytes.
@@ -30,7 +32,7 @@ func TestSnapshotThatDoesNotFitLeavesNothing(t *testing.T) {
 		return
 	}
 	for name, limit := range map[string]uint64{"its description": 10, "its state": 10_000} {
-		snapshots, err := openSnapshots(t.TempDir(), 2, nil, hclog.NewNullLogger())
+		snapshots, err := openSnapshots(memdir.New(t), 2, nil, hclog.NewNullLogger())
 		must(t, err)
 		_, transport := raft.NewInmemTransport("a")
 		withFileLimit(t, limit, func() {

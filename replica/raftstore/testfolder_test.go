@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 func must(t testing.TB, err error) {
@@ -33,7 +35,7 @@ type testFolder struct {
 }
 
 func newEmptyFolder(t *testing.T) *testFolder {
-	return &testFolder{t: t, path: filepath.Join(t.TempDir(), "n0"), identity: Identity{Cluster: "test", Node: "n0", ShardCount: 1, SlotFunction: "last-byte"}}
+	return &testFolder{t: t, path: filepath.Join(memdir.New(t), "n0"), identity: Identity{Cluster: "test", Node: "n0", ShardCount: 1, SlotFunction: "last-byte"}}
 }
 
 // newUsedFolder has the log entries 1 to 30 of term 2, and this node's vote for itself in term 2.

@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // usedHardState is what newUsedFolder has stored.
@@ -115,7 +117,7 @@ func withVotes(t *testing.T, folder string, f func(votes raft.StableStore)) {
 // TestG3TornVoteIsNoVote: after a crash between the two writes of a vote, the vote before it is
 // still there.
 func TestG3TornVoteIsNoVote(t *testing.T) {
-	folder := t.TempDir()
+	folder := memdir.New(t)
 	withVotes(t, folder, func(v raft.StableStore) {
 		if term, err := v.GetUint64(keyVoteTerm); term != 0 || err == nil || err.Error() != "not found" {
 			t.Fatalf("vote in an empty store: %d, %v; raft compares the text with %q", term, err, "not found")

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // newWALFolder has the entries 1 and 2 in one segment, and 3 and 4 in another, each of its own
@@ -92,7 +94,7 @@ func TestMissingOrShortWALFileIsRefused(t *testing.T) {
 func TestPowerCutDuringWALWrite(t *testing.T) {
 	const sector, sectors = 512, 4
 	for lost := range 1 << sectors {
-		w := startTestWAL(t, t.TempDir())
+		w := startTestWAL(t, memdir.New(t))
 		must(t, w.StoreLogs(entriesOf(1, 1, 1)))
 		path := w.tail.file.file.Name()
 		image, err := os.ReadFile(path)
@@ -155,7 +157,7 @@ func TestUnknownLogStoreIsRefused(t *testing.T) {
 // and the other copy still shows what was stored before. Found by seed 5452.
 func TestTornMarkLeavesTheOtherCopy(t *testing.T) {
 	for last := uint64(2); last <= 3; last++ {
-		w := startTestWAL(t, t.TempDir())
+		w := startTestWAL(t, memdir.New(t))
 		for index := uint64(1); index <= last; index++ {
 			must(t, w.StoreLogs(entriesOf(1, index, 1)))
 		}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/internal/memdir"
 )
 
 // startTestWAL opens a log whose segments are full after a few entries.
@@ -124,7 +126,7 @@ func (m *walModel) check(t *rapid.T) {
 // TestWALAgreesWithModel: gaps, deletions at both ends, failed writes and restarts, in any order.
 func TestWALAgreesWithModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		m := &walModel{log: startTestWAL(rt, t.TempDir())}
+		m := &walModel{log: startTestWAL(rt, memdir.New(t))}
 		defer func() { m.log.close() }()
 		steps := []func(*rapid.T){m.store, m.delete, m.store, m.restart}
 		for range 10 { // few, since each one waits for the disk
@@ -135,7 +137,7 @@ func TestWALAgreesWithModel(t *testing.T) {
 }
 
 func TestWALRefusesWhatItCannotDo(t *testing.T) {
-	w := startTestWAL(t, t.TempDir())
+	w := startTestWAL(t, memdir.New(t))
 	must(t, w.StoreLogs(entriesOf(1, 1, 5)))
 	if w.StoreLogs(entriesOf(2, 5, 1)) == nil || w.DeleteRange(2, 3) == nil {
 		t.Error("an entry was overwritten, or deleted in the middle")
@@ -150,7 +152,7 @@ func TestWALRefusesWhatItCannotDo(t *testing.T) {
 
 // TestWALIsReadWhileSegmentsChange: a leader reads for its followers while it stores and compacts.
 func TestWALIsReadWhileSegmentsChange(t *testing.T) {
-	w := startTestWAL(t, t.TempDir())
+	w := startTestWAL(t, memdir.New(t))
 	defer w.close()
 	var reader sync.WaitGroup
 	defer reader.Wait()

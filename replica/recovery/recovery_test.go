@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/membership"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
@@ -112,7 +113,7 @@ func recoverFrom(t *testing.T, replicas []testReplica, logStore string) string {
 		at := slices.IndexFunc(nodes, func(n *stoppedNode) bool { return n.Disk == r.node })
 		if at < 0 {
 			record := membership.Stopped{Cluster: "test", Disk: r.node, Plan: membership.Plan{Settings: membership.Settings{ShardCount: 2}}}
-			at, nodes = len(nodes), append(nodes, &stoppedNode{Stopped: record, directory: t.TempDir()})
+			at, nodes = len(nodes), append(nodes, &stoppedNode{Stopped: record, directory: memdir.New(t)})
 		}
 		r.write(t, nodes[at], logStore)
 	}

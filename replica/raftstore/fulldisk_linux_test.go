@@ -1,3 +1,5 @@
+//go:build integration
+
 package raftstore
 
 import (
@@ -15,10 +17,7 @@ import (
 func TestFullDiskProbeNeedsRoomBesideTheReserve(t *testing.T) {
 	folder := t.TempDir()
 	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, "size=16m"); err != nil {
-		if os.Getenv("KVORUM_CI") != "" {
-			t.Fatalf("a small file system is needed: %v", err)
-		}
-		t.Skipf("a small file system cannot be mounted: %v", err)
+		t.Fatalf("mount a small file system, which needs root: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(folder, 0); err != nil {

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package memdir
+
+func writableBytes(string) uint64 { return 0 }
