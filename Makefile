@@ -22,7 +22,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: cases audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
+.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -151,13 +151,6 @@ fuzz: ## each fuzz target for FUZZTIME (10s); FUZZ=regexp or PACKAGES=./node for
 			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
 		done; \
 	done
-
-CASES ?= *
-cases: ## scripts that attack real processes, one after the other (minutes; not in CI); CASES='hostile-peer-*' for some
-	$(GO) build -o bin/ ./cmd/kvorum
-	@failed=; for case in cases/$(CASES).sh; do \
-		KVORUM=$(CURDIR)/bin/kvorum $$case; code=$$?; echo "$$case: exit code $$code"; [ $$code = 0 ] || failed="$$failed $$case ($$code)"; \
-	done; [ -z "$$failed" ] || { echo "wrong (1), or cannot run (2):$$failed"; exit 1; }
 
 audit: ## known vulnerabilities of what kvorum is built from, and its licences (needs the network)
 	$(GO) run github.com/google/go-licenses/v2@v2.0.1 report ./cmd/kvorum
