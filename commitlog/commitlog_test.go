@@ -30,7 +30,7 @@ func remove(key string, c store.Command) store.Command {
 }
 
 func TestCommitsOfEveryCommand(t *testing.T) {
-	r, err := New(7, log(
+	r, err := New(7, nil, log(
 		put("a", "1", store.Command{}),
 		put("a", "2", store.Command{Condition: store.IfAbsent}),
 		put("a", "3", store.Command{Condition: store.IfPresent, IdempotencyKey: "q"}),
@@ -62,13 +62,13 @@ func TestCommitsOfEveryCommand(t *testing.T) {
 			t.Errorf("commit %d is %s %+v, want %s %+v", i, c, c.Output, want[i], results[i])
 		}
 	}
-	if r.Machine.View().Index() != 13 || r.DigestAt(2) != "" || r.DigestAt(4) == r.DigestAt(3) || r.DigestAt(5) != r.DigestAt(4) || r.DigestAt(99) != r.Machine.View().Digest().String() {
-		t.Errorf("digests %v", r.digests)
+	if r.Difference != nil || r.DigestAt(2) != "" || r.DigestAt(4) == r.DigestAt(3) || r.DigestAt(5) != r.DigestAt(4) || r.DigestAt(99) != r.machine.View().Digest().String() {
+		t.Errorf("wrong digests, or the difference %v", r.Difference)
 	}
 }
 
 func TestReplyThatContradictsTheLogIsAViolation(t *testing.T) {
-	r, err := New(0, log(put("a", "1", store.Command{}), put("a", "2", store.Command{Condition: store.IfAbsent})))
+	r, err := New(0, nil, log(put("a", "1", store.Command{}), put("a", "2", store.Command{Condition: store.IfAbsent})))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,12 +93,12 @@ func TestReplyThatContradictsTheLogIsAViolation(t *testing.T) {
 func TestDamagedOrUnorderedEntriesAreRefused(t *testing.T) {
 	entries := log(put("a", "1", store.Command{}))
 	entries[2].Data = entries[2].Data[:5]
-	if _, err := New(0, entries); err == nil {
+	if _, err := New(0, nil, entries); err == nil {
 		t.Error("a damaged entry was applied")
 	}
 	entries = log(put("a", "1", store.Command{}))
 	entries[2].Index = 1
-	if _, err := New(0, entries); err == nil {
+	if _, err := New(0, nil, entries); err == nil {
 		t.Error("entries out of order were applied")
 	}
 }
@@ -107,12 +107,12 @@ func TestDamagedOrUnorderedEntriesAreRefused(t *testing.T) {
 // revisions go on, and the checker can put the writes of both shards in one order.
 func TestLogOfNewShardGoesOn(t *testing.T) {
 	slots := store.SlotsOf('a')
-	parent, err := New(0, log(put("a", "1", store.Command{}), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: slots, Epoch: 2}}, put("a", "lost", store.Command{})))
+	parent, err := New(0, nil, log(put("a", "1", store.Command{}), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: slots, Epoch: 2}}, put("a", "lost", store.Command{})))
 	if err != nil || parent.Parts[1] == nil {
 		t.Fatalf("parts %v, %v", parent.Parts, err)
 	}
 	entry := store.AppendEntry(nil, store.Entry{Commands: []store.Command{put("a", "2", store.Command{})}})
-	child, err := NewFromPart(parent.Parts[1], []Entry{{Index: 2, Term: 2, Data: entry}})
+	child, err := New(1, parent.Parts[1], []Entry{{Index: 2, Term: 2, Data: entry}})
 	if err != nil || len(child.Commits) != 1 || child.DigestAt(1) == "" {
 		t.Fatalf("commits %v, first digest %q, %v", child.Commits, child.DigestAt(1), err)
 	}

@@ -52,13 +52,9 @@ func (w *Simulation) takeApplicationsReport(replies []json.RawMessage) {
 
 // reachedByTransactions counts the steps of transactions across shards in a shard's log. Clients
 // cannot count them, because a reply does not say which shards took part.
-func (w *Simulation) reachedByTransactions(entries []commitlog.Entry) {
-	for i := range entries {
-		entry, err := store.DecodeEntry(entries[i].Data)
-		if entries[i].Type != 0 || err != nil { // the oracle "commit log" reports a bad entry
-			continue
-		}
-		for _, c := range entry.Commands {
+func (w *Simulation) reachedByTransactions(steps []commitlog.Step) {
+	for i := range steps {
+		for _, c := range steps[i].Commands {
 			switch {
 			case c.Kind == store.CommandFinish && c.Transaction.Decision != store.Abort:
 				w.reach("transaction across shards")

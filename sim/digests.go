@@ -2,12 +2,15 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/commitlog"
 	"github.com/kvorum/kvorum/nodedisk"
+	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -52,11 +55,54 @@ func (w *Simulation) readDigests(c *client) (wire.ClusterStatus, error) {
 	return status, nil
 }
 
-// addDiskSnapshots saves the hashes of the snapshots on a disk, each only once.
+// reportedDigest is the hash of a state that a node reported.
+type reportedDigest struct {
+	source string
+	shard  int
+	index  uint64
+	digest string
+	at     timeline.Time // when it was reported
+}
+
+// checkDigests compares what the replicas of a shard have reported with the model.
+func (w *Simulation) checkDigests(log committedLog) {
+	reports := slices.DeleteFunc(slices.Clone(w.reportedDigests), func(r reportedDigest) bool { return r.shard != int(log.Shard) })
+	slices.SortStableFunc(reports, func(a, b reportedDigest) int { return cmp.Compare(a.index, b.index) })
+	for _, r := range slices.CompactFunc(reports, func(a, b reportedDigest) bool { return a.index == b.index && a.digest == b.digest }) {
+		if want := log.DigestAt(r.index); want != "" && want != r.digest {
+			w.failSince(r.at, "digest", fmt.Sprintf("%s at index %d of shard %d has digest %s, the model has %s", r.source, r.index, r.shard, r.digest, want))
+		}
+	}
+}
+
+// seenSnapshot was sent completely, or was on a disk after a crash.
+type seenSnapshot struct {
+	source string
+	shard  uint32
+	index  uint64
+	state  *store.View
+	at     timeline.Time // when it was seen; 0: unknown
+}
+
+// checkSnapshots compares the whole content of a shard's snapshots with the model.
+func (w *Simulation) checkSnapshots(log committedLog) {
+	all := slices.DeleteFunc(slices.Clone(w.monitor.diskSnapshots), func(s seenSnapshot) bool { return s.shard != log.Shard })
+	for _, s := range w.monitor.tap.Snapshots(log.Shard) {
+		all = append(all, seenSnapshot{"a snapshot that was sent", log.Shard, s.Index, s.State, 0})
+	}
+	slices.SortStableFunc(all, func(a, b seenSnapshot) int { return cmp.Compare(a.index, b.index) })
+	for _, s := range all {
+		if err := commitlog.CompareState(s.state, log.StateAt(s.index)); err != nil {
+			w.failSince(s.at, "snapshot content", fmt.Sprintf("shard %d, entry %d: %s: %v", s.shard, s.index, s.source, err))
+		}
+	}
+}
+
+// addDiskSnapshots saves the snapshots on a disk, each only once.
 func (m *monitor) addDiskSnapshots(r replica, image *nodedisk.Image) {
 	for _, s := range image.Snapshots {
 		name := fmt.Sprintf("the snapshot %s of %s", s.ID, r)
-		if !s.Good || slices.ContainsFunc(m.diskSnapshots, func(k reportedDigest) bool { return k.source == name }) {
+		if !s.Good || slices.ContainsFunc(m.diskSnapshots, func(k seenSnapshot) bool { return k.source == name }) {
 			continue
 		}
 		machine := store.New()
@@ -64,15 +110,6 @@ func (m *monitor) addDiskSnapshots(r replica, image *nodedisk.Image) {
 			m.simulation.fail("disk-snapshot", fmt.Sprintf("%s has the checksum of its description and can't be restored: %v", name, err))
 			continue
 		}
-		m.diskSnapshots = append(m.diskSnapshots, reportedDigest{name, r.shard, s.Index, machine.View().Digest().String(), m.simulation.timeline.Now()})
+		m.diskSnapshots = append(m.diskSnapshots, seenSnapshot{name, uint32(r.shard), s.Index, machine.View(), m.simulation.timeline.Now()})
 	}
-}
-
-// snapshots returns the hashes of a shard's snapshots: those that were sent completely, and those
-// on disks that lost their power.
-func (m *monitor) snapshots(shard int) (list []reportedDigest) {
-	for _, s := range m.tap.Snapshots(uint32(shard)) {
-		list = append(list, reportedDigest{"a snapshot that was sent", shard, s.Index, s.Digest, 0})
-	}
-	return append(list, m.diskSnapshots...)
 }

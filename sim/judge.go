@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/commitlog"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/sim/timeline"
@@ -41,9 +39,7 @@ func withoutClockStops(operations []lin.Operation, frozen []clockStop) (list []l
 
 // checkHistory checks the operations of the clients, for linearizability with two methods: the
 // search of porcupine, and the order in the committed log.
-func (w *Simulation) checkHistory(ctx context.Context, r *Result) {
-	all := w.commitLog()
-	w.checkOwnership()
+func (w *Simulation) checkHistory(ctx context.Context, all []lin.Commit, r *Result) {
 	opt := lin.Options{Timeout: time.Minute, Workers: 1, MaxMemory: 512 << 20}
 	if w.Nodes > 1 { // a single replica sends no entries, so its log is not known
 		opt.Commits = all
@@ -102,70 +98,6 @@ func firstReasons(r lin.Report) string {
 	return string(r.Verdict)
 }
 
-// commitLog executes the committed entries with a store outside the simulation, compares the states
-// of the nodes with it, and returns the writes.
-func (w *Simulation) commitLog() (all []lin.Commit) {
-	for _, r := range w.replayShards() {
-		shard, sent, entries, replay := r.shard, r.sent, r.entries, r.Replay
-		if r.err != nil {
-			w.fail("commit log", r.err.Error())
-		}
-		if reason := tooMuchTime(replay.Machine.View().Elapsed(), time.Duration(w.timeline.Now())); reason != "" {
-			w.fail("elapsed time", fmt.Sprintf("shard %d: %s", shard, reason))
-		}
-		if at, reason := fastStopwatch(sent); reason != "" {
-			w.failSince(at, "elapsed time", fmt.Sprintf("shard %d: %s", shard, reason))
-		}
-		commits := workload.WithoutApplications(replay.Commits)
-		all = append(all, commits...)
-		w.reachedByCommits(commits, entries)
-		w.reachedByTransactions(entries)
-		if w.Nodes == 1 {
-			continue
-		}
-		for _, s := range append(w.monitor.snapshots(shard), w.reportedDigests...) {
-			if s.shard != shard {
-				continue
-			}
-			if want := replay.DigestAt(s.index); want != "" && want != s.digest {
-				w.failSince(s.at, "digest", fmt.Sprintf("%s at index %d has digest %s, the log gives %s", s.source, s.index, s.digest, want))
-			}
-		}
-	}
-	return all
-}
-
-// shardReplay is the committed log of a shard, executed outside the simulation up to err.
-type shardReplay struct {
-	*commitlog.Replay
-	shard   int
-	sent    []tap.Entry
-	entries []commitlog.Entry
-	err     error
-}
-
-func (w *Simulation) replayShards() (all []shardReplay) {
-	parts := map[uint32]*store.Part{}
-	for _, shard := range w.shardNumbers() { // in order: a new shard has a higher number than its parent
-		r := shardReplay{shard: shard, sent: w.monitor.tap.Committed(uint32(shard))}
-		r.entries = make([]commitlog.Entry, len(r.sent))
-		for i := range r.sent {
-			r.entries[i] = r.sent[i].Entry
-		}
-		if part := parts[uint32(shard)]; part != nil {
-			r.Replay, r.err = commitlog.NewFromPart(part, r.entries)
-		} else {
-			r.Replay, r.err = commitlog.New(uint32(shard), r.entries)
-			if shard >= w.Shards {
-				r.err = fmt.Errorf("there is a shard %d, and no committed split has made it", shard)
-			}
-		}
-		maps.Copy(parts, r.Parts)
-		all = append(all, r)
-	}
-	return all
-}
-
 // tooMuchTime returns an error text if the replicated clock of a shard has counted more time, in
 // ms, than has passed by the fastest possible clock.
 func tooMuchTime(counted uint64, passed time.Duration) string {
@@ -206,15 +138,6 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 		}
 	}
 	return 0, ""
-}
-
-// reportedDigest is the hash of a state that a node reported or that a snapshot had.
-type reportedDigest struct {
-	source string
-	shard  int
-	index  uint64
-	digest string
-	at     timeline.Time // when it was reported; 0: unknown
 }
 
 // isDamaged reports whether the disk has damage that the node must detect by itself.

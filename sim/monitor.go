@@ -15,8 +15,8 @@ type monitor struct {
 	tap           *tap.Tap
 	images        map[replica]*nodedisk.Image // durable data at the last crash
 	records       map[*Node]*nodedisk.Node    // the same for node.json
-	diskSnapshots []reportedDigest            // hashes of snapshots on disks
-	onStart       func(node string)           // if set, called at each start of a node
+	diskSnapshots []seenSnapshot
+	onStart       func(node string) // if set, called at each start of a node
 }
 
 func newMonitor(w *Simulation) *monitor {

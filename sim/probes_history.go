@@ -3,7 +3,6 @@ package sim
 import (
 	"strings"
 
-	"github.com/kvorum/kvorum/commitlog"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/wire"
@@ -40,11 +39,7 @@ func (w *Simulation) reachedByRead(o *lin.Operation) {
 }
 
 // reachedByCommits counts the situations that the committed log of a shard shows.
-func (w *Simulation) reachedByCommits(commits []lin.Commit, entries []commitlog.Entry) {
-	terms := map[uint64]uint64{}
-	for i := range entries {
-		terms[entries[i].Index] = entries[i].Term
-	}
+func (w *Simulation) reachedByCommits(commits []lin.Commit, log committedLog) {
 	// term in which a write was executed, by key and idempotency key
 	first := map[string]uint64{}
 	for i := range commits {
@@ -55,8 +50,8 @@ func (w *Simulation) reachedByCommits(commits []lin.Commit, entries []commitlog.
 		name := c.Key + "\x00" + c.Input.IdempotencyKey
 		switch {
 		case !c.Replayed:
-			first[name] = terms[c.Index]
-		case terms[c.Index] > first[name]:
+			first[name] = log.entry(c.Index).Term
+		case log.entry(c.Index).Term > first[name]:
 			w.reach("retry under a key after failover")
 			fallthrough
 		default:

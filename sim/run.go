@@ -138,7 +138,7 @@ func Run(ctx context.Context, s *schedule.Schedule, o Options) *Result {
 	w.runFaults()
 	if !w.stopped {
 		w.recover()
-		w.checkDisasters()
+		w.recoverFromDisasters()
 	}
 	r := w.checkAll(ctx)
 	r.Wall = time.Since(began).Seconds()
@@ -201,7 +201,8 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 			r.Beyond = append(r.Beyond, id)
 		}
 	}
-	w.checkHistory(ctx, r)
+	logs := w.replayLogs()
+	w.checkHistory(ctx, w.checkLogs(logs), r)
 	r.Reached = w.monitor.reach()
 	for _, n := range w.nodes {
 		if n.machine != nil {

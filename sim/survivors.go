@@ -22,6 +22,7 @@ type disaster struct {
 	isAll     bool              // no disk was lost or damaged
 	disk      *disk.Disk        // with a directory for each survivor
 	committed map[uint32]uint64 // commit index at that moment, by shard
+	backup    *recovered        // nil if none was made
 }
 
 // disastersInRun: each needs a start of the program.
@@ -72,23 +73,32 @@ func putFile(to *disk.Disk, name string, content []byte) {
 	file.WriteAt(content, 0)
 }
 
-// checkDisasters runs 'kvorum recover' on each copy, and checks what it claims.
-func (w *Simulation) checkDisasters() {
+// recoverFromDisasters runs 'kvorum recover' on each copy.
+func (w *Simulation) recoverFromDisasters() {
 	if w.stopped || len(w.disasters) == 0 || slices.ContainsFunc(ClassesOf(Beyond), func(id string) bool { return w.nemesis.fired[id] > 0 }) {
 		return
 	}
-	logs := committedLogs(w.replayShards())
 	for _, d := range w.disasters {
-		if len(d.survivors) == 0 {
-			continue
+		if len(d.survivors) > 0 {
+			var err error
+			d.backup, err = w.runRecover(d)
+			w.reportRecovery(d, err)
 		}
-		backup, err := w.runRecover(d)
-		if err == nil {
-			err = backup.check(d, logs, w.reach)
+	}
+}
+
+// checkRecoveries checks what 'kvorum recover' has claimed.
+func (w *Simulation) checkRecoveries(logs committedLogs) {
+	for _, d := range w.disasters {
+		if d.backup != nil {
+			w.reportRecovery(d, d.backup.check(d, logs, w.reach))
 		}
-		if err != nil && !w.stopped {
-			w.fail("recovery", fmt.Sprintf("from %s as of %s: %v", strings.Join(d.survivors, " "), d.at, err))
-		}
+	}
+}
+
+func (w *Simulation) reportRecovery(d *disaster, err error) {
+	if err != nil {
+		w.fail("recovery", fmt.Sprintf("from %s as of %s: %v", strings.Join(d.survivors, " "), d.at, err))
 	}
 }
 

@@ -9,37 +9,19 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/archive"
-	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/sim/model"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// committedLogs are the logs of all shards at the end of a run.
-type committedLogs []shardReplay
-
 // stateAt returns the state of a shard after a committed entry, and the term of that entry; 0 if
 // none was committed at the index.
-func (logs committedLogs) stateAt(shard uint32, index uint64) (m *store.Machine, term uint64) {
-	m = store.New()
-	var entries []commitlog.Entry
-	for _, log := range logs {
-		if part := log.Parts[shard]; part != nil {
-			m = store.NewMachineFromPart(part)
-		}
-		if uint32(log.shard) == shard {
-			entries = log.entries
-		}
+func (logs committedLogs) stateAt(shard uint32, index uint64) (m *model.Shard, term uint64) {
+	log, exists := logs.of(shard)
+	if !exists {
+		return model.New(), 0
 	}
-	for _, e := range entries {
-		if e.Index <= index && e.Type == 0 {
-			_, _ = m.Step(e.Index, e.Term, e.Data) // the oracle "commit log" reports errors
-		}
-		if e.Index == index {
-			term = e.Term
-		}
-	}
-	m.Publish()
-	return m, term
+	return log.StateAt(index), log.entry(index).Term
 }
 
 // recovered is a backup that 'kvorum recover' has written.
@@ -75,7 +57,7 @@ func (r *recovered) check(d *disaster, logs committedLogs, reach func(probe stri
 	for _, key := range slices.Concat(append(r.Loss.UncertainTransactions, r.Loss.UncertainKeys)...) {
 		uncertain[string(key)] = true
 	}
-	states := make([]*store.Machine, len(r.Shards))
+	states := make([]*model.Shard, len(r.Shards))
 	for i, s := range r.Shards {
 		state, term := logs.stateAt(s.Shard, s.Index)
 		switch {
@@ -95,7 +77,7 @@ func (r *recovered) check(d *disaster, logs committedLogs, reach func(probe stri
 	finishOpenTransactions(states, uncertain, reach)
 	for i, s := range r.Shards {
 		if states[i] != nil {
-			if err := r.checkRows(s, states[i].View(), uncertain); err != nil {
+			if err := r.checkRows(s, states[i], uncertain); err != nil {
 				return err
 			}
 		}
@@ -108,7 +90,7 @@ func (r *recovered) checkSlots(d *disaster, logs committedLogs) error {
 	for _, owner := range slices.Sorted(maps.Keys(d.committed)) {
 		index := d.committed[owner]
 		state, term := logs.stateAt(owner, index)
-		for slot := range state.View().Slots().All() {
+		for _, slot := range state.OwnedSlots() {
 			at := slices.IndexFunc(r.Shards, func(s archive.Shard) bool { return takenSlots(s).Has(slot) })
 			if at < 0 {
 				if d.isAll || len(r.Shards) > 0 && !slices.Contains(r.Loss.MissingSlots, int(slot)) {
@@ -133,45 +115,45 @@ func takenSlots(s archive.Shard) store.SlotSet {
 
 // finishOpenTransactions executes the decisions in the states. A locked key whose decision would be
 // in an unknown state is added to uncertain.
-func finishOpenTransactions(states []*store.Machine, uncertain map[string]bool, reach func(probe string)) {
-	known := slices.DeleteFunc(slices.Clone(states), func(m *store.Machine) bool { return m == nil })
+func finishOpenTransactions(states []*model.Shard, uncertain map[string]bool, reach func(probe string)) {
+	known := slices.DeleteFunc(slices.Clone(states), func(m *model.Shard) bool { return m == nil })
 	decisions := map[store.TransactionID]store.Decision{}
 	for _, m := range known {
-		for _, t := range m.View().Decided() {
-			decisions[t.ID] = t.Decision
+		for _, t := range m.Decisions {
+			if len(t.Keys) > 0 {
+				decisions[t.ID] = t.Decision
+			}
 		}
 	}
 	for _, m := range known {
 		var entry store.Entry
-		for _, lock := range m.View().Locks() {
+		for _, key := range slices.Sorted(maps.Keys(m.Locks)) {
+			lock := m.Locks[key]
 			reach("recovered with an open transaction")
 			decision, isDecided := decisions[lock.ID]
 			if !isDecided && len(known) < len(states) {
-				uncertain[string(lock.Key)] = true
+				uncertain[key] = true
 			}
 			if isDecided {
 				finish := store.Command{Kind: store.CommandFinish, Transaction: &store.Transaction{ID: lock.ID, Decision: decision, Keys: [][]byte{lock.Key}}}
 				entry.Commands = append(entry.Commands, finish)
 			}
 		}
-		if m.View().HasLocks() {
-			_, _ = m.Apply(m.View().Index()+1, m.View().Term(), store.AppendEntry(nil, entry))
+		if len(m.Locks) > 0 {
+			m.Apply(m.Index+1, m.Term, entry)
 		}
 	}
 }
 
-// checkRows checks that all keys of a shard, except uncertain ones, have the values of a view.
-func (r *recovered) checkRows(s archive.Shard, want *store.View, uncertain map[string]bool) error {
+// checkRows checks that all keys of a shard, except uncertain ones, have the values of the model.
+func (r *recovered) checkRows(s archive.Shard, want *model.Shard, uncertain map[string]bool) error {
 	slots, keys := takenSlots(s), slices.Sorted(maps.Keys(r.rows))
-	want.Scan(nil, nil, func(key []byte, _ store.Row) bool {
-		keys = append(keys, string(key))
-		return true
-	})
+	keys = append(keys, slices.Sorted(maps.Keys(want.Rows))...)
 	for _, key := range keys {
-		if uncertain[key] || !slots.Has(store.LastByte.Slot([]byte(key))) {
+		if uncertain[key] || !slots.Has(want.SlotOf(key)) {
 			continue
 		}
-		row, present := want.Get([]byte(key))
+		row, present := want.Get(key)
 		if got, has := r.rows[key]; has != present || !bytes.Equal(got.Value, row.Value) {
 			return fmt.Errorf("key %q of shard %d is not reported, and has revision %d (%.40q); the committed log gives %d (%.40q)", key, s.Shard, got.Revision, got.Value, row.Revision, row.Value)
 		}

@@ -3,55 +3,8 @@ package store
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"testing"
-
-	"pgregory.net/rapid"
 )
-
-// checkChanges applies all changes since an older view to the rows that it had. That must give the
-// present rows. It does the same with the changes since the older view's position.
-func checkChanges(t *rapid.T, before held, of *Machine, m *model) {
-	now := of.View()
-	checkSkipped(t, before, now, m)
-	if changes, ok := now.ChangesAfter(before.view); ok && before.of == of {
-		wantSameRows(t, "changes between views", rowsAfter(t, before, changes, m), m)
-	}
-	position := before.view.Position(SlotsOf('a', 'b', 'c', 0, 0xff))
-	changes, ok := now.ChangesSince(position, position.Slots)
-	if !ok {
-		return
-	}
-	rows := rowsAfter(t, before, changes, m)
-	want := &model{rows: maps.Clone(m.rows), id: m.id}
-	only := func(key string, _ Row) bool { return !position.Slots.Has(m.slot(key)) }
-	maps.DeleteFunc(rows, only)
-	maps.DeleteFunc(want.rows, only)
-	wantSameRows(t, "changes since a position", rows, want)
-}
-
-func rowsAfter(t *rapid.T, before held, changes []*Change, m *model) map[string]Row {
-	rows := maps.Clone(before.model.rows)
-	for _, c := range changes {
-		old, present := rows[string(c.Key())]
-		if was, there := c.Before(); there != present || present && !sameRow(was, old) {
-			t.Fatalf("change %+v: the row before was %+v", c, old)
-		}
-		if row, ok := c.Row(); ok {
-			rows[string(c.Key())] = row
-		} else {
-			delete(rows, string(c.Key()))
-		}
-	}
-	maps.DeleteFunc(rows, func(key string, _ Row) bool { return !m.ownership[m.slot(key)].Owned })
-	return rows
-}
-
-func wantSameRows(t *rapid.T, what string, rows map[string]Row, m *model) {
-	if !maps.EqualFunc(rows, m.rows, sameRow) {
-		t.Fatalf("%s: got %v, want %v", what, rows, m.rows)
-	}
-}
 
 // TestChangesAreKeptWithinTheirBound: what is missing is not given, and a part goes on with what
 // its parent kept.

@@ -1,12 +1,9 @@
 package store
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"testing"
-
-	"pgregory.net/rapid"
 )
 
 func (c Command) until(deadline uint64) Command {
@@ -23,86 +20,6 @@ func visibleDeadlines(v *View) map[string]uint64 {
 		return true
 	})
 	return found
-}
-
-// deadlineModel has the deadline of each key. It removes all that are due at once.
-type deadlineModel map[string]uint64
-
-func (m deadlineModel) pass(now uint64) {
-	maps.DeleteFunc(m, func(_ string, deadline uint64) bool { return deadline > 0 && deadline <= now })
-}
-
-// step draws a command, executes it in the model, and returns it with its result.
-func (m deadlineModel) step(t *rapid.T) (Command, Result) {
-	key, deadline := string(genKey.Draw(t, "key")), rapid.Uint64Range(0, 9).Draw(t, "deadline")
-	_, present := m[key]
-	either := func(ifPresent, ifAbsent Code) Result {
-		return Result{Code: map[bool]Code{true: ifPresent, false: ifAbsent}[present]}
-	}
-	storeIf := func(stores bool) {
-		if stores {
-			m[key] = deadline
-		}
-	}
-	c := put(key, "1").until(deadline)
-	switch rapid.SampledFrom([]string{"put", "put", "put", "create", "increment", "expiry", "delete", "compare", "prefix"}).Draw(t, "kind") {
-	case "put":
-		storeIf(true)
-		return c, either(Replaced, Created)
-	case "create":
-		storeIf(!present)
-		return c.when(IfAbsent, 0), either(PreconditionFailed, Created)
-	case "increment":
-		storeIf(!present)
-		c.Kind = CommandIncrement
-		return c, Result{Code: Incremented}
-	case "expiry":
-		storeIf(present)
-		c.Kind = CommandSetExpiry
-		return c, either(Replaced, NotFound)
-	case "delete":
-		delete(m, key)
-		return del(key), either(Deleted, NotFound)
-	case "compare":
-		storeIf(!present)
-		txn := &Transaction{Compare: []Comparison{{Kind: IsPresent, Key: c.Key}}, Else: []Command{c}}
-		return Command{Kind: CommandTransact, Key: []byte("home"), Transaction: txn}, either(ExecutedThen, ExecutedElse)
-	}
-	before := len(m)
-	delete(m, key)
-	deletion := &PrefixDeletion{Prefix: key, Slots: SlotsOf(LastByte.Slot(c.Key))}
-	return Command{Kind: CommandDeletePrefix, Deletion: deletion}, Result{Code: OK, Count: uint64(before - len(m))}
-}
-
-// The clock jumps in both directions, and each entry may remove only one row. A second machine is
-// restored from a snapshot before each entry.
-func TestDeadlinesAgainstModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		m, model := started(t, identity(LastByte)), deadlineModel{}
-		for range 12 {
-			e := Entry{Time: rapid.Uint64Range(0, 9).Draw(t, "clock"), ExpiryLimit: 1}
-			var want []Result
-			model.pass(e.Time)
-			for range rapid.IntRange(0, 30).Draw(t, "commands") {
-				c, r := model.step(t)
-				e.Commands, want = append(e.Commands, c), append(want, r)
-				model.pass(e.Time)
-			}
-			other := restored(t, snapshotOf(t, m.View()))
-			for i, got := range mustApply(t, m, e) {
-				if got.Code != want[i].Code || got.Count != want[i].Count {
-					t.Fatalf("%+v: %+v, want %+v", e.Commands[i], got, want[i])
-				}
-			}
-			v := m.View()
-			if got := visibleDeadlines(v); !maps.Equal(got, model) || v.VisibleKeys() != uint64(len(model)) {
-				t.Fatalf("%d keys: %v, want %v", v.VisibleKeys(), got, model)
-			}
-			if mustApply(t, other, e); !bytes.Equal(snapshotOf(t, other.View()), snapshotOf(t, v)) {
-				t.Fatalf("the machine from a snapshot differs")
-			}
-		}
-	})
 }
 
 func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {

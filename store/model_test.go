@@ -1,396 +1,199 @@
-package store
+package store_test
 
 import (
 	"bytes"
-	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"maps"
-	"math/big"
+	"math"
+	"reflect"
 	"slices"
+	"testing"
 
-	"github.com/zeebo/xxh3"
+	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/sim/model"
+	"github.com/kvorum/kvorum/store"
 )
 
-// model is a simple implementation of the machine: Go maps, lists, copies of everything, no caches.
-type model struct {
-	id        *Identity
-	index     uint64
-	term      uint64
-	time      uint64
-	stopwatch uint64 // the last reading in term watched
-	watched   uint64
-	clock     uint64 // wall clock of the current entry
-	rows      map[string]Row
-	revisions map[Slot]Revision
-	restoring map[Slot]Revision // where a restore may still store rows
-	ownership map[Slot]Ownership
-	locks     map[string]modelLock
-	decisions map[modelID]modelDecision
-	asked     []modelOperation
-	epoch     Epoch
-	inherited uint64   // idempotency rows up to this index are from the log of the parent
-	raft      []string // members of the Raft group
-	parts     map[Shard]modelPart
-	table     modelTable
+// It applies the same random log to the machine and to the reference model, with restarts and
+// splits. After each step it compares all that a reader can see, also in older views.
+func TestMachineAgainstModel(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		r := &modelTest{model: model.New(), commands: store.DrawCommands(t)}
+		r.use(t, store.New())
+		r.applyCommands(t, r.commands.Draw(t, "before init"), store.Command{Kind: store.CommandInit, Identity: new(store.GenIdentity.Draw(t, "identity"))})
+		t.Repeat(map[string]func(*rapid.T){
+			"apply": r.apply, "apply more": r.apply, "retry": r.retry, "old entries": r.oldEntries, "entry of Raft": r.entryOfRaft,
+			"restart": r.restart, "hold": r.hold, "split": r.split, "": r.check,
+		})
+	})
 }
 
-type modelOperation struct {
-	key     string
-	request Command
-	time    uint64
-	row     IdempotencyRow
+type modelTest struct {
+	machine  *store.Machine
+	model    *model.Shard
+	voters   []string
+	commands *rapid.Generator[store.Command]
+	log      []commitlog.Step
+	held     *held
 }
 
-func newModel() *model {
-	return &model{
-		rows: map[string]Row{}, revisions: map[Slot]Revision{}, restoring: map[Slot]Revision{}, ownership: map[Slot]Ownership{}, parts: map[Shard]modelPart{}, locks: map[string]modelLock{}, decisions: map[modelID]modelDecision{},
+// held is an older view, with the content that it must keep.
+type held struct {
+	of       *store.Machine
+	view     *store.View
+	model    *model.Shard
+	snapshot []byte
+	changes  []model.Change // since then
+}
+
+func must(t *rapid.T, what string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s: %v", what, err)
 	}
 }
 
-func (m *model) clone() *model {
-	c := *m
-	c.rows, c.revisions = maps.Clone(m.rows), maps.Clone(m.revisions)
-	c.restoring, c.locks, c.decisions = maps.Clone(m.restoring), maps.Clone(m.locks), maps.Clone(m.decisions)
-	c.ownership, c.parts = maps.Clone(m.ownership), maps.Clone(m.parts)
-	c.asked, c.table = slices.Clone(m.asked), m.table.clone()
-	return &c
+func snapshotOf(t *rapid.T, v *store.View) []byte {
+	var b bytes.Buffer
+	must(t, "write snapshot", v.WriteSnapshot(&b))
+	return b.Bytes()
 }
 
-func (m *model) apply(index, term uint64, e Entry) []Result {
-	if index <= m.index {
-		return nil
-	}
-	if m.watched != term {
-		m.stopwatch = 0
-	}
-	if passed := e.Stopwatch.Elapsed - m.stopwatch; e.Stopwatch.Term == term && e.Stopwatch.Elapsed > m.stopwatch {
-		m.time += passed
-		m.stopwatch += passed
-	}
-	m.index, m.term, m.watched, m.clock = index, term, term, e.Time
-	m.expire(e.ExpiryLimit)
-	results := []Result{}
-	for _, c := range e.Commands {
-		results = append(results, m.command(c))
-	}
-	return results
+func (r *modelTest) use(t *rapid.T, m *store.Machine) {
+	m.KeepChanges(rapid.SampledFrom([]uint64{1 << 20, 0, 20_000}).Draw(t, "kept changes"))
+	r.machine = m
 }
 
-func (m *model) command(c Command) Result {
-	switch {
-	case c.Kind == CommandInit && m.id == nil:
-		id := *c.Identity
-		if id.Cluster == "" || id.ShardCount < 1 || id.ShardCount > 256 || uint32(id.Shard) >= id.ShardCount {
-			return Result{Code: IdentityMismatch}
-		}
-		m.id, m.epoch, m.table = &id, 1, newModelTable(id.ShardCount)
-		for s := range 256 {
-			if uint32(s)%id.ShardCount == uint32(id.Shard) {
-				m.ownership[Slot(s)] = Ownership{Owned: true, Epoch: 1}
-			}
-		}
-		return Result{Code: OK, Epoch: 1}
-	case c.Kind == CommandInit && *c.Identity != *m.id:
-		return Result{Code: IdentityMismatch, Epoch: m.epoch}
-	case m.id == nil:
-		return Result{Code: Uninitialised}
-	case c.Kind == CommandRegisterShard || c.Kind == CommandPlanSplit || c.Kind == CommandAdvanceSplit:
-		return m.changeTable(c)
-	case c.Kind == CommandSplit:
-		code := m.split(*c.Split)
-		return Result{Code: code, Epoch: m.epoch}
-	case c.Kind == CommandReleasePart:
-		return Result{Code: m.releasePart(c.Split.NewShard), Epoch: m.epoch}
-	case c.Kind == CommandPut || c.Kind == CommandDelete || c.Kind == CommandRestore || c.Kind == CommandIncrement || c.Kind == CommandSetExpiry:
-		return m.write(c)
-	case c.Kind == CommandDeletePrefix:
-		return m.deletePrefix(*c.Deletion)
-	case c.Kind == CommandPrepare || c.Kind == CommandFinish:
-		return m.transaction(c)
-	case c.Kind.isTransaction():
-		if s := m.slot(string(c.Key)); !m.ownership[s].Owned {
-			return Result{Code: NotOwner, Slot: s, Shard: m.ownership[s].MovedTo, Epoch: m.epoch}
-		}
-		return m.transaction(c)
-	case c.Kind == CommandPrepareRestore:
-		return m.prepareRestore(c.SlotRevision)
-	}
-	return Result{Code: OK, Epoch: m.epoch}
+func (r *modelTest) apply(t *rapid.T) {
+	r.applyCommands(t, rapid.SliceOfN(r.commands, 0, 40).Draw(t, "commands")...)
 }
 
-func (m *model) slot(key string) Slot {
-	if m.id.SlotFunction == Hash {
-		h := sha256.Sum256([]byte(key))
-		return Slot(h[0])
-	}
-	if key == "" {
-		return 0
-	}
-	return Slot(key[len(key)-1])
+// retry sends earlier commands again, as clients do.
+func (r *modelTest) retry(t *rapid.T) {
+	r.applyCommands(t, r.log[rapid.IntRange(0, len(r.log)-1).Draw(t, "entry")].Commands...)
 }
 
-func (m *model) write(c Command) Result {
-	s := m.slot(string(c.Key))
-	if o := m.ownership[s]; !o.Owned {
-		return Result{Code: NotOwner, Slot: s, Shard: o.MovedTo, Epoch: m.epoch}
+func (r *modelTest) applyCommands(t *rapid.T, commands ...store.Command) {
+	pick := func(label string, values ...uint64) uint64 { return rapid.SampledFrom(values).Draw(t, label) }
+	before := r.machine.View()
+	step := commitlog.Step{Index: before.Index() + pick("gap", 1, 2), Term: max(1, before.Term()+pick("new term", 0, 0, 1))}
+	reading := before.Elapsed() - before.ElapsedBeforeTerm() + pick("passed", 0, 1, 1000, 10_000, store.IdempotencyFloor, store.IdempotencyLifetime-1, store.IdempotencyLifetime)
+	step.Entry = store.Entry{
+		Commands: commands, Time: pick("wall clock", 0, 1000, 1999, 2000, 3000, math.MaxUint64), ExpiryLimit: pick("expiry limit", 1, 0, 2, math.MaxUint64),
+		Stopwatch: store.Reading{Term: step.Term - pick("old stopwatch", 0, 0, 1), Elapsed: reading - min(reading, pick("out of order", 0, 0, 5))},
 	}
-	if _, locked := m.locks[string(c.Key)]; locked {
-		return Result{Code: Locked, Slot: s, Epoch: m.epoch}
+	encoded := store.AppendEntry(nil, step.Entry) // the model gets the original, which tests the codec
+	step.Effects = r.model.Apply(step.Index, step.Term, step.Entry)
+	must(t, "apply", commitlog.CompareEntry(r.machine, encoded, &step, r.model))
+	clear(encoded) // S2
+	if r.log = append(r.log, step); r.held != nil {
+		r.held.changes = append(r.held.changes, step.Changes...)
 	}
-	return m.once(c, s)
 }
 
-// once executes a write, but not twice under one idempotency key.
-func (m *model) once(c Command, s Slot) Result {
-	if c.IdempotencyKey == "" {
-		return m.execute(c, s)
+// oldEntries applies entries at or below the applied index, as Raft does after a restart (S5).
+func (r *modelTest) oldEntries(t *rapid.T) {
+	before := r.machine.View()
+	index := rapid.Uint64Range(1, before.Index()).Draw(t, "index")
+	r.machine.Advance(index, 1)
+	r.machine.Configure(index, 1, []string{"old"}, nil)
+	results, err := r.machine.Apply(index, 1, store.AppendEntry(nil, r.log[len(r.log)-1].Entry))
+	if results != nil || err != nil || r.machine.View() != before {
+		t.Fatalf("entry %d again: %v, %v", index, results, err)
 	}
-	at := slices.IndexFunc(m.asked, func(o modelOperation) bool { return o.key == c.IdempotencyKey && o.row.Slot == s })
-	refused := func(code Code) Result { return Result{Code: code, Slot: s, Epoch: m.epoch} }
-	if at < 0 {
-		if c.After > 0 {
-			return refused(IdempotencyGap)
-		}
-		if !m.makeRoom(s, kindOf(c)) {
-			return refused(IdempotencyFull)
-		}
+}
+
+func (r *modelTest) entryOfRaft(t *rapid.T) {
+	index, term := r.machine.View().Index()+1, r.machine.View().Term()+1
+	if rapid.Bool().Draw(t, "changes the members") {
+		r.voters = []string{"n1", fmt.Sprint("n", index)}
+		voters := slices.Clone(r.voters)
+		r.machine.Configure(index, term, voters, nil)
+		clear(voters) // S2
 	} else {
-		last := m.asked[at]
-		switch {
-		case sameRequest(last.request, c):
-			return m.replayed(last, Result{Slot: s, Epoch: m.epoch})
-		case c.Number == 0, last.request.Number == 0, c.Number == last.request.Number:
-			return refused(IdempotencyMismatch)
-		case c.Number < last.request.Number:
-			return refused(IdempotencyPassed)
-		case c.After > last.request.Number:
-			return refused(IdempotencyGap)
-		}
-		m.asked = slices.Delete(slices.Clone(m.asked), at, at+1)
+		r.machine.Advance(index, term)
 	}
-	r := m.execute(c, s)
-	row := IdempotencyRow{Slot: s, Result: Result{Code: r.Code, Slot: s, Revision: r.Revision, Number: r.Number}, Index: m.inherited + m.index, Term: m.term, Number: c.Number}
-	row.Time = min(m.clock/1000, 1<<32-1) * 1000
-	m.asked = append(slices.Clone(m.asked), modelOperation{c.IdempotencyKey, c, m.time, row})
-	return r
+	if r.machine.Publish(); r.machine.View().Index() != index || r.machine.View().Term() != term {
+		t.Fatalf("the view is not at entry %d of term %d", index, term)
+	}
 }
 
-// replayed completes r with the result of the first request.
-func (m *model) replayed(first modelOperation, r Result) Result {
-	r.Code, r.Revision, r.Replayed, r.Number = first.row.Result.Code, first.row.Result.Revision, true, first.row.Result.Number
-	if r.Code == Incremented {
-		return r
+// restart goes on from a snapshot; an older snapshot must not undo anything.
+func (r *modelTest) restart(t *rapid.T) {
+	snapshot := snapshotOf(t, r.machine.View())
+	if rapid.Bool().Draw(t, "new machine") {
+		r.use(t, store.New())
 	}
-	r.ReplayIndex, r.ReplayTerm = first.row.Index-m.inherited, first.row.Term
-	if first.row.Index <= m.inherited {
-		r.ReplayIndex, r.ReplayTerm = 1, 1
+	if r.held != nil {
+		must(t, "an older snapshot before", r.machine.Restore(bytes.NewReader(r.held.snapshot)))
 	}
-	return r
+	must(t, "restore", r.machine.Restore(bytes.NewReader(snapshot)))
+	if r.held != nil {
+		must(t, "an older snapshot afterwards", r.machine.Restore(bytes.NewReader(r.held.snapshot)))
+	}
+	if !bytes.Equal(snapshotOf(t, r.machine.View()), snapshot) {
+		t.Fatalf("a restored machine writes another snapshot")
+	}
 }
 
-func sameRequest(a, b Command) bool {
-	return (a.Kind == b.Kind || a.Kind.isTransaction() && b.Kind.isTransaction()) && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && a.Condition == b.Condition &&
-		a.Revision == b.Revision && a.Number == b.Number && a.TTL == b.TTL && a.Step == b.Step
+func (r *modelTest) hold(t *rapid.T) {
+	v := r.machine.View()
+	r.held = &held{of: r.machine, view: v, model: r.model.Clone(), snapshot: snapshotOf(t, v)}
 }
 
-// kindOf returns the share that a write uses.
-func kindOf(c Command) string {
-	switch {
-	case c.Number > 0:
-		return "numbered"
-	case c.Batched:
-		return "batched"
+// split tries to hand over some slots. The test goes on with either shard.
+func (r *modelTest) split(t *rapid.T) {
+	shard := store.Shard(10 + len(r.log))
+	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Slots: store.GenSlots.Draw(t, "slots")}})
+	if part, isMade := r.model.Parts[shard]; isMade && rapid.Bool().Draw(t, "new shard") {
+		parts := r.machine.View().Parts()
+		r.use(t, store.NewMachineFromPart(parts[len(parts)-1]))
+		r.model, r.held = part.First.Clone(), nil
 	}
-	return "single"
 }
 
-func (m *model) makeRoom(s Slot, kind string) bool {
-	limit := m.id.IdempotencyBytes / IdempotencyRowBytes * map[string]uint64{"single": 10, "batched": 4, "numbered": 2}[kind] / 16
-	count := func(counts func(modelOperation) bool) (n uint64) {
-		for _, o := range m.asked {
-			if kindOf(o.request) == kind && counts(o) {
-				n++
+func (r *modelTest) check(t *rapid.T) {
+	now := r.machine.View()
+	must(t, "state", commitlog.CompareState(now, r.model))
+	if voters := now.Configuration().Voters; !slices.Equal(voters, r.voters) {
+		t.Fatalf("voters %v, want %v", voters, r.voters)
+	}
+	h := r.held
+	if h == nil {
+		return
+	}
+	must(t, "S1: an older view", commitlog.CompareState(h.view, h.model))
+	if changes, areKept := now.ChangesAfter(h.view); areKept && h.of == r.machine {
+		h.checkChanges(t, changes, store.AllSlots())
+	}
+	position := h.view.Position(now.Slots())
+	if changes, areKept := now.ChangesSince(position, position.Slots); areKept {
+		h.checkChanges(t, changes, position.Slots)
+	}
+	for _, c := range h.changes {
+		slot := h.model.SlotOf(c.Key)
+		position := h.view.Position(store.SlotsOf(slot))
+		for _, keys := range []store.Keys{{Start: []byte(c.Key)}, {IsPrefix: true}} {
+			if now.SkipUnchanged(position, keys).Revisions[slot] != position.Revisions[slot] {
+				t.Fatalf("the change %+v is skipped", c)
 			}
 		}
-		return n
 	}
-	ofSlot := func(o modelOperation) bool { return o.row.Slot == s }
-	fits := func() bool { return count(ofSlot) < 8*(limit-count(func(modelOperation) bool { return true })) }
-	forget := func(gone func(modelOperation) bool) {
-		m.asked = slices.DeleteFunc(slices.Clone(m.asked), func(o modelOperation) bool { return kindOf(o.request) == kind && gone(o) })
-	}
-	step := func(o modelOperation) uint64 { return o.time / 10_000 }
-	if now := m.time / 10_000; !fits() {
-		forget(func(o modelOperation) bool { return step(o)+60 < now })
-		if !fits() {
-			end, all := uint64(0), count(ofSlot)
-			for all > 0 && (end == 0 || count(func(o modelOperation) bool { return ofSlot(o) && step(o) < end }) < max(all/16, 1)) {
-				end++
-			}
-			forget(func(o modelOperation) bool { return ofSlot(o) && step(o)+12 < now && step(o) < end })
-		}
-	}
-	return fits()
 }
 
-func (m *model) execute(c Command, s Slot) Result {
-	if c.Kind.isTransaction() {
-		return m.transact(c, Result{Slot: s, Epoch: m.epoch})
+// checkChanges compares what a watcher of some slots gets with the changes of the model.
+func (h *held) checkChanges(t *rapid.T, got []*store.Change, slots store.SlotSet) {
+	want := slices.DeleteFunc(slices.Clone(h.changes), func(c model.Change) bool { return !slots.Has(h.model.SlotOf(c.Key)) })
+	if len(got) != len(want) {
+		t.Fatalf("%d changes, want %+v", len(got), want)
 	}
-	old, present := m.rows[string(c.Key)]
-	if c.Kind == CommandRestore {
-		return m.restore(c, s)
-	}
-	holds := map[Condition]bool{
-		Always: true, IfAbsent: !present, IfPresent: present, IfRevision: present && old.Revision == c.Revision,
-	}
-	r := Result{Slot: s, Epoch: m.epoch}
-	switch {
-	case !holds[c.Condition]:
-		r.Code, r.Revision = PreconditionFailed, old.Revision
-		return r
-	case (c.Kind == CommandDelete || c.Kind == CommandSetExpiry) && !present:
-		r.Code = NotFound
-		return r
-	case c.Kind == CommandDelete:
-		m.endRestore(s)
-		m.remove(string(c.Key))
-		r.Code, r.Revision = Deleted, m.revisions[s]
-		return r
-	}
-	row := Row{Value: bytes.Clone(c.Value)}
-	if c.TTL > 0 {
-		row.Expires = m.time + c.TTL
-	}
-	r.Code = Created
-	if present {
-		r.Code = Replaced
-	}
-	if c.Kind == CommandSetExpiry {
-		row.Value = old.Value
-	}
-	if c.Kind == CommandIncrement {
-		if r = m.increment(c, r, old, present); r.Code != Incremented {
-			return r
+	rows := maps.Clone(h.model.Rows)
+	for i, c := range want {
+		if before, _ := got[i].Before(); string(got[i].Key()) != c.Key || got[i].Revision != c.Revision || !reflect.DeepEqual(before, rows[c.Key]) {
+			t.Fatalf("change %d is %+v, want %+v after %+v", i, got[i], c, rows[c.Key])
 		}
-		row.Value = fmt.Append(nil, r.Number)
-		if present {
-			row.Expires = old.Expires
-		}
+		rows[c.Key] = c.Row
 	}
-	m.endRestore(s)
-	m.revisions[s]++
-	row.Revision, row.Modified = m.revisions[s], m.clock
-	if row.Created = row.Revision; present {
-		row.Created = old.Created
-	}
-	m.rows[string(c.Key)], r.Revision, r.Expires = row, row.Revision, row.Expires
-	return r
-}
-
-func (m *model) operationBytes() uint64 { return IdempotencyRowBytes * uint64(len(m.asked)) }
-
-func (m *model) dataBytes() (n uint64) {
-	for key, row := range m.rows {
-		n += uint64(len(key)+len(row.Value)) + RowOverhead
-		if row.Expires > 0 {
-			n += uint64(len(key)) + ExpiryOverhead
-		}
-	}
-	m.transactionRows(func(_ byte, _ Slot, key string, value []byte, _ uint64) {
-		n += uint64(len(key)+len(value)) + RowOverhead
-	})
-	return n
-}
-
-// digest adds up, with big numbers, what the format says about each row; s < 0 means all slots and
-// parts.
-func (m *model) digest(s int) string { return fmt.Sprintf("%032x", m.digestSum(s)) }
-
-func (m *model) digestSum(s int) *big.Int {
-	total := new(big.Int)
-	add := func(of Slot, b []byte) {
-		if s < 0 || Slot(s) == of {
-			h := xxh3.Hash128(b).Bytes()
-			total.Add(total, new(big.Int).SetBytes(h[:]))
-		}
-	}
-	if s < 0 {
-		for _, p := range m.parts {
-			add(0, p.image())
-			total.Add(total, p.first.digestSum(-1))
-		}
-	}
-	for key, row := range m.rows {
-		b := binary.AppendUvarint([]byte{'r'}, uint64(len(key)))
-		b = append(b, key...)
-		for _, n := range []uint64{uint64(row.Revision), uint64(row.Created), row.Modified} {
-			b = binary.BigEndian.AppendUint64(b, n)
-		}
-		if row.Expires > 0 {
-			b[0] = 'x'
-			b = binary.BigEndian.AppendUint64(b, row.Expires)
-		}
-		add(m.slot(key), append(b, row.Value...))
-	}
-	m.transactionRows(func(kind byte, of Slot, key string, value []byte, since uint64) {
-		b := append(binary.AppendUvarint([]byte{kind}, uint64(len(key))), key...)
-		b = binary.BigEndian.AppendUint64(append(b, make([]byte, 16)...), since)
-		add(of, append(b, value...))
-	})
-	for _, o := range m.asked {
-		add(o.row.Slot, m.operationImage(o))
-	}
-	return total.Mod(total, new(big.Int).Lsh(big.NewInt(1), 128))
-}
-
-func (m *model) operationImage(o modelOperation) []byte {
-	c, number := o.request, binary.BigEndian.AppendUint64
-	kind := c.Kind
-	if kind.isTransaction() {
-		kind = CommandTransact
-	}
-	q := number([]byte{'q', byte(kind), byte(c.Condition)}, uint64(c.Revision))
-	q = append(binary.AppendUvarint(q, uint64(len(c.Key))), c.Key...)
-	if c.TTL > 0 || c.Step != 0 {
-		q = number(number(q, c.TTL), uint64(c.Step))
-	}
-	request := sha256.Sum256(append(q, c.Value...))
-	check := request[:8]
-	if c.Number > 0 {
-		check = append(number(nil, c.Number)[3:], request[:3]...)
-	}
-	share := map[string]byte{"single": 0, "batched": 1, "numbered": 2}[kindOf(c)]
-	b := number([]byte{'o', byte(o.row.Slot)}, xxh3.HashString(o.key))
-	b = append(append(b, check...), share<<6|byte(o.row.Result.Code))
-	index, term := o.row.Index, o.row.Term
-	if o.row.Result.Code == Incremented {
-		index, term = uint64(o.row.Result.Number), 0
-	}
-	b = number(number(b, uint64(o.row.Result.Revision)), index)
-	for _, n := range []uint64{term, o.time / 10_000, o.row.Time / 1000} {
-		b = binary.BigEndian.AppendUint32(b, uint32(n))
-	}
-	return b
-}
-
-func (m *model) idempotencyRows(key string) (found []IdempotencyRow) {
-	for _, o := range m.asked {
-		if o.key == key {
-			row := o.row
-			switch {
-			case row.Result.Code == Incremented:
-				row.Index, row.Term = 0, 0
-			case row.Index <= m.inherited:
-				row.Index, row.Term = 1, 1
-			default:
-				row.Index -= m.inherited
-			}
-			found = append(found, row)
-		}
-	}
-	slices.SortFunc(found, func(a, b IdempotencyRow) int { return cmp.Compare(a.Slot, b.Slot) })
-	return found
 }

@@ -11,17 +11,14 @@ import (
 // so for all puts, deletes and registrations without an idempotency key that change nothing.
 func TestNoEffect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := &modelTest{machine: New(), model: newModel()}
-		r.apply(t)
-		if r.model.id != nil && rapid.Bool().Draw(t, "splits") {
-			r.split(t)
-		}
-		for range 20 {
-			c := genCommand.Draw(t, "command")
-			before := r.machine.View()
+		m, commands := New(), DrawCommands(t)
+		do(t, m, 0, Command{Kind: CommandInit, Identity: new(GenIdentity.Draw(t, "identity"))})
+		for range 40 {
+			c := commands.Draw(t, "command")
+			before := m.View()
 			want, none := before.NoEffect(&c)
-			got := mustApply(t, r.machine, Entry{Commands: []Command{c}})[0]
-			after := r.machine.View()
+			got := mustApply(t, m, Entry{Commands: []Command{c}})[0]
+			after := m.View()
 			changed := before.Digest() != after.Digest() || !sameTable(before, after)
 			for s := range SlotCount {
 				changed = changed || before.SlotRevision(Slot(s)) != after.SlotRevision(Slot(s))

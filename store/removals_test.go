@@ -5,28 +5,10 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-
-	"pgregory.net/rapid"
 )
 
 func isSkipped(v *View, p *Position, slot Slot, keys Keys) bool {
 	return v.SkipUnchanged(p, keys).Revisions[slot] != p.Revisions[slot]
-}
-
-// checkSkipped fails if SkipUnchanged passes over a row that differs from an older view.
-func checkSkipped(t *rapid.T, before held, now *View, m *model) {
-	for _, rows := range []map[string]Row{before.model.rows, m.rows} {
-		for key := range rows {
-			if sameRow(before.model.rows[key], m.rows[key]) {
-				continue
-			}
-			slot := m.slot(key)
-			position := before.view.Position(SlotsOf(slot))
-			if isSkipped(now, position, slot, Keys{Start: []byte(key)}) || isSkipped(now, position, slot, Keys{IsPrefix: true}) {
-				t.Fatalf("a change of %q is skipped", key)
-			}
-		}
-	}
 }
 
 func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {

@@ -1,58 +1,6 @@
 package store
 
-import (
-	"bytes"
-	"testing"
-)
-
-func (m *model) prepareRestore(at Revision) Result {
-	for s := range 256 {
-		holdsRows := false
-		for key := range m.rows {
-			holdsRows = holdsRows || m.slot(key) == Slot(s)
-		}
-		for key := range m.locks {
-			holdsRows = holdsRows || m.slot(key) == Slot(s)
-		}
-		count := m.revisions[Slot(s)]
-		goesOn := at > 0 && m.restoring[Slot(s)] == at
-		if m.ownership[Slot(s)].Owned && !goesOn && (holdsRows || count >= at) {
-			return Result{Code: RestoreConflict, Slot: Slot(s), Epoch: m.epoch}
-		}
-	}
-	for s, ownership := range m.ownership {
-		if ownership.Owned {
-			m.restoring[s], m.revisions[s] = at, max(m.revisions[s], at)
-		}
-	}
-	return Result{Code: OK, Epoch: m.epoch}
-}
-
-func (m *model) restore(c Command, s Slot) Result {
-	old, present := m.rows[string(c.Key)]
-	r := Result{Code: RestoreConflict, Slot: s, Epoch: m.epoch}
-	switch {
-	case m.restoring[s] != c.SlotRevision, c.Revision < 1, c.Revision > c.SlotRevision:
-	case !present:
-		row := Row{Value: bytes.Clone(c.Value), Revision: c.Revision, Created: c.Revision, Modified: m.clock}
-		if c.TTL > 0 {
-			row.Expires = m.time + c.TTL
-		}
-		m.rows[string(c.Key)] = row
-		r.Code, r.Revision = Created, c.Revision
-	case old.Revision == c.Revision && bytes.Equal(old.Value, c.Value):
-		r.Code, r.Revision = OK, c.Revision
-	}
-	return r
-}
-
-// endRestore is called before an ordinary write.
-func (m *model) endRestore(s Slot) {
-	if m.restoring[s] > 0 {
-		m.restoring[s] = 0
-		m.revisions[s]++
-	}
-}
+import "testing"
 
 // TestRestoreKeepsRevisions: rows come back with their revisions, repetitions do no harm, and what
 // is written afterwards has revisions above all of the archive.

@@ -10,6 +10,11 @@ import (
 	"pgregory.net/rapid"
 )
 
+type logged struct {
+	index, term uint64
+	encoded     []byte
+}
+
 // Shards split at random while clients write and repeat their writes, and while replicas lag,
 // restart, catch up from the log or from a snapshot, and get old entries again. Commands of splits
 // are repeated at any time. After each step each slot has exactly one owner, each key is there with

@@ -52,7 +52,7 @@ func importRules() map[string]importRule {
 		"linearizability/transactions": {[]string{"linearizability/internal/format"}, none},
 		// what a node left on its disk, and the order in which a shard executed everything
 		"nodedisk":  {none, []string{"github.com/hashicorp/go-msgpack/v2", "go.etcd.io/bbolt"}},
-		"commitlog": {[]string{"linearizability", "store"}, none},
+		"commitlog": {[]string{"linearizability", "sim/model", "store"}, none},
 		// network: to find free ports; nothing of the simulator
 		"jepsen-lite":         {[]string{"access", "client", "film", "linearizability", "workload", "wire", "network", "internal/testrun", "nodedisk", "commitlog", "jepsen-lite/faultfs", "jepsen-lite/netns", "jepsen-lite/dockernet"}, none},
 		"jepsen-lite/faultfs": {none, []string{"github.com/hanwen/go-fuse/v2"}},
@@ -60,7 +60,8 @@ func importRules() map[string]importRule {
 		"jepsen-lite/netns":     {[]string{"network"}, []string{"golang.org/x/sys"}},
 		"jepsen-lite/dockernet": {[]string{"jepsen-lite/netns"}, none},
 		"workload":              {[]string{"archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
-		"sim":                   {[]string{"access", "archive", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
+		"sim":                   {[]string{"access", "archive", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "sim/model", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
+		"sim/model":             {[]string{"store"}, []string{"github.com/zeebo/xxh3"}},
 		"sim/protocol":          {none, none},
 		"cmd/kvsim":             {[]string{"sim/kvsim"}, none},
 		"cmd/jepsen-lite":       {[]string{"film", "jepsen-lite/cluster", "jepsen-lite/faultfs", "jepsen-lite/growth", "jepsen-lite/nemesis", "jepsen-lite/trial", "internal/cli", "internal/testrun"}, nil},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,15 +76,13 @@ func (p *processes) order(all []replicaState) order {
 // replaced the beginning of the log, the order is incomplete and cannot be used.
 func readOrder(all []replicaState, folders map[string]string) (o order) {
 	o.commits, o.findings = []lin.Commit{}, differentStates(all)
-	parents := map[uint32]*commitlog.Replay{} // of shards that splits have made
-	for _, shard := range shardsOf(all) {     // in order: a new shard has a higher number than its parent
-		replay, why := o.shard(shard, parents[shard], all, folders)
+	parts := map[uint32]*commitlog.Part{} // of shards that splits have made
+	for _, shard := range shardsOf(all) { // in order: a new shard has a higher number than its parent
+		replay, why := o.shard(shard, parts[shard], all, folders)
 		if why != "" {
 			return order{why: why, findings: o.findings}
 		}
-		for made := range replay.Parts {
-			parents[made] = replay
-		}
+		maps.Copy(parts, replay.Parts)
 		o.commits = append(o.commits, workload.WithoutApplications(replay.Commits)...)
 		for _, s := range all {
 			if s.shard != shard {
@@ -119,9 +118,8 @@ func differentStates(all []replicaState) (findings []string) {
 	return findings
 }
 
-// shard replays the log of one shard. parent is the shard that it was split from; nil for the first
-// shards.
-func (o *order) shard(shard uint32, parent *commitlog.Replay, all []replicaState, folders map[string]string) (*commitlog.Replay, string) {
+// shard replays the log of one shard. part is its first state; nil if no split has made it.
+func (o *order) shard(shard uint32, part *commitlog.Part, all []replicaState, folders map[string]string) (*commitlog.Replay, string) {
 	var disks []disk
 	for _, s := range all {
 		if s.shard != shard {
@@ -135,7 +133,7 @@ func (o *order) shard(shard uint32, parent *commitlog.Replay, all []replicaState
 		disks = append(disks, disk{s, image})
 	}
 	first := uint64(1)
-	if parent != nil {
+	if part != nil {
 		first = 2 // the first state of the shard stands for entry 1
 	}
 	log, why := o.joinLogs(disks, first)
@@ -146,19 +144,15 @@ func (o *order) shard(shard uint32, parent *commitlog.Replay, all []replicaState
 	for _, e := range log {
 		entries = append(entries, commitlog.Entry{Index: e.Index, Term: e.Term, Type: e.Type, Data: e.Data})
 	}
-	replay, err := replayOf(shard, parent, entries)
+	replay, err := commitlog.New(shard, part, entries)
+	if replay.Difference != nil {
+		o.findings = append(o.findings, replay.Difference.Error())
+	}
 	if err != nil {
 		o.findings = append(o.findings, err.Error())
 		return nil, err.Error()
 	}
 	return replay, ""
-}
-
-func replayOf(shard uint32, parent *commitlog.Replay, entries []commitlog.Entry) (*commitlog.Replay, error) {
-	if parent != nil {
-		return commitlog.NewFromPart(parent.Parts[shard], entries)
-	}
-	return commitlog.New(shard, entries)
 }
 
 // disk is the state that a replica reported and the content of its disk after its node ended.

@@ -97,15 +97,14 @@ func TestRecordedNodesViolateNothing(t *testing.T) {
 	if last := w.CommitIndex(0); last < 100 || uint64(len(entries)) != last-1 || entries[0].Index != 2 {
 		t.Fatalf("%d entries committed, up to %d", len(entries), last)
 	}
-	replay, err := commitlog.New(0, entries)
+	replay, err := commitlog.New(0, nil, entries)
+	must(t, replay.Difference)
 	must(t, err)
 	if len(replay.Commits) < 90 {
 		t.Errorf("%d commits", len(replay.Commits))
 	}
 	for _, s := range w.Snapshots(0) {
-		if want := replay.DigestAt(s.Index); s.Digest != want {
-			t.Errorf("the snapshot up to %d has digest %s, its entries make %s", s.Index, s.Digest, want)
-		}
+		must(t, commitlog.CompareState(s.State, replay.StateAt(s.Index)))
 	}
 	if len(w.Snapshots(0)) == 0 {
 		t.Error("no snapshot was read")

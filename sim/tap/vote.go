@@ -148,13 +148,13 @@ func (s *shard) install(q *request) {
 	}
 }
 
-// Snapshot was sent completely. Compare Digest with the state after the entries up to Index.
+// Snapshot was sent completely. Compare State with the state after the entries up to Index.
 type Snapshot struct {
 	Index, Term uint64
-	Digest      string // hash of its state, as in package store
+	State       *store.View
 }
 
-// snapshotSent restores the snapshot with a correct store.
+// snapshotSent decodes the snapshot.
 func (s *shard) snapshotSent(in *incoming) {
 	s.tap.reach("snapshot sent as a whole")
 	m := store.New()
@@ -165,7 +165,7 @@ func (s *shard) snapshotSent(in *incoming) {
 	if m.View().Index() > in.q.LastLogIndex {
 		s.fail("raft-snapshot", "its machine stands at entry %d: %s", m.View().Index(), in.q)
 	}
-	s.snapshots = append(s.snapshots, Snapshot{in.q.LastLogIndex, in.q.LastLogTerm, m.View().Digest().String()})
+	s.snapshots = append(s.snapshots, Snapshot{in.q.LastLogIndex, in.q.LastLogTerm, m.View()})
 }
 
 // Snapshots lists the snapshots that were sent completely, the oldest first.

@@ -1,0 +1,73 @@
+package commitlog
+
+import (
+	"fmt"
+
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/store"
+)
+
+// addCommits adds the puts and deletes of a step.
+func (r *Replay) addCommits(step *Step) error {
+	for i, c := range step.Commands {
+		result := step.Results[i]
+		if c.Kind == store.CommandRestore {
+			asPut(&c, &result)
+		}
+		if c.Kind != store.CommandPut && c.Kind != store.CommandDelete {
+			continue
+		}
+		commit := lin.Commit{
+			Shard: r.Shard, Index: step.Index, Position: i, Epoch: uint64(result.Epoch), Kind: kind(&c), Key: string(c.Key),
+			Input:  lin.Input{Value: string(c.Value), Revision: uint64(c.Revision), IdempotencyKey: c.IdempotencyKey},
+			Output: output(&c, result), Replayed: result.Replayed,
+		}
+		if err := commit.Validate(); err != nil {
+			return fmt.Errorf("command %d: %w", i, err)
+		}
+		r.Commits = append(r.Commits, commit)
+	}
+	return nil
+}
+
+// asPut makes a put of a restore command. A restore may be repeated, so it has an idempotency key
+// like any other such write.
+func asPut(c *store.Command, r *store.Result) {
+	c.Kind, c.Revision, c.IdempotencyKey = store.CommandPut, 0, lin.RestoreKey
+	if r.Code == store.OK {
+		r.Code, r.Replayed = store.Created, true
+	}
+}
+
+func kind(c *store.Command) lin.Kind {
+	switch {
+	case c.Kind == store.CommandDelete:
+		return lin.Delete
+	case c.Condition == store.IfAbsent:
+		return lin.Create
+	case c.Condition == store.IfPresent:
+		return lin.Update
+	case c.Condition == store.IfRevision:
+		return lin.CAS
+	}
+	return lin.Put
+}
+
+// output says what the machine answered. A refusal for want of ownership, of room, or of the same
+// request under the idempotency key says nothing of the key.
+func output(c *store.Command, r store.Result) lin.Output {
+	o := lin.Output{Revision: uint64(r.Revision)}
+	switch r.Code {
+	case store.Created, store.Replaced, store.Deleted:
+		o.Result = lin.OK
+	case store.NotFound:
+		o.Result = lin.Absent
+	case store.PreconditionFailed:
+		o.Result = lin.PreconditionFailed
+		if c.Kind == store.CommandDelete && c.Condition == store.IfPresent {
+			// histories know it as a plain delete
+			o.Result = lin.Absent
+		}
+	}
+	return o
+}

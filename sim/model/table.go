@@ -1,0 +1,168 @@
+package model
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/store"
+)
+
+const (
+	maxTokens      = 1000
+	maxRightsBytes = 4096 // of one token: its prefixes, and 8 for each
+)
+
+// Table is the slot table with the nodes and tokens.
+type Table struct {
+	Epoch   store.Epoch
+	Version uint64 // counts the commands that changed the table
+	Owners  [slotCount]store.Shard
+	Members map[store.Shard][]store.Member
+	Splits  map[store.Shard]store.Split // by new shard; also finished ones
+	Nodes   map[string]store.Node       // by name
+	Removed []string                    // disks of removed nodes
+	Tokens  map[string]store.Token      // by name
+
+	shardCount store.Shard // with planned ones
+}
+
+func newTable(shardCount uint32) *Table {
+	t := &Table{
+		Epoch: 1, Version: 1, shardCount: store.Shard(shardCount), Members: map[store.Shard][]store.Member{},
+		Splits: map[store.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
+	}
+	for slot := range t.Owners {
+		t.Owners[slot] = store.Shard(slot) % t.shardCount
+	}
+	return t
+}
+
+func (t *Table) clone() *Table {
+	c := *t
+	c.Members, c.Splits, c.Nodes = maps.Clone(t.Members), maps.Clone(t.Splits), maps.Clone(t.Nodes)
+	c.Removed, c.Tokens = slices.Clone(t.Removed), maps.Clone(t.Tokens)
+	return &c
+}
+
+// changeTable returns no code for a command that the model does not know.
+func (s *Shard) changeTable(c *store.Command) (r store.Result) {
+	t := s.Table
+	if t == nil {
+		return store.Result{Code: store.NotOwner}
+	}
+	before := t.clone()
+	switch c.Kind {
+	case store.CommandRegisterShard:
+		r.Code = t.registerShard(c.Shard, c.Members)
+	case store.CommandPlanSplit:
+		r = t.planSplit(*c.Split)
+	case store.CommandAdvanceSplit:
+		r.Code = t.advanceSplit(c.Split.NewShard, c.Split.State)
+	case store.CommandRegisterNode:
+		r.Code = t.registerNode(*c.ClusterNode)
+	case store.CommandDrainNode, store.CommandDrainNodeIf, store.CommandRemoveNode, store.CommandRemoveNodeIf:
+		r.Code = t.drainOrRemoveNode(c)
+	case store.CommandCreateToken:
+		r.Code = t.createToken(*c.Token)
+	case store.CommandRevokeToken:
+		delete(t.Tokens, c.Token.Name)
+		r.Code = store.OK
+	}
+	if !reflect.DeepEqual(t, before) {
+		t.Version++
+	}
+	s.Epoch = max(s.Epoch, t.Epoch)
+	return r
+}
+
+func (t *Table) registerShard(shard store.Shard, members []store.Member) store.Code {
+	if shard >= t.shardCount {
+		return store.IdentityMismatch
+	}
+	t.Members[shard] = members
+	return store.OK
+}
+
+// planSplit gives out the next shard number and epoch. The parent must own the slots, keep at least
+// one, and take part in no unfinished split.
+func (t *Table) planSplit(split store.Split) store.Result {
+	slots := slotsIn(split.Slots)
+	isForeign := func(slot store.Slot) bool { return t.Owners[slot] != split.Parent }
+	isRefused := len(slots) == 0 || slices.ContainsFunc(slots, isForeign) || len(slots)+len(slotsWhere(isForeign)) == slotCount
+	for _, other := range t.Splits {
+		isRefused = isRefused || other.State != store.SplitDone && (other.Parent == split.Parent || other.NewShard == split.Parent)
+	}
+	if isRefused {
+		return store.Result{Code: store.SplitRefused}
+	}
+	split.NewShard, split.Epoch, split.State = t.shardCount, store.Epoch(2+len(t.Splits)), store.SplitPlanned
+	t.Splits[split.NewShard] = split
+	t.shardCount++
+	return store.Result{Code: store.OK, Shard: split.NewShard, Epoch: split.Epoch}
+}
+
+// advanceSplit goes at most one step forward, and never back.
+func (t *Table) advanceSplit(shard store.Shard, state store.SplitState) store.Code {
+	split, isPlanned := t.Splits[shard]
+	if !isPlanned || state > split.State+1 {
+		return store.SplitRefused
+	}
+	if split.State == store.SplitPlanned && state == store.SplitHandedOver {
+		t.Epoch = max(t.Epoch, split.Epoch)
+		for _, slot := range slotsIn(split.Slots) {
+			t.Owners[slot] = shard
+		}
+		_, isRegistered := t.Members[shard]
+		if members, isKnown := t.Members[split.Parent]; isKnown && !isRegistered {
+			t.Members[shard] = members
+		}
+	}
+	split.State = max(split.State, state)
+	t.Splits[shard] = split
+	return store.OK
+}
+
+// registerNode refuses a removed disk. A node stays drained unless it has a new disk.
+func (t *Table) registerNode(node store.Node) store.Code {
+	if slices.Contains(t.Removed, node.Disk) {
+		return store.NodeRemoved
+	}
+	old := t.Nodes[node.Name]
+	node.Draining = old.Draining && old.Disk == node.Disk
+	t.Nodes[node.Name] = node
+	return store.OK
+}
+
+func (t *Table) drainOrRemoveNode(c *store.Command) store.Code {
+	for _, name := range c.Staying {
+		if node, isKnown := t.Nodes[name]; !isKnown || node.Draining {
+			return store.PreconditionFailed
+		}
+	}
+	switch node, isKnown := t.Nodes[c.ClusterNode.Name]; {
+	case !isKnown || node.Disk != c.ClusterNode.Disk: // the command is about an earlier node
+	case c.Kind == store.CommandDrainNode || c.Kind == store.CommandDrainNodeIf:
+		node.Draining = c.ClusterNode.Draining
+		t.Nodes[node.Name] = node
+	default:
+		delete(t.Nodes, node.Name)
+		t.Removed = append(t.Removed, node.Disk)
+	}
+	return store.OK
+}
+
+func (t *Table) createToken(token store.Token) store.Code {
+	prefixes := slices.Concat(token.Read, token.Write)
+	switch old, exists := t.Tokens[token.Name]; {
+	case exists && old.ID != token.ID:
+		return store.TokenExists
+	case exists: // a repetition
+	case len(t.Tokens) == maxTokens || len(strings.Join(prefixes, ""))+8*len(prefixes) > maxRightsBytes:
+		return store.TooManyTokens
+	default:
+		t.Tokens[token.Name] = token
+	}
+	return store.OK
+}

@@ -1,0 +1,270 @@
+package model
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/kvorum/kvorum/store"
+)
+
+const maxReadBytes = 4 << 20 // of one transaction
+
+// Lock is the claim of a prepared transaction to one key.
+type Lock struct {
+	store.Lock
+	// Writes has the operation on the key by decision; nil if there is none.
+	Writes  map[store.Decision]*store.Command
+	allKeys [][]byte // only in the lock of the home key
+}
+
+// Unlock is the end of a lock.
+type Unlock struct {
+	Lock
+	Decision store.Decision
+}
+
+// DecisionID is a transaction in the slot of its home key.
+type DecisionID struct {
+	Slot store.Slot
+	ID   store.TransactionID
+}
+
+// Decision says what a transaction does. It has no Keys if it only prevents a late prepare.
+type Decision struct {
+	ID       store.TransactionID
+	Decision store.Decision
+	Keys     [][]byte
+	Since    uint64 // Shard.Elapsed
+}
+
+// UsedKeys returns the keys that a command compares, reads or writes; some more than once.
+func UsedKeys(t *store.Transaction) (keys [][]byte) {
+	for _, c := range t.Compare {
+		keys = append(keys, c.Key)
+	}
+	for _, c := range slices.Concat(t.Then, t.Else) {
+		keys = append(keys, c.Key)
+	}
+	return keys
+}
+
+func (s *Shard) isLocked(key string) bool {
+	_, locked := s.Locks[key]
+	return locked
+}
+
+func (s *Shard) decisionID(c *store.Command) DecisionID {
+	return DecisionID{s.SlotOf(string(c.Key)), c.Transaction.ID}
+}
+
+// refusal is about the first key that is in another shard or locked. A prepare may be repeated.
+func (s *Shard) refusal(c *store.Command) (r store.Result, isRefused bool) {
+	for _, key := range UsedKeys(c.Transaction) {
+		if slot := s.SlotOf(string(key)); !s.Slots[slot].Owned {
+			return s.notOwner(slot), true
+		}
+		if l, locked := s.Locks[string(key)]; locked && (c.Kind != store.CommandPrepare || l.ID != c.Transaction.ID) {
+			return store.Result{Code: store.Locked}, true
+		}
+	}
+	return r, false
+}
+
+func (s *Shard) allHold(comparisons []store.Comparison) bool {
+	return !slices.ContainsFunc(comparisons, func(c store.Comparison) bool {
+		row, present := s.Rows[string(c.Key)]
+		return present == (c.Kind == store.IsAbsent) ||
+			c.Kind == store.HasValue && !bytes.Equal(row.Value, c.Value) ||
+			c.Kind == store.AtRevision && row.Revision != c.Revision
+	})
+}
+
+// predictAll returns what operations would give, and how many bytes they read.
+func (s *Shard) predictAll(operations []store.Command) (results []store.OperationResult, readBytes int) {
+	for _, c := range operations {
+		o := store.OperationResult{Result: store.Result{Code: store.OK, Slot: s.SlotOf(string(c.Key))}}
+		if c.Kind != store.CommandGet {
+			o.Code, o.Number = s.predict(&c)
+		} else if row, present := s.Rows[string(c.Key)]; present {
+			o.Row, readBytes = &row, readBytes+len(row.Value)
+		}
+		results = append(results, o)
+	}
+	return results, readBytes
+}
+
+// plan chooses the operations of a transact or commit. results are also part of r. If one of the
+// operations cannot be executed, none is.
+func (s *Shard) plan(c *store.Command) (r store.Result, operations []store.Command, results []store.OperationResult) {
+	t, readBytes := c.Transaction, 0
+	if s.allHold(t.Compare) && (c.Kind == store.CommandTransact || t.Decision == store.ExecuteThen) {
+		results, readBytes = s.predictAll(t.Then)
+		operations, r.Transaction = t.Then, &store.TransactionResult{Holds: true, Decision: store.ExecuteThen, Then: results}
+	} else {
+		results, readBytes = s.predictAll(t.Else)
+		operations, r.Transaction = t.Else, &store.TransactionResult{Decision: store.ExecuteElse, Else: results}
+	}
+	failing := slices.IndexFunc(results, func(o store.OperationResult) bool { return o.Code == store.NotANumber || o.Code == store.OutOfRange })
+	switch {
+	case readBytes+int(t.ReadElsewhere) > maxReadBytes:
+		r.Code, r.Transaction.Decision, operations = store.ReadsTooMuch, store.Abort, nil
+	case failing >= 0:
+		r.Code, r.Transaction.Decision, operations = results[failing].Code, store.Abort, nil
+	default:
+		r.Code = codeOf(r.Transaction.Decision)
+	}
+	return r, operations, results
+}
+
+func codeOf(d store.Decision) store.Code {
+	return cmp.Or(map[store.Decision]store.Code{store.ExecuteThen: store.ExecutedThen, store.ExecuteElse: store.ExecutedElse}[d], store.Aborted)
+}
+
+func (s *Shard) executePlan(c *store.Command) store.Result {
+	r, operations, results := s.plan(c)
+	for i := range operations {
+		if operations[i].Kind != store.CommandGet {
+			results[i].Result = s.writeOperation(&operations[i])
+		}
+	}
+	return r
+}
+
+func (s *Shard) writeOperation(c *store.Command) store.Result {
+	r := s.write(c)
+	r.Slot, r.Epoch = s.SlotOf(string(c.Key)), s.Epoch
+	return r
+}
+
+// transact executes a transaction of one shard. A repetition need not wait for locks.
+func (s *Shard) transact(c *store.Command) store.Result {
+	_, isRepeated := s.firstResult(c)
+	if r, isRefused := s.refusal(c); isRefused && (r.Code == store.NotOwner || !isRepeated) {
+		return r
+	}
+	return s.once(c, s.executePlan)
+}
+
+// commit compares, decides and executes at the home shard. A refusal leaves nothing behind.
+func (s *Shard) commit(c *store.Command) store.Result {
+	if _, isDecided := s.Decisions[s.decisionID(c)]; isDecided || s.Elapsed >= c.Transaction.Deadline {
+		return store.Result{Code: store.Aborted}
+	}
+	if r, isRefused := s.refusal(c); isRefused {
+		return r
+	}
+	if r, _, _ := s.plan(c); r.Transaction.Decision == store.Abort {
+		return r
+	}
+	return s.once(c, func(c *store.Command) store.Result {
+		r := s.executePlan(c)
+		s.storeDecision(c, r.Transaction.Decision, c.Transaction.Keys)
+		return r
+	})
+}
+
+// prepare compares and locks. The home shard refuses what is decided or was executed before.
+func (s *Shard) prepare(c *store.Command) store.Result {
+	t := c.Transaction
+	isHome := len(t.Keys) > 0
+	if _, isDecided := s.Decisions[s.decisionID(c)]; isHome && isDecided {
+		return store.Result{Code: store.Aborted}
+	}
+	if first, isRepeated := s.firstResult(c); isHome && isRepeated {
+		return first
+	}
+	if r, isRefused := s.refusal(c); isRefused {
+		return r
+	}
+	ifThen, thenBytes := s.predictAll(t.Then)
+	ifElse, elseBytes := s.predictAll(t.Else)
+	if max(thenBytes, elseBytes) > maxReadBytes {
+		return store.Result{Code: store.ReadsTooMuch}
+	}
+	for _, key := range UsedKeys(t) {
+		if !s.isLocked(string(key)) {
+			s.lock(key, c)
+		}
+	}
+	return store.Result{Code: store.OK, Transaction: &store.TransactionResult{Holds: s.allHold(t.Compare), Then: ifThen, Else: ifElse}}
+}
+
+func (s *Shard) lock(key []byte, c *store.Command) {
+	t := c.Transaction
+	l := Lock{Lock: store.Lock{Key: key, ID: t.ID, Home: c.Key, Since: s.Elapsed}, Writes: map[store.Decision]*store.Command{}}
+	for decision, operations := range map[store.Decision][]store.Command{store.ExecuteThen: t.Then, store.ExecuteElse: t.Else} {
+		for i, o := range operations {
+			if o.Kind != store.CommandGet && bytes.Equal(o.Key, key) {
+				l.Writes[decision] = &operations[i]
+			}
+		}
+	}
+	if bytes.Equal(key, c.Key) {
+		l.allKeys = t.Keys
+	}
+	s.Locks[string(key)] = l
+}
+
+// decide stores the first decision. It is an abort if the home key is not locked, or if the
+// idempotency key forbids the execution.
+func (s *Shard) decide(c *store.Command) store.Result {
+	first, isDecided := s.Decisions[s.decisionID(c)]
+	home, locked := s.Locks[string(c.Key)]
+	switch {
+	case isDecided && len(first.Keys) > 0:
+		return store.Result{Code: codeOf(first.Decision)}
+	case isDecided:
+		return store.Result{Code: store.Forgotten}
+	case !locked || home.ID != c.Transaction.ID:
+		s.storeDecision(c, store.Abort, nil)
+		return store.Result{Code: store.Forgotten}
+	}
+	r, decision := store.Result{Code: store.Aborted}, store.Abort
+	if wanted := c.Transaction.Decision; codeOf(wanted) != store.Aborted {
+		r = s.once(c, func(*store.Command) store.Result {
+			decision = wanted
+			return store.Result{Code: codeOf(wanted)}
+		})
+	}
+	s.storeDecision(c, decision, home.allKeys)
+	return r
+}
+
+// storeDecision also removes the slot's decisions without keys that are 10 minutes old.
+func (s *Shard) storeDecision(c *store.Command, decision store.Decision, keys [][]byte) {
+	id := s.decisionID(c)
+	maps.DeleteFunc(s.Decisions, func(other DecisionID, d Decision) bool {
+		return other.Slot == id.Slot && len(d.Keys) == 0 && s.Elapsed-d.Since >= 10*minute
+	})
+	s.Decisions[id] = Decision{id.ID, decision, keys, s.Elapsed}
+	s.effects.Decided = append(s.effects.Decided, s.Decisions[id])
+}
+
+// finish unlocks and writes those of the keys that the transaction still holds.
+func (s *Shard) finish(t *store.Transaction) store.Result {
+	for _, key := range t.Keys {
+		if slot := s.SlotOf(string(key)); !s.Slots[slot].Owned {
+			return s.notOwner(slot)
+		}
+	}
+	done := &store.TransactionResult{Decision: t.Decision}
+	for _, key := range t.Keys {
+		r := store.Result{Code: store.OK, Slot: s.SlotOf(string(key))}
+		if l, locked := s.Locks[string(key)]; locked && l.ID == t.ID {
+			delete(s.Locks, string(key))
+			s.effects.Unlocked = append(s.effects.Unlocked, Unlock{l, t.Decision})
+			if write := l.Writes[t.Decision]; write != nil {
+				r = s.writeOperation(write)
+			}
+		}
+		done.Finished = append(done.Finished, store.OperationResult{Result: r})
+	}
+	return store.Result{Code: store.OK, Transaction: done}
+}
+
+func (s *Shard) forget(c *store.Command) store.Result {
+	delete(s.Decisions, s.decisionID(c))
+	return store.Result{Code: store.OK}
+}

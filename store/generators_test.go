@@ -1,0 +1,156 @@
+package store
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"pgregory.net/rapid"
+)
+
+// pick draws one of the values. Duplicates are weights.
+func pick[T any](t *rapid.T, label string, values ...T) T {
+	return rapid.SampledFrom(values).Draw(t, label)
+}
+
+// topics are kinds of commands that belong together.
+var topics = [][]CommandKind{
+	{CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish, CommandFinish, CommandForget, CommandCommit},
+	{CommandPut, CommandPut, CommandPut, CommandDelete, CommandIncrement, CommandIncrement, CommandSetExpiry},
+	{CommandPrepareRestore, CommandRestore, CommandRestore, CommandRestore, CommandDelete},
+	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
+	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart, CommandRegisterShard},
+	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNodeIf, CommandRemoveNode, CommandRemoveNodeIf, CommandCreateToken, CommandRevokeToken},
+}
+
+// The exported generators are for package store_test.
+var (
+	genKey = rapid.Custom(func(t *rapid.T) []byte {
+		return fmt.Appendf(nil, "%s%d%c", pick(t, "prefix", "", "k"), rapid.IntRange(0, 9).Draw(t, "n"), pick(t, "last", 'a', 'a', 'b', 'c', 0, 0xff))
+	})
+	genCommand  = commandsOf(slices.Concat(topics...), genKey)
+	GenIdentity = rapid.SampledFrom([]Identity{
+		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 8 * IdempotencyRowBytes},
+		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 1 << 20},
+		{Cluster: "c", ShardCount: 1, SlotFunction: Hash, IdempotencyBytes: 16 * IdempotencyRowBytes},
+		{Cluster: "c", ShardCount: 3, SlotFunction: LastByte, IdempotencyBytes: 1 << 20},
+		{Cluster: "c", ShardCount: 3, Shard: 1, SlotFunction: LastByte, IdempotencyBytes: 1000},
+		{Cluster: "c", ShardCount: 3, Shard: 3, SlotFunction: LastByte},
+	})
+	GenSlots = rapid.SampledFrom([]SlotSet{SlotsOf('a'), SlotsOf('b', 0), SlotsOf('a', 'b', 'c'), SlotsOf('c', 'f', 'i'), SlotsOf(1, 4), {}, AllSlots()})
+)
+
+// DrawCommands returns a generator for a few topics and keys, so that its commands often meet.
+func DrawCommands(t *rapid.T) *rapid.Generator[Command] {
+	kinds := slices.Concat(rapid.SliceOfN(rapid.SampledFrom(topics), 1, 3).Draw(t, "topics")...)
+	return commandsOf(kinds, rapid.SampledFrom(rapid.SliceOfN(genKey, 2, 12).Draw(t, "keys")))
+}
+
+func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Generator[Command] {
+	return rapid.Custom(func(t *rapid.T) Command {
+		c := Command{Kind: pick(t, "kind", kinds...)}
+		switch c.Kind {
+		case CommandPut, CommandDelete, CommandIncrement, CommandSetExpiry:
+			c = drawWrite(t, c.Kind, keys.Draw(t, "key"))
+		case CommandRestore:
+			c = drawOperation(t, c.Kind, keys.Draw(t, "key"))
+			c.Revision = pick[Revision](t, "revision", 1, 2, 3, 0)
+			fallthrough
+		case CommandPrepareRestore:
+			c.SlotRevision = pick[Revision](t, "slot revision", 50, 50, 2, 50+RestoreStep, 0)
+		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
+			c.Key, c.Transaction = keys.Draw(t, "home"), drawTransaction(t, c.Kind, keys)
+			c.IdempotencyKey = pick(t, "idempotency key", "", "", "i0", "i1")
+		case CommandDeletePrefix:
+			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Slots: GenSlots.Draw(t, "slots")}
+		default:
+			drawAdministration(t, &c)
+		}
+		return c
+	})
+}
+
+func drawOperation(t *rapid.T, kind CommandKind, key []byte) Command {
+	c := Command{Kind: kind, Key: key}
+	switch kind {
+	case CommandGet, CommandDelete:
+		return c
+	case CommandPut, CommandRestore:
+		c.Value = []byte(pick(t, "value", "1", "", "2", "9223372036854775807", strings.Repeat("long", 30)))
+	case CommandIncrement:
+		c.Step = pick[int64](t, "step", 1, 1, 5, -1, 0, math.MinInt64, math.MaxInt64)
+	}
+	switch pick(t, "expiry", "none", "time to live", "deadline") {
+	case "time to live":
+		c.TTL = pick[uint64](t, "time to live", 1000, 1, 2000, period)
+	case "deadline":
+		c.Deadline = pick[uint64](t, "deadline", 2000, 3000, 1000)
+	}
+	return c
+}
+
+func drawWrite(t *rapid.T, kind CommandKind, key []byte) Command {
+	c := drawOperation(t, kind, key)
+	if c.Condition = pick(t, "condition", Always, Always, Always, IfAbsent, IfPresent, IfRevision); c.Condition == IfRevision {
+		c.Revision = Revision(rapid.IntRange(0, 30).Draw(t, "revision"))
+	}
+	c.IdempotencyKey = pick(t, "idempotency key", "", "", "i0", "i1", "i2", "i3", "i4", "i5")
+	switch pick(t, "share", single, single, batched, numbered) {
+	case batched:
+		c.Batched = true
+	case numbered:
+		c.Number, c.After = rapid.Uint64Range(1, 5).Draw(t, "number"), rapid.Uint64Range(0, 3).Draw(t, "after")
+	}
+	return c
+}
+
+func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]) *Transaction {
+	o := &Transaction{ID: TransactionID{pick[byte](t, "id", 1, 2, 3)}, Decision: pick(t, "decision", ExecuteThen, ExecuteElse, Abort, Undecided)}
+	for range rapid.IntRange(0, 2).Draw(t, "comparisons") {
+		c := Comparison{Kind: pick(t, "kind", IsAbsent, IsPresent, HasValue, AtRevision), Key: keys.Draw(t, "key")}
+		switch c.Kind {
+		case HasValue:
+			c.Value = []byte(pick(t, "value", "", "1"))
+		case AtRevision:
+			c.Revision = Revision(rapid.IntRange(0, 9).Draw(t, "revision"))
+		}
+		o.Compare = append(o.Compare, c)
+	}
+	for _, list := range []*[]Command{&o.Then, &o.Else} {
+		for _, key := range rapid.SliceOfNDistinct(keys, 0, 3, func(key []byte) string { return string(key) }).Draw(t, "operations") {
+			*list = append(*list, drawOperation(t, pick(t, "kind", CommandPut, CommandGet, CommandDelete, CommandIncrement, CommandSetExpiry), key))
+		}
+	}
+	o.Keys = append(o.Keys, rapid.SliceOfN(keys, 0, 4).Draw(t, "keys")...)
+	if kind == CommandCommit {
+		o.Deadline, o.ReadElsewhere = pick[uint64](t, "deadline", maxTime, maxTime, 1000, 0), pick[uint32](t, "read elsewhere", 0, MaxTransactionReads)
+	}
+	return o
+}
+
+func drawAdministration(t *rapid.T, c *Command) {
+	shard, name := Shard(rapid.IntRange(0, 5).Draw(t, "shard")), pick(t, "name", "n1", "n2", "n3")
+	switch c.Kind {
+	case CommandInit:
+		c.Identity = new(GenIdentity.Draw(t, "identity"))
+	case CommandRegisterShard:
+		c.Shard, c.Members = shard, pick(t, "members", []Member{{name, "peer:1", "api:1"}, {"n4", "peer:2", "api:2"}}, nil)
+	case CommandPlanSplit:
+		c.Split = &Split{Parent: shard, Slots: GenSlots.Draw(t, "slots")}
+	case CommandSplit:
+		c.Split = &Split{NewShard: shard, Slots: GenSlots.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2, 3)}
+	case CommandAdvanceSplit:
+		c.Split = &Split{NewShard: shard, State: pick(t, "state", SplitHandedOver, SplitDone, SplitPlanned)}
+	case CommandReleasePart:
+		c.Split = &Split{NewShard: shard}
+	case CommandDrainNodeIf, CommandRemoveNodeIf:
+		c.Staying = []string{pick(t, "staying", "n1", "n2")}
+		fallthrough
+	case CommandRegisterNode, CommandDrainNode, CommandRemoveNode:
+		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining")}
+	case CommandCreateToken, CommandRevokeToken:
+		prefix := strings.Repeat("p", pick(t, "length", 1, MaxTokenRights-17, MaxTokenRights-16))
+		c.Token = &Token{ID: pick(t, "id", "1", "2"), Name: name, Read: []string{prefix}, Write: []string{"w"}, Admin: rapid.Bool().Draw(t, "admin")}
+	}
+}
