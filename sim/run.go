@@ -15,6 +15,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/overlap"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -80,6 +81,7 @@ type Result struct {
 	// Faults that occurred and that Raft does not tolerate. Failures are then normal.
 	Beyond   []string       `json:"beyond_raft,omitempty"`
 	Reached  map[string]int `json:"reached"`
+	Met      overlap.Table  `json:"features_met"`
 	Failures []Failure      `json:"failures"`
 	Verdict  Verdict        `json:"verdict"`
 	Virtual  float64        `json:"virtual_seconds"`
@@ -203,6 +205,7 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 	}
 	logs := w.replayLogs()
 	w.checkHistory(ctx, w.checkLogs(logs), r)
+	r.Met = w.countOverlaps(logs)
 	r.Reached = w.monitor.reach()
 	for _, n := range w.nodes {
 		if n.machine != nil {

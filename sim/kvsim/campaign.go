@@ -174,6 +174,7 @@ func printSummary(w io.Writer, s lab.Summary) {
 		fmt.Fprintf(t, "\nrare, and in none of the seeds (counts from 1,000 seeds on):\t%s\n", strings.Join(s.Unseen, ", "))
 	}
 	_ = t.Flush()
+	s.Met.Print(w)
 }
 
 // verdicts counts the verdicts, the worst one first.

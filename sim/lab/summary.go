@@ -11,6 +11,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/coverage"
+	"github.com/kvorum/kvorum/sim/overlap"
 )
 
 // CombinedHash summarizes several runs. Equal hashes mean that all runs were equal.
@@ -49,6 +50,9 @@ type Summary struct {
 	Oracles []string        `json:"oracles"`
 	Fired   map[string]Seen `json:"faults"`
 	Reached map[string]Seen `json:"reached"`
+	// How often two features met in all runs, and the pairs that never did.
+	Met      overlap.Table `json:"features_met"`
+	NeverMet []string      `json:"features_never_met"`
 	// Faults and situations that occurred in too few seeds.
 	Dead []string `json:"dead"`
 	// detectable classes that never fired, in too few seeds to hold that against them
@@ -89,7 +93,7 @@ func Summarize(results []*sim.Result, wall time.Duration) Summary {
 		Seeds: len(results), CombinedHash: combinedHash(results), Wall: wall.Seconds(), Verdict: sim.Good,
 		Verdicts: map[sim.Verdict]int{}, Fired: map[string]Seen{}, Reached: map[string]Seen{}, Found: map[string][]uint64{},
 		// never nil, so that JSON has [] and not null
-		Failing: []Failing{}, Oracles: []string{}, Dead: []string{}, Unseen: []string{},
+		Failing: []Failing{}, Oracles: []string{}, Dead: []string{}, Unseen: []string{}, Met: overlap.Table{}, NeverMet: []string{},
 	}
 	if len(results) == 0 {
 		s.Verdict = sim.Vacuous
@@ -101,6 +105,7 @@ func Summarize(results []*sim.Result, wall time.Duration) Summary {
 	}
 	s.Leaders = medianLeaders(results)
 	s.Installs, s.Losses = s.shareThatReached(sim.ProbeInstall), s.shareThatReached(sim.ProbeLoss)
+	s.NeverMet = s.Met.Missing()
 	s.sortFailing()
 	s.dead()
 	s.judge()
@@ -122,6 +127,7 @@ func (s *Summary) add(r *sim.Result) {
 	}
 	count(s.Fired, r.Fired)
 	count(s.Reached, r.Reached)
+	s.Met.Add(r.Met)
 }
 
 func medianLeaders(results []*sim.Result) int {

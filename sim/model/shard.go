@@ -45,6 +45,7 @@ type Effects struct {
 	Decided  []Decision
 	Unlocked []Unlock
 	Parts    []Part
+	HasLocks bool // afterwards
 }
 
 // Change is what a watcher must see.
@@ -98,6 +99,7 @@ func (s *Shard) Apply(index, term uint64, e store.Entry) Effects {
 		s.removeHidden(c)
 		s.effects.Results = append(s.effects.Results, r)
 	}
+	s.effects.HasLocks = len(s.Locks) > 0
 	return s.effects
 }
 

@@ -143,6 +143,7 @@ func (s *shard) commitUpTo(index uint64, t *termState) {
 		if k == nil {
 			break // never sent: the first configuration, or a part of a snapshot
 		}
+		k.committed = s.tap.now
 		term = k.previous
 	}
 	s.commit = max(s.commit, index)

@@ -8,12 +8,24 @@ import (
 	"github.com/kvorum/kvorum/sim/timeline"
 )
 
+// sentEntry is an entry that any node has sent.
+type sentEntry struct {
+	entry     logEntry
+	previous  uint64 // term of the entry before it
+	by        string
+	at        timeline.Time // when it was first sent
+	committed timeline.Time
+}
+
 // Entry is a committed log entry.
 type Entry struct {
 	commitlog.Entry
 	Sent timeline.Time // when it was first sent
 	// Election is when a vote was first asked for in its term; 0 if its leader needed none.
-	Election timeline.Time
+	Election  timeline.Time
+	Committed timeline.Time // when a majority had acknowledged it
+	// ChangesMembers: it is a configuration, but not the first. HasLearners is about that one.
+	ChangesMembers, HasLearners bool
 }
 
 // CommitIndex is the highest index that a majority is known to have acknowledged.
@@ -72,7 +84,11 @@ func (t *Tap) Committed(shard uint32) []Entry {
 	list := make([]Entry, 0, len(indexes))
 	for _, i := range indexes {
 		k := s.entries[i][s.committed[i].term]
-		list = append(list, Entry{commitlog.Entry{Index: k.entry.Index, Term: k.entry.Term, Type: k.entry.Type, Data: k.entry.Data}, k.at, s.elections[k.entry.Term]})
+		e := Entry{Sent: k.at, Election: s.elections[k.entry.Term], Committed: max(k.at, k.committed)}
+		e.Entry = commitlog.Entry{Index: k.entry.Index, Term: k.entry.Term, Type: k.entry.Type, Data: k.entry.Data}
+		e.ChangesMembers = e.Type == configurationEntry && i > 1
+		e.HasLearners = e.ChangesMembers && len(s.committedConfigurationBefore(i+1).learners) > 0
+		list = append(list, e)
 	}
 	return list
 }

@@ -17,7 +17,7 @@ type Config struct {
 	// Voters lists the replicas that each of the first shards begins with: these have the names of
 	// their nodes. Later shards are made by splits, which the log of their parent shows.
 	Voters map[uint32][]string
-	// PeerPort is the port of the Raft connections; all others are ignored. Default 7080.
+	// PeerPort is the port of the Raft connections; all others are of clients. Default 7080.
 	PeerPort int
 	// Message, if not nil, is called for each message when it is sent.
 	Message func(what Message, shard uint32, from, to string)
@@ -34,6 +34,8 @@ type Tap struct {
 	config      Config
 	decoder     *decoder
 	connections map[uint64]*connection
+	clients     map[uint64]*clientConnection
+	calls       []*Call
 	keys        tlsKeys
 	shards      map[uint32]*shard
 	lostData    map[string]bool // nodes whose disk was ever damaged
@@ -56,7 +58,7 @@ func New(c Config) *Tap {
 	if c.DurableEvery == 0 {
 		c.DurableEvery = 256
 	}
-	t := &Tap{config: c, decoder: newDecoder(), connections: map[uint64]*connection{}, keys: tlsKeys{}, shards: map[uint32]*shard{}, lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
+	t := &Tap{config: c, decoder: newDecoder(), connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}, shards: map[uint32]*shard{}, lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
 	return t
 }
 
@@ -68,6 +70,8 @@ func (t *Tap) Opened(number uint64, _, _ *vnet.Host, port int, _ timeline.Time) 
 func (t *Tap) open(number uint64, port int) {
 	if port == t.config.PeerPort {
 		t.connections[number] = newConnection(t)
+	} else {
+		t.clients[number] = &clientConnection{}
 	}
 }
 
@@ -76,6 +80,8 @@ func (t *Tap) Sent(number uint64, back bool, b []byte, at timeline.Time) {
 	t.now = at
 	if c := t.connections[number]; c != nil {
 		c.sentBytes(back, b)
+	} else if c := t.clients[number]; c != nil {
+		c.sentBytes(t, back, b)
 	}
 	t.current = nil
 }
@@ -106,6 +112,7 @@ func (t *Tap) Arrived(number uint64, back bool, b []byte, at timeline.Time) {
 
 // Closed implements vnet.Tap.
 func (t *Tap) Closed(number uint64, _ timeline.Time) {
+	delete(t.clients, number)
 	if c := t.connections[number]; c != nil {
 		c.closed()
 		delete(t.connections, number)
@@ -223,14 +230,6 @@ type shard struct {
 	commitIndexes []commitIndexAt           // commit indexes that leaders sent, by time
 	snapshots     []Snapshot
 	highest       uint64 // highest term that had a leader
-}
-
-// sentEntry is an entry that any node has sent.
-type sentEntry struct {
-	entry    logEntry
-	previous uint64 // term of the entry before it
-	by       string
-	at       timeline.Time // when it was first sent
 }
 
 // voteGiven is a vote, possibly of a candidate for itself.

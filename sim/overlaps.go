@@ -1,0 +1,213 @@
+package sim
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/film"
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/model"
+	"github.com/kvorum/kvorum/sim/overlap"
+	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/store"
+)
+
+// featurePeriods collects when each feature was in progress on one shard. Package overlap defines
+// the features.
+type featurePeriods struct {
+	log  committedLog
+	end  timeline.Time // of the run
+	list []overlap.Period
+}
+
+// countOverlaps uses only what the host has observed: logs, messages, requests and faults.
+func (w *Simulation) countOverlaps(logs committedLogs) overlap.Table {
+	var all []overlap.Period
+	for _, log := range logs {
+		p := featurePeriods{log: log, end: w.timeline.Now()}
+		p.addEntries()
+		p.addRetries(logs)
+		p.addLocks()
+		p.addSplits(logs)
+		p.addElectionsAndMoves()
+		p.addSnapshots(w.monitor.tap.Messages())
+		p.addReads(w.history.ops)
+		p.addCalls(w.monitor.tap.Calls())
+		p.addFaults(w.recorder.Periods(), w.monitor.tap.Messages())
+		all = append(all, p.list...)
+	}
+	return overlap.Count(all)
+}
+
+func (p *featurePeriods) add(f overlap.Feature, from, to timeline.Time) {
+	p.list = append(p.list, overlap.Period{Feature: f, Shard: p.log.Shard, From: from, To: to})
+}
+
+// firstCommit is when a shard began to work, or the end of the run.
+func (p *featurePeriods) firstCommit(log committedLog) timeline.Time {
+	if len(log.Steps) == 0 {
+		return p.end
+	}
+	return log.entry(log.Steps[0].Index).Committed
+}
+
+func (p *featurePeriods) addEntries() {
+	byKind := map[store.CommandKind]overlap.Feature{
+		store.CommandDeletePrefix: overlap.PrefixDelete, store.CommandRestore: overlap.Restore, store.CommandPrepareRestore: overlap.Restore,
+		store.CommandCreateToken: overlap.Token, store.CommandRevokeToken: overlap.Token,
+		store.CommandPut: overlap.Write, store.CommandDelete: overlap.Write, store.CommandIncrement: overlap.Write,
+		store.CommandSetExpiry: overlap.Write, store.CommandTransact: overlap.Write,
+	}
+	for _, step := range p.log.Steps {
+		e := p.log.entry(step.Index)
+		for _, c := range step.Commands {
+			if f, isFeature := byKind[c.Kind]; isFeature {
+				p.add(f, e.Sent, e.Committed)
+			}
+		}
+		if slices.ContainsFunc(step.Changes, func(c model.Change) bool { return c.Kind == store.Expired }) {
+			p.add(overlap.Expiry, e.Sent, e.Committed)
+		}
+	}
+}
+
+// addRetries reads all logs, as the first write may be in that of a parent.
+func (p *featurePeriods) addRetries(logs committedLogs) {
+	first := map[[2]string]timeline.Time{}
+	for _, log := range logs {
+		for _, step := range log.Steps {
+			for i, c := range step.Commands {
+				switch request := [2]string{c.IdempotencyKey, string(c.Key)}; {
+				case step.Results[i].Replayed && log.Shard == p.log.Shard:
+					p.add(overlap.Retry, first[request], log.entry(step.Index).Committed)
+				case c.IdempotencyKey != "" && first[request] == 0:
+					first[request] = log.entry(step.Index).Sent
+				}
+			}
+		}
+	}
+}
+
+func (p *featurePeriods) addLocks() {
+	for i, step := range p.log.Steps {
+		if step.HasLocks && i+1 < len(p.log.Steps) {
+			p.add(overlap.Lock, p.log.entry(step.Index).Committed, p.log.entry(p.log.Steps[i+1].Index).Committed)
+		}
+	}
+}
+
+func (p *featurePeriods) addSplits(logs committedLogs) {
+	for _, parent := range logs {
+		for _, child := range logs {
+			if part := parent.Parts[child.Shard]; part != nil && (parent.Shard == p.log.Shard || child.Shard == p.log.Shard) {
+				p.add(overlap.Split, parent.entry(part.Index).Sent, p.firstCommit(child))
+			}
+		}
+	}
+}
+
+// addElectionsAndMoves leaves out the first election, which every shard has.
+func (p *featurePeriods) addElectionsAndMoves() {
+	var members tap.Entry // the last change
+	for i, e := range p.log.sent {
+		if i > 0 && e.Term != p.log.sent[i-1].Term && e.Election > 0 {
+			p.add(overlap.Election, e.Election, e.Committed)
+		}
+		if members.HasLearners {
+			p.add(overlap.Move, members.Sent, e.Committed)
+		}
+		if e.ChangesMembers {
+			p.add(overlap.Move, e.Sent, e.Committed)
+			members = e
+		}
+	}
+}
+
+func (p *featurePeriods) addSnapshots(messages []*film.Message) {
+	sent := map[[2]string]timeline.Time{} // by sender and receiver
+	for _, m := range messages {
+		switch at := timeline.Time(m.Sent); {
+		case m.Kind != film.Snapshot || m.Shard != p.log.Shard:
+		case m.Reply:
+			p.add(overlap.Snapshot, sent[[2]string{m.To, m.From}], at)
+		default:
+			sent[[2]string{m.From, m.To}] = at
+			p.add(overlap.Snapshot, at, at) // there may be no reply
+		}
+	}
+}
+
+func (p *featurePeriods) addReads(history []lin.Operation) {
+	for i := range history {
+		if o := &history[i]; o.Kind == lin.Get && o.Receipt != nil && o.Receipt.Shard == p.log.Shard {
+			p.add(overlap.Read, timeline.Time(o.Call), timeline.Time(o.Return))
+		}
+	}
+}
+
+// addCalls counts a call for all shards, except the watch of one key.
+func (p *featurePeriods) addCalls(calls []*tap.Call) {
+	byPath := map[string]overlap.Feature{"/v1/watch": overlap.Watch, "/v1/kv": overlap.Listing, "/v1/backup": overlap.Backup}
+	for _, c := range calls {
+		path, rawQuery, _ := strings.Cut(c.Target, "?")
+		f, isFeature := byPath[path]
+		if !isFeature {
+			continue
+		}
+		to := c.To
+		if query, _ := url.ParseQuery(rawQuery); query.Has("key") {
+			to = min(to, p.ownsUntil(query.Get("key")))
+		}
+		p.add(f, max(c.From, p.firstCommit(p.log)+1), to)
+	}
+}
+
+// ownsUntil returns 0 if the shard never owned the key.
+func (p *featurePeriods) ownsUntil(key string) timeline.Time {
+	slot := p.log.Final.Slots[p.log.Final.SlotOf(key)]
+	if split := p.log.Parts[uint32(slot.MovedTo)]; split != nil {
+		return p.log.entry(split.Index).Committed
+	}
+	if slot.Owned {
+		return p.end
+	}
+	return 0
+}
+
+// addFaults takes a node to have a replica from the first to the last Raft message that names it.
+func (p *featurePeriods) addFaults(periods []film.Period, messages []*film.Message) {
+	first, last := map[string]int64{}, map[string]int64{}
+	for _, m := range messages {
+		if m.Shard == p.log.Shard {
+			first[m.From], first[m.To] = cmp.Or(first[m.From], m.Sent), cmp.Or(first[m.To], m.Sent)
+			last[m.From], last[m.To] = m.Sent, m.Sent
+		}
+	}
+	for _, period := range periods {
+		f := featureOfFault(period)
+		if f == "" {
+			continue
+		}
+		if period.State == film.Fault && period.To == film.Open { // a fault of one moment
+			period.To = period.From
+		}
+		for node := range strings.SplitSeq(period.Node, ", ") {
+			peer := cmp.Or(period.Peer, node)
+			if first[node] > 0 && first[peer] > 0 {
+				p.add(f, timeline.Time(max(period.From, first[node], first[peer])), timeline.Time(min(period.To, last[node], last[peer])))
+			}
+		}
+	}
+}
+
+// featureOfFault returns "" if the period is no feature.
+func featureOfFault(p film.Period) overlap.Feature {
+	if p.State == film.Fault {
+		family, _, _ := strings.Cut(p.Text, "-")
+		return map[string]overlap.Feature{"disk": overlap.DiskFault, "clock": overlap.ClockFault}[family]
+	}
+	return map[film.State]overlap.Feature{film.Down: overlap.NodeDown, film.Paused: overlap.Pause, film.Cut: overlap.Partition}[p.State]
+}
