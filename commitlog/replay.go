@@ -66,20 +66,25 @@ func New(shard uint32, part *Part, entries []Entry) (*Replay, error) {
 		r.use(store.NewMachineFromPart(part.actual))
 	}
 	r.Final = r.first.Clone()
+	return r, r.Append(entries)
+}
+
+// Append goes on with later entries. Its errors are those of New.
+func (r *Replay) Append(entries []Entry) error {
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Type != 0 })
 	for i, e := range entries {
 		if err := r.apply(e); err != nil {
-			return r, fmt.Errorf("shard %d, entry %d (term %d): %w", shard, e.Index, e.Term, err)
+			return fmt.Errorf("shard %d, entry %d (term %d): %w", r.Shard, e.Index, e.Term, err)
 		}
 		if r.machine == nil {
 			continue
 		}
 		if err := r.compare(e, i == len(entries)-1); err != nil {
-			r.Difference = fmt.Errorf("shard %d, entry %d (term %d): %w", shard, e.Index, e.Term, err)
+			r.Difference = fmt.Errorf("shard %d, entry %d (term %d): %w", r.Shard, e.Index, e.Term, err)
 			r.DifferenceIndex, r.machine = e.Index, nil
 		}
 	}
-	return r, nil
+	return nil
 }
 
 func (r *Replay) use(machine *store.Machine) {

@@ -28,7 +28,7 @@ func (l committedLog) entry(index uint64) tap.Entry {
 	return l.sent[i]
 }
 
-// committedLogs are the logs of all shards at the end of a run, ascending by shard.
+// committedLogs are the logs of all shards, ascending by shard.
 type committedLogs []committedLog
 
 func (logs committedLogs) of(shard uint32) (log committedLog, exists bool) {
@@ -39,13 +39,13 @@ func (logs committedLogs) of(shard uint32) (log committedLog, exists bool) {
 	return logs[i], true
 }
 
-// replayLogs executes the committed entries with the reference model and with store.
+// replayLogs executes the entries that were committed since its last call, with the reference model
+// and with store.
 func (w *Simulation) replayLogs() (logs committedLogs) {
-	parts := map[uint32]*commitlog.Part{}
-	// A new shard has a higher number than its parent. It may not have sent anything yet.
-	for shard := range uint32(store.SlotCount) {
-		log := committedLog{}
-		if slices.Contains(w.shardNumbers(), int(shard)) {
+	parts, haveSent := map[uint32]*commitlog.Part{}, w.shardNumbers()
+	for shard := range uint32(store.SlotCount) { // a new shard has a higher number than its parent
+		log, _ := w.logs.of(shard)
+		if slices.Contains(haveSent, int(shard)) {
 			log.sent = w.monitor.tap.Committed(shard)
 		} else if parts[shard] == nil {
 			continue
@@ -53,21 +53,31 @@ func (w *Simulation) replayLogs() (logs committedLogs) {
 		if parts[shard] == nil && int(shard) >= w.Shards {
 			w.fail("commit log", fmt.Sprintf("there is a shard %d, and no committed split has made it", shard))
 		}
-		entries := make([]commitlog.Entry, len(log.sent))
-		for i := range log.sent {
-			entries[i] = log.sent[i].Entry
+		if log.Replay == nil {
+			log.Replay, _ = commitlog.New(shard, parts[shard], nil) // only entries cause errors
 		}
-		var err error
-		if log.Replay, err = commitlog.New(shard, parts[shard], entries); err != nil {
-			w.fail("commit log", err.Error())
-		}
-		if log.Difference != nil {
-			w.failSince(log.entry(log.DifferenceIndex).Sent, "model", log.Difference.Error())
-		}
+		w.replayNewEntries(log)
 		maps.Copy(parts, log.Parts)
 		logs = append(logs, log)
 	}
+	w.logs = logs
 	return logs
+}
+
+func (w *Simulation) replayNewEntries(log committedLog) {
+	var entries []commitlog.Entry
+	for _, e := range log.sent {
+		if e.Index > log.Final.Index {
+			entries = append(entries, e.Entry)
+		}
+	}
+	wasEqual := log.Difference == nil
+	if err := log.Append(entries); err != nil {
+		w.fail("commit log", err.Error())
+	}
+	if wasEqual && log.Difference != nil {
+		w.failSince(log.entry(log.DifferenceIndex).Sent, "model", log.Difference.Error())
+	}
 }
 
 // checkLogs compares the logs with each other and with what the nodes have shown. It returns the

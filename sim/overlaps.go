@@ -191,9 +191,6 @@ func (p *featurePeriods) addFaults(periods []film.Period, messages []*film.Messa
 		if f == "" {
 			continue
 		}
-		if period.State == film.Fault && period.To == film.Open { // a fault of one moment
-			period.To = period.From
-		}
 		for node := range strings.SplitSeq(period.Node, ", ") {
 			peer := cmp.Or(period.Peer, node)
 			if first[node] > 0 && first[peer] > 0 {
@@ -205,9 +202,12 @@ func (p *featurePeriods) addFaults(periods []film.Period, messages []*film.Messa
 
 // featureOfFault returns "" if the period is no feature.
 func featureOfFault(p film.Period) overlap.Feature {
-	if p.State == film.Fault {
-		family, _, _ := strings.Cut(p.Text, "-")
-		return map[string]overlap.Feature{"disk": overlap.DiskFault, "clock": overlap.ClockFault}[family]
+	switch {
+	case p.State != film.Fault:
+	case diskFaults()[p.Text].inject != nil:
+		return overlap.DiskFault
+	case clockFaults()[p.Text].inject != nil:
+		return overlap.ClockFault
 	}
 	return map[film.State]overlap.Feature{film.Down: overlap.NodeDown, film.Paused: overlap.Pause, film.Cut: overlap.Partition}[p.State]
 }

@@ -52,9 +52,9 @@ func (w *Simulation) checkTransactionsEnd() {
 
 // openTransactions names a shard in which a transaction has not ended, or returns "".
 func (w *Simulation) openTransactions() string {
-	for _, r := range w.replayShards() {
-		if v := r.Machine.View(); v.HasLocks() || len(v.Decided()) > 0 {
-			return fmt.Sprintf("shard %d has locks %v and decisions %v", r.shard, v.Locks(), v.Decided())
+	for _, log := range w.replayLogs() {
+		if keys := log.Final.UnfinishedKeys(); len(keys) > 0 {
+			return fmt.Sprintf("shard %d keeps locks or decisions for the keys %q", log.Shard, keys)
 		}
 	}
 	return ""

@@ -39,6 +39,7 @@ type Simulation struct {
 	failures        []Failure
 	failed          map[string]int // failures by oracle
 	monitor         *monitor
+	logs            committedLogs // as of the last replayLogs
 	reportedDigests []reportedDigest
 	annotations     []lin.Annotation
 	reached         map[string]int // rare situations that occurred, by name

@@ -50,6 +50,18 @@ func UsedKeys(t *store.Transaction) (keys [][]byte) {
 	return keys
 }
 
+// UnfinishedKeys returns the keys that are locked or named by a decision, in ascending order.
+func (s *Shard) UnfinishedKeys() []string {
+	keys := slices.Collect(maps.Keys(s.Locks))
+	for _, d := range s.Decisions {
+		for _, key := range d.Keys {
+			keys = append(keys, string(key))
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
 func (s *Shard) isLocked(key string) bool {
 	_, locked := s.Locks[key]
 	return locked
