@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/sim/steps"
 	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/workload"
 )
@@ -50,6 +51,12 @@ func checkFault(s *schedule.Schedule, f *schedule.Fault) error {
 	if slices.Contains([]string{"clock-drift", "clock-wobble"}, f.ID) && f.Amount <= 0 {
 		return fmt.Errorf("amount %v: this is the speed of the clocks and must be above 0", f.Amount)
 	}
+	if step, _ := steps.Named(f.Mode); (f.ID == lateMessage || f.ID == lostMessage) && !step.IsMessage {
+		return fmt.Errorf("mode %q is no step with a message: kvsim probes lists the steps", f.Mode)
+	}
+	if f.ID == lostMessage && (f.Amount < 0 || f.Amount > 1) {
+		return fmt.Errorf("amount %v: this is a share, from 0 to 1", f.Amount)
+	}
 	for _, name := range f.Nodes {
 		if err := checkNodes(s, name); err != nil {
 			return err
@@ -74,10 +81,12 @@ func checkNodes(s *schedule.Schedule, name string) error {
 	role, rest, found := strings.Cut(name, ":")
 	shard, err := strconv.Atoi(rest)
 	switch {
-	case name == "all" || !found && isNode(s, name):
+	case name == "all" || !found && isNode(s, name) || steps.IsRole(name):
 		return nil
 	case !found || !slices.Contains([]string{"leader", "follower", "shard"}, role):
-		return fmt.Errorf("nodes: %q is neither a node such as n1 nor all, leader:0, follower:0 or shard:0", name)
+		return fmt.Errorf("nodes: %q is neither a node such as n1 nor all, leader:0, follower:0, shard:0 or a role", name)
+	case rest == eventShard || rest == busyShard || rest == newestShard:
+		return nil
 	case err != nil || shard < 0 || shard >= mostShards(s):
 		return fmt.Errorf("nodes: %q: the shards are numbered from 0 to %d", name, mostShards(s)-1)
 	}
@@ -102,15 +111,17 @@ func isNode(s *schedule.Schedule, name string) bool {
 			return true
 		}
 	}
-	return false
+	return s.Router && name == routerName
 }
 
 func checkEvent(e *schedule.Event) error {
-	kinds := []string{onLog, onWire, anyDiskCall}
+	kinds := []string{onLog, onWire, onStep, anyDiskCall}
 	for _, k := range disk.Kinds() {
 		kinds = append(kinds, k.String())
 	}
-	switch {
+	switch _, isStep := steps.Named(e.Match); {
+	case e.Kind == onStep && !isStep:
+		return fmt.Errorf("there is no step %q: kvsim probes lists them", e.Match)
 	case !slices.Contains(kinds, e.Kind) && !machine.IsFunction(e.Kind):
 		return fmt.Errorf("there is no event %q: use one of %s, or a system call such as fd_write", e.Kind, strings.Join(kinds, ", "))
 	case e.Count < 0:

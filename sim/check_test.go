@@ -50,7 +50,7 @@ func TestScheduleWithUnknownNamesIsRefused(t *testing.T) {
 // TestDrawnSchedulesAreValid: CheckSchedule accepts every schedule that a seed gives.
 func TestDrawnSchedulesAreValid(t *testing.T) {
 	for seed := range uint64(300) {
-		d := schedule.Defaults{Classes: ClassesOf(Tolerated), Rare: ClassesOf(Detectable), Common: CommonClasses(), Lasting: LastingClasses(), Creation: CreationClasses(), Grow: DrawGrowth}
+		d := schedule.Defaults{Classes: ClassesOf(Tolerated), Rare: ClassesOf(Detectable), Common: CommonClasses(), Lasting: LastingClasses(), Creation: CreationClasses(), Topology: DrawTopology, Aimed: DrawAimed}
 		if err := CheckSchedule(schedule.Draw(seed, d, DrawFault)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}

@@ -17,7 +17,7 @@ const maxOperationTime = 12 * time.Second
 // startHistoryClients starts the clients whose operations are checked for linearizability.
 func (w *Simulation) startHistoryClients(end timeline.Time) *client {
 	c := w.Workload
-	clients := w.startClient(w.clientHost, w.endpoints(w.founders()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-seed", fmt.Sprint(w.Seed),
+	clients := w.startClient(w.clientHost, w.endpoints(w.entrances()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-seed", fmt.Sprint(w.Seed),
 		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes", fmt.Sprint(c.ValueBytes),
 		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.timeline.Now()).String(),
 		fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-backups=%v", c.Has(workload.FeatureBackups)), fmt.Sprintf("-restore=%v", c.Has(workload.FeatureRestore)))
@@ -47,7 +47,7 @@ func (w *Simulation) startApplications(end timeline.Time) *client {
 	if c.Has(workload.FeatureRestore) {
 		w.advance(end, func() bool { return len(w.history.ops) > 0 && w.history.ops[0].Return != lin.NoReturn })
 	}
-	return w.startClient(w.clientHost, w.endpoints(w.founders()), "-action", "applications "+strings.Join(c.Features, ","), "-seed", fmt.Sprint(w.Seed),
+	return w.startClient(w.clientHost, w.endpoints(w.entrances()), "-action", "applications "+strings.Join(c.Features, ","), "-seed", fmt.Sprint(w.Seed),
 		"-pause", time.Duration(c.FeaturePause).String(), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.timeline.Now()).String(), "-catch-up", convergenceTime.String())
 }
 

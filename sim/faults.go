@@ -103,7 +103,7 @@ func DrawFault(id string, d *schedule.Drawer) (schedule.Fault, bool) {
 func classes() map[string]class {
 	all := map[string]class{}
 	for _, family := range []map[string]class{
-		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(), damageFaults(), creationFaults(), clockFaults(), operations(), growth(), eventFaults(),
+		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(), damageFaults(), creationFaults(), clockFaults(), operations(), growth(), eventFaults(), messageFaults(),
 	} {
 		maps.Copy(all, family)
 	}
@@ -114,7 +114,6 @@ func classes() map[string]class {
 func LeftOut() []Class {
 	return []Class{
 		{"duplicated, reordered, replayed or corrupted packets", "TCP hides the first three from the program, and finds the fourth by its checksum. Messages are repeated when a connection is reset and a new one opened", Beyond},
-		{"loss of one type of message", "no network removes single messages from a TCP stream. Votes, heartbeats and entries use different connections for a while, and stale-connection and late-connection affect only some connections", Tolerated},
 		{"a leader reads one wrong bit of a snapshot that it sends", "the follower detects it and the leader sends the snapshot again (tested by hand), but the oracle raft-snapshot would report it as a bug", Detectable},
 		{"out of memory", "Go ends the process, which is the same as kill", Tolerated},
 		{"a goroutine that stops while it holds a lock", "for other processes it is the same as pause; for goroutines of the same process the random scheduler does it", Tolerated},

@@ -159,11 +159,16 @@ func wipe(x *nemesis, inj *injection) func() {
 	if n == nil {
 		return nil
 	}
-	up := x.powerOff(n)
+	x.countEffect(inj)
+	return x.wipeDisk(n)
+}
+
+// wipeDisk keeps the node without power until up is called, and empties its disk.
+func (x *nemesis) wipeDisk(n *Node) (up func()) {
+	up = x.powerOff(n)
 	n.disk.Wipe()
 	n.damage = damageWiped
 	x.simulation.monitor.wiped(n)
-	x.countEffect(inj)
 	return up
 }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -18,7 +19,11 @@ func operations() map[string]class {
 				return schedule.Fault{Mode: d.ShardName(), For: schedule.Duration(6 * time.Second)}
 			},
 			inject: func(x *nemesis, inj *injection) func() {
-				return x.adminAction(name+" "+inj.fault.Mode, x.simulation.present(), inj)
+				command := fmt.Sprint(name, " ", x.shardNamed(inj.fault.Mode))
+				if len(inj.fault.Nodes) > 0 && len(inj.nodes) > 0 {
+					command += " " + inj.nodes[0].Name
+				}
+				return x.adminAction(command, x.simulation.present(), inj)
 			},
 		}
 	}
@@ -91,7 +96,9 @@ func (x *nemesis) adminAction(command string, nodes []*Node, inj *injection) (en
 	if inj != nil {
 		life = max(life, time.Duration(inj.fault.For))
 	}
-	c := w.startClient(host, w.endpoints(nodes), "-action", command, "-for", life.String())
+	first := x.random.IntN(max(1, len(nodes)))
+	c := w.startClient(host, w.endpoints(slices.Concat(nodes[first:], nodes[:first])), "-action", command, "-for", life.String())
+	w.recordAction(command, c)
 	return func() {
 		if inj != nil && c.done && c.code == 0 {
 			x.countEffect(inj)

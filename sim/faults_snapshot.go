@@ -68,7 +68,7 @@ func (x *nemesis) leaveBehind(inj *injection, compacted func(leader *Node)) (end
 	}
 	// with some flags, snapshots are rare
 	connected := slices.DeleteFunc(x.simulation.shard(shard), func(n *Node) bool { return slices.Contains(inj.nodes, n) })
-	all.began(x.repeat(func() time.Duration { return 1500 * time.Millisecond }, func() {
+	all.began(x.repeat(func() time.Duration { return 500 * time.Millisecond }, func() {
 		if slices.ContainsFunc(cuts, func(c *scenario) bool { return !c.ended }) {
 			all.began(x.adminAction(fmt.Sprint("snapshot ", shard), connected, nil))
 		}

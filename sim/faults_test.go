@@ -38,6 +38,9 @@ func TestEveryFaultIsSeen(t *testing.T) {
 		}
 	}
 	for _, c := range Classes() {
+		if c.ID == lateMessage || c.ID == lostMessage {
+			continue // probes have no protocols: see TestFaultsHitStepsOfProtocols
+		}
 		t.Run(c.ID, func(t *testing.T) {
 			t.Parallel()
 			s, ok := sights[c.ID]
@@ -316,6 +319,7 @@ func operationObservations() map[string]observation {
 		"transfer-leader": {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
 		"snapshot":        {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
 		"split":           {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
+		allVote:           {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
 		"drain":           {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
 		"remove-node":     {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
 		"new-node": {schedule.Fault{Nodes: []string{"n4"}}, func(t *testing.T, p *probed) {

@@ -60,6 +60,9 @@ func (w *Simulation) film(r *Result) *film.Run {
 	for _, n := range w.nodes {
 		run.Nodes = append(run.Nodes, n.Name)
 	}
+	if w.Router {
+		run.Nodes = append(run.Nodes, routerName)
+	}
 	switch {
 	case len(r.Beyond) > 0:
 		run.Warning = "Failures are normal in this run. Raft does not tolerate its faults " + strings.Join(r.Beyond, ", ") + "."

@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/nodedisk"
@@ -15,72 +17,101 @@ import (
 // Replicas move one after the other, about one step a second, and leaders stay for 10 s.
 const finishTime = 90 * time.Second
 
-// checkChangesEnd checks that splits and moves come to an end, and that lost nodes are replaced.
-func (w *Simulation) checkChangesEnd() {
-	if !w.grows() || !w.canFinishChanges() {
-		return
-	}
-	why := ""
-	for end := w.timeline.Now().Add(finishTime); w.timeline.Now() < end && !w.stopped; {
-		if why = w.unfinished(); why == "" {
-			w.reach("splits and moves have ended")
-			if len(w.alive()) < len(w.present()) {
-				w.reach("lost node replaced")
-			}
+// eventually fails the oracle unless problem returns "" within the limit. It asks less and less
+// often, because each question takes CPU time.
+func (w *Simulation) eventually(oracle string, limit time.Duration, problem func() string) {
+	end := w.timeline.Now().Add(limit)
+	for pause := 500 * time.Millisecond; !w.stopped; pause += pause / 4 {
+		why := problem()
+		if why == "" {
 			return
 		}
-		w.advance(w.timeline.Now().Add(time.Second), nil)
-	}
-	if !w.stopped {
-		w.fail("unfinished-changes", fmt.Sprintf("%s after the last fault: %s", finishTime, why))
+		if w.timeline.Now() >= end {
+			w.fail(oracle, fmt.Sprintf("after %s without faults: %s", limit, why))
+			return
+		}
+		w.advance(w.timeline.Now().Add(pause), nil)
 	}
 }
 
-// canFinishChanges reports whether each node runs or can be replaced. A split ends only when each
-// replica of the new shard has a snapshot.
-func (w *Simulation) canFinishChanges() bool {
-	if slices.ContainsFunc(w.present(), func(n *Node) bool { return n.broken && !n.lost }) {
-		return false
+// checkChangesEnd repairs all nodes. Then splits and moves must end as the administrators were
+// told, lost replicas must be replaced, and logs compacted.
+func (w *Simulation) checkChangesEnd() {
+	if w.stopped || slices.ContainsFunc(w.nodes, func(n *Node) bool { return n.beyondRaft }) {
+		return
 	}
-	staying := slices.DeleteFunc(w.alive(), func(n *Node) bool { return n.leaves })
-	return len(w.alive()) == len(w.present()) || len(staying) >= mostReplicas
-}
-
-// unfinished says what is not finished yet, or "".
-func (w *Simulation) unfinished() string {
-	var plan wire.PlacementPlan
+	w.nemesis.healAll()
 	var status wire.ClusterStatus
+	w.eventually("unfinished-changes", finishTime, func() string {
+		w.replaceDisks(status.Table.Nodes)
+		return w.unfinished(&status)
+	})
+	w.reach("splits and moves have ended")
+	if len(w.alive()) < len(w.present()) {
+		w.reach("lost node replaced")
+	}
+	w.eventually("administration", convergenceTime, func() string {
+		if w.contradictedAction(status.Table) == "" {
+			return ""
+		}
+		return cmp.Or(w.unfinished(&status), w.contradictedAction(status.Table)) // it may be old
+	})
+	w.checkCompaction()
+}
+
+// replaceDisks starts the nodes that have refused their disks with empty ones, as an administrator
+// would. It does the same for a lost node if too few others are left to take its replicas.
+func (w *Simulation) replaceDisks(registered []wire.Node) {
+	tooFew := len(registered) > 0 && len(w.usable(registered)) < mostReplicas
+	for _, n := range w.present() {
+		if n.broken && (!n.lost || tooFew) {
+			start := w.nemesis.wipeDisk(n)
+			n.broken, n.lost, n.mustRefuse = false, false, false
+			start()
+		}
+	}
+}
+
+// leadersMoveIn: one seed in this many also waits for leaders to move, which takes 10 s.
+const leadersMoveIn = 10
+
+// unfinished says what is not finished yet, or "". It stores the status of the cluster.
+func (w *Simulation) unfinished(status *wire.ClusterStatus) (why string) {
+	if *status, why = w.disagreement(w.alive()); why != "" {
+		return why
+	}
+	if splits := status.Table.Splits; len(splits) > 0 {
+		return fmt.Sprintf("shard %d is still being split: %+v", splits[0].Shard, splits[0])
+	}
+	if why := w.misplaced(status.Table.Nodes); why != "" {
+		return why
+	}
+	var plan wire.PlacementPlan
 	if why := w.ask("plan", &plan); why != "" {
 		return why
 	}
-	if why := w.ask("status", &status); why != "" {
-		return why
+	for _, step := range plan.Steps {
+		if w.Seed%leadersMoveIn == 0 || !strings.HasPrefix(step.Step, "hand over") {
+			return "there is a step left: " + step.Step
+		}
 	}
-	switch {
-	case len(status.Table.Splits) > 0:
-		return fmt.Sprintf("shard %d is still being split: %+v", status.Table.Splits[0].Shard, status.Table.Splits[0])
-	case len(plan.Steps) > 0:
-		return "there is a step left: " + plan.Steps[0].Step
-	case len(plan.Blocked) > 0:
-		return plan.Blocked[0]
+	return strings.Join(plan.Blocked, "; ")
+}
+
+// usable names the nodes that can have replicas.
+func (w *Simulation) usable(nodes []wire.Node) (names []string) {
+	for _, n := range nodes {
+		if !n.Draining && !w.node(n.Name).lost {
+			names = append(names, n.Name)
+		}
 	}
-	return w.misplaced(status.Table.Nodes)
+	return names
 }
 
 // misplaced compares the members of all shards, and the folders on all disks, with the nodes of the
 // cluster.
 func (w *Simulation) misplaced(nodes []wire.Node) string {
-	var usable []string
-	for _, n := range nodes {
-		if !n.Draining && !w.node(n.Name).lost {
-			usable = append(usable, n.Name)
-		}
-	}
-	for _, n := range w.alive() {
-		if !n.leaves && !slices.ContainsFunc(nodes, func(known wire.Node) bool { return known.Name == n.Name }) {
-			return n.Name + " is no node of the cluster"
-		}
-	}
+	usable := w.usable(nodes)
 	for _, shard := range w.shardNumbers() {
 		voters := w.monitor.tap.Voters(uint32(shard))
 		on := map[string]bool{}

@@ -36,6 +36,7 @@ type client struct {
 	replies    []json.RawMessage
 	done       bool
 	code       int
+	onExit     func() // may be nil
 }
 
 // startClient starts a client machine on a host.
@@ -55,6 +56,9 @@ func (w *Simulation) startClient(host *vnet.Host, endpoints string, args ...stri
 			c.done, c.code = true, code
 			if err != nil {
 				fmt.Fprint(&c.errors, err)
+			}
+			if c.onExit != nil {
+				c.onExit()
 			}
 		},
 	})

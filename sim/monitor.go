@@ -21,10 +21,10 @@ type monitor struct {
 
 func newMonitor(w *Simulation) *monitor {
 	m := &monitor{simulation: w, images: map[replica]*nodedisk.Image{}, records: map[*Node]*nodedisk.Node{}}
-	m.tap = tap.New(tap.Config{Fail: w.fail, Voters: firstVoters(w.Shards, w.Nodes), PeerPort: peerPort, Message: w.nemesis.message, Durable: func(shard uint32, node string) (nodedisk.Image, error) {
+	m.tap = tap.New(tap.Config{Fail: w.fail, Voters: firstVoters(w.Shards, w.Nodes), PeerPort: peerPort, Message: w.nemesis.message, Signal: w.nemesis.signal, Durable: func(shard uint32, node string) (nodedisk.Image, error) {
 		return replica{int(shard), w.node(tap.NodeOf(node))}.image()
 	}})
-	w.network.Tap = m.tap
+	w.network.Tap, w.network.Fate = m.tap, w.nemesis.takeFate
 	return m
 }
 

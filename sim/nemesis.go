@@ -10,8 +10,10 @@ import (
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/sim/steps"
 	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // nemesis causes the faults of the schedule.
@@ -32,6 +34,14 @@ type nemesis struct {
 	fsyncTime    time.Duration // usual duration of a sync
 	random       *rand.Rand
 	adminClients int
+
+	steps      []steps.Step
+	messages   []*messageRule
+	fate       vnet.Fate        // of the message that is being sent
+	roles      map[string]*Node // by role in package steps: who had it last
+	eventShard int              // of the last event that a fault waited for
+	busyShard  int              // of the last log entry
+	kept       []func()         // end the faults that nodes outside the core have kept
 }
 
 // waiting is a function that is called when an event has occurred on a node, or on any node if node
@@ -44,7 +54,7 @@ type waiting struct {
 }
 
 func newNemesis(w *Simulation) *nemesis {
-	return &nemesis{simulation: w, active: map[int]func(){}, affected: map[int][]*Node{}, annotationEnds: map[int]func(){}, fired: map[string]int{}, random: w.stream("nemesis", 0), fsyncTime: time.Duration(100+w.stream("fsync", 0).IntN(1900)) * time.Microsecond}
+	return &nemesis{simulation: w, active: map[int]func(){}, affected: map[int][]*Node{}, annotationEnds: map[int]func(){}, steps: steps.All(), roles: map[string]*Node{}, fired: map[string]int{}, random: w.stream("nemesis", 0), fsyncTime: time.Duration(100+w.stream("fsync", 0).IntN(1900)) * time.Microsecond}
 }
 
 // arm schedules all faults.
@@ -72,6 +82,9 @@ func (x *nemesis) armEvent(i int, f *schedule.Fault, n int) {
 		e.Then = &then
 	}
 	x.await(&e, func(on *Node) {
+		if e.Kind == onStep {
+			x.simulation.reach(faultAt(e.Match))
+		}
 		x.inject(i, f, on)
 		if n < f.Again {
 			x.simulation.timeline.After(time.Duration(f.For), func() {
@@ -154,8 +167,8 @@ func (x *nemesis) endAnnotations() {
 }
 
 // heal ends all faults and starts all nodes of the core. Each other node keeps a fault that lasts,
-// if this fault affects no node of the core; without such a fault it loses its power for good. If
-// the disk of a core node was damaged, other nodes replace it in the core.
+// if this fault affects no node of the core; without such a fault it loses its power, until
+// healAll. If the disk of a core node was damaged, other nodes replace it in the core.
 func (x *nemesis) heal(core map[*Node]bool) {
 	x.over = true
 	x.waiting = nil
@@ -174,7 +187,7 @@ func (x *nemesis) heal(core map[*Node]bool) {
 			}
 		case !core[n] && kept[n] && n.up:
 			x.simulation.reach("a node stays broken for good")
-			n.broken = true
+			n.broken, n.outsideCore = true, true
 		case !core[n]:
 			x.simulation.logEvent("%s stays broken", n.Name)
 			if n.machine != nil {
@@ -182,9 +195,20 @@ func (x *nemesis) heal(core map[*Node]bool) {
 			}
 			n.crash(true, disk.Plan{KeepNone: 1})
 			// after the crash, because its disk must be checked like after any other power loss
-			n.broken = true
+			n.broken, n.outsideCore = true, !n.broken
 		case !n.up:
 			n.start()
+		}
+	}
+}
+
+// healAll brings back the nodes outside the core.
+func (x *nemesis) healAll() {
+	allOf(x.kept)()
+	for _, n := range x.simulation.present() {
+		if n.outsideCore {
+			n.broken, n.outsideCore = false, false
+			x.restart(n)
 		}
 	}
 }
@@ -222,8 +246,9 @@ func (x *nemesis) keepBroken(core map[*Node]bool) (kept map[*Node]bool) {
 		for _, n := range x.affected[index] {
 			kept[n] = true
 		}
-		x.simulation.logEvent("fault %s stays for good", label(&x.simulation.Faults[index], x.affected[index]))
-		delete(x.active, index) // it never ends
+		x.simulation.logEvent("fault %s stays while the core recovers", label(&x.simulation.Faults[index], x.affected[index]))
+		x.kept = append(x.kept, x.active[index])
+		delete(x.active, index)
 	}
 	return kept
 }
@@ -232,7 +257,7 @@ func (x *nemesis) keepBroken(core map[*Node]bool) (kept map[*Node]bool) {
 // affects no node of the core.
 func (x *nemesis) staysBroken(index int, core map[*Node]bool) bool {
 	return x.active[index] != nil && classes()[x.simulation.Faults[index].ID].lasts && len(x.affected[index]) > 0 &&
-		!slices.ContainsFunc(x.affected[index], func(n *Node) bool { return core[n] || n.hasLostDisk() })
+		!slices.ContainsFunc(x.affected[index], func(n *Node) bool { return core[n] || n.hasLostDisk() || n == x.simulation.router })
 }
 
 // usefulness ranks nodes for the core: 0 without a usable disk, 1 with a fault that can last,
@@ -320,6 +345,7 @@ func (x *nemesis) event(n *Node, kind string, shard int, text string) {
 		// later, because a machine cannot be crashed during its own system call
 		x.simulation.timeline.After(0, func() {
 			if !x.over {
+				x.eventShard = shard
 				q.do(n)
 			}
 		})

@@ -197,7 +197,7 @@ func (x *nemesis) pauseNodes(nodes []*Node) (end func()) {
 // mayLoseDisk reports whether the node's disk may be damaged. A majority of each shard must keep
 // good disks.
 func (x *nemesis) mayLoseDisk(n *Node) bool {
-	if n.hasLostDisk() || n.swapped {
+	if n.hasLostDisk() || n.swapped || n == x.simulation.router {
 		return false
 	}
 	others := map[*Node]bool{}

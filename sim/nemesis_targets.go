@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,30 +11,55 @@ import (
 
 // This file finds the nodes and the shard that a fault affects.
 
-// resolve returns the nodes for the names in a schedule: n1, leader:0, follower:0, shard:0 or
-// all. Without names it is the node of the event.
-func (x *nemesis) resolve(list []string, on *Node) (nodes []*Node) {
-	if on != nil && len(list) == 0 {
-		return []*Node{on}
+// Names of shards that are known only when a fault begins.
+const (
+	eventShard  = "event"  // that of its event, or else the busy one
+	busyShard   = "busy"   // that of the last log entry, so mostly one with keys of the workload
+	newestShard = "newest" // the one with the highest number
+)
+
+// shardNamed returns the shard for a number or one of the names above.
+func (x *nemesis) shardNamed(name string) int {
+	switch {
+	case name == newestShard:
+		return slices.Max(x.simulation.shardNumbers())
+	case name == eventShard && x.eventShard != noShard:
+		return x.eventShard
+	case name == eventShard || name == busyShard:
+		return x.busyShard
 	}
+	shard, _ := strconv.Atoi(name)
+	return shard
+}
+
+// resolve returns the nodes for the names in a schedule, each once. Without names, or if nobody has
+// their roles, it is the node of the event.
+func (x *nemesis) resolve(list []string, on *Node) (nodes []*Node) {
 	for _, name := range list {
-		role, rest, found := strings.Cut(name, ":")
-		if name == "all" {
-			nodes = append(nodes, x.simulation.present()...)
-		}
-		if !found {
-			if n := x.simulation.node(name); n != nil {
+		for _, n := range x.nodesNamed(name) {
+			if n != nil && !slices.Contains(nodes, n) {
 				nodes = append(nodes, n)
 			}
-			continue
 		}
-		var shard int
-		if _, err := fmt.Sscan(rest, &shard); err != nil || !slices.Contains(x.simulation.shardNumbers(), shard) {
-			continue
-		}
-		nodes = append(nodes, x.ofRole(role, shard)...)
+	}
+	if on != nil && len(nodes) == 0 {
+		return []*Node{on}
 	}
 	return nodes
+}
+
+// nodesNamed knows n1, all, leader:0, follower:0, shard:0, and the roles of package steps.
+func (x *nemesis) nodesNamed(name string) []*Node {
+	role, shard, ofShard := strings.Cut(name, ":")
+	switch {
+	case name == "all":
+		return x.simulation.present()
+	case !ofShard:
+		return []*Node{cmp.Or(x.simulation.node(name), x.roles[name])}
+	case slices.Contains(x.simulation.shardNumbers(), x.shardNamed(shard)):
+		return x.ofRole(role, x.shardNamed(shard))
+	}
+	return nil
 }
 
 // subject is the shard that a fault is about: the one that its nodes name, such as leader:1, or one
@@ -43,9 +67,7 @@ func (x *nemesis) resolve(list []string, on *Node) (nodes []*Node) {
 func (x *nemesis) subject(inj *injection) int {
 	for _, name := range inj.fault.Nodes {
 		if _, rest, found := strings.Cut(name, ":"); found {
-			if shard, err := strconv.Atoi(rest); err == nil {
-				return shard
-			}
+			return x.shardNamed(rest)
 		}
 	}
 	own := inj.nodes[0].shards()
@@ -59,6 +81,9 @@ func (x *nemesis) subject(inj *injection) int {
 
 func (x *nemesis) ofRole(role string, shard int) []*Node {
 	all := x.simulation.shard(shard)
+	if len(all) == 0 {
+		return nil
+	}
 	leader := cmp.Or(x.simulation.leaders[shard], all[0])
 	switch role {
 	case "shard":
@@ -66,10 +91,8 @@ func (x *nemesis) ofRole(role string, shard int) []*Node {
 	case "leader":
 		return []*Node{leader}
 	}
-	for _, n := range all {
-		if n != leader {
-			return []*Node{n}
-		}
+	if followers := without(all, leader); len(followers) > 0 {
+		return []*Node{followers[x.random.IntN(len(followers))]}
 	}
 	return nil
 }

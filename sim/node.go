@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/sim/steps"
+	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/sim/vnet"
 	"github.com/kvorum/kvorum/store"
@@ -55,7 +58,7 @@ type Node struct {
 	swapped        bool   // it has another node's disk
 	damage         string // kind of damage on its disk that the node must detect; "": none
 	mustRefuse     bool   // the damage is such that the program must not even start to serve
-	leaves         bool   // it was asked to leave the cluster for good
+	outsideCore    bool   // it is broken only until the core has recovered
 	lost           bool   // it has died for good, and the cluster must replace it
 	beyondRaft     bool   // its disk has damage that Raft does not tolerate
 
@@ -83,12 +86,13 @@ func (n *Node) join() string {
 }
 
 // shardOf is the shard that answered an operation, or for one without an answer the first shard of
-// its key. The simulated clusters use the default function for slots.
+// its key.
 func (w *Simulation) shardOf(o *lin.Operation) int {
 	if o.Receipt != nil {
 		return int(o.Receipt.Shard)
 	}
-	return int(store.LastByte.Slot([]byte(o.Key))) % w.Shards
+	function, _ := store.ParseSlotFunction(cmp.Or(w.Flag("slot-function"), "last-byte"))
+	return int(function.Slot([]byte(o.Key))) % w.Shards
 }
 
 func (n *Node) endpoint() string {
@@ -123,7 +127,10 @@ func (n *Node) args() []string {
 	} else {
 		args = append(args, "--insecure")
 	}
-	return append(args, w.Flags...)
+	if args = append(args, w.Flags...); n == w.router {
+		return n.routerArgs(args)
+	}
+	return args
 }
 
 // clusterSecret is the content of schedule.SecretFile.
@@ -275,6 +282,11 @@ func (n *Node) readLogLine(line []byte) {
 	if entry.Msg == "serving" && n.mustRefuse {
 		n.simulation.fail("damaged record", fmt.Sprintf("%s serves although its node.json has a wrong bit", n.Name))
 	}
+	shard := noShard
+	if entry.Shard != nil {
+		shard = *entry.Shard
+	}
+	n.simulation.nemesis.signal(tap.Signal{Text: steps.LogSignal + entry.Msg, Shard: shard, From: n.Name})
 	if entry.Shard != nil {
 		if strings.HasPrefix(entry.Msg, "deleted a replica") {
 			n.simulation.monitor.tap.Removed(uint32(*entry.Shard), entry.Replica)
@@ -291,7 +303,7 @@ func (n *Node) readLogLine(line []byte) {
 func (n *Node) readReplicaLog(shard int, message string) {
 	switch message {
 	case "entering leader state":
-		n.leads[shard] = true
+		n.leads[shard], n.simulation.elected[replica{shard, n}] = true, n.simulation.now()
 		n.recordLeader(shard, true)
 	case "entering follower state", "entering candidate state":
 		n.leads[shard] = false

@@ -22,9 +22,9 @@ func Probes() []Probe {
 		{ID: ProbeLeader, Line: "a shard got another leader"},
 		{ID: ProbeLoss, Line: "a node lost its power and data that was not synced"},
 		{ID: "write torn", Line: "a power loss left a write half done"},
-		{ID: "splits and moves have ended", Line: "shards had split, or nodes had come or gone, and after the last fault nothing was left to do"},
+		{ID: "splits and moves have ended", Line: "the check unfinished-changes ran, and nothing was left to do"},
 		{ID: "lost node replaced", Line: "a node died for good, and at the end all shards had their replicas on other nodes", Rare: true},
-		{ID: "a node stays broken for good", Line: "a node was cut off, stopped or had a full disk until the end, so the others had to continue without it"},
+		{ID: "a node stays broken for good", Line: "a node was cut off, stopped or had a full disk after the last fault, so the others had to recover without it"},
 		{ID: "recovered from a majority", Line: "kvorum recover said that a shard has all acknowledged writes"},
 		{ID: "recovered from a minority", Line: "kvorum recover said that a shard may lack acknowledged writes"},
 		{ID: "recovered with an open transaction", Line: "kvorum recover found keys that a transaction held", Rare: true},
@@ -48,6 +48,7 @@ func Probes() []Probe {
 		{ID: "transaction resolved after a failure", Line: "a transaction left locks or lost a reply, so a node had to ask for its decision or abort it"},
 	}
 	list = append(list, applicationProbes()...)
+	list = append(list, stepProbes()...)
 	for _, p := range tap.Probes() {
 		list = append(list, Probe{ID: p.Name, Line: p.Text})
 	}

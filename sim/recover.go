@@ -18,36 +18,21 @@ const convergenceTime = 30 * time.Second
 // be written.
 func (w *Simulation) recover() {
 	alive := w.alive()
-	end := w.timeline.Now().Add(convergenceTime)
-	why := "nobody was asked"
-	for w.timeline.Now() < end && !w.stopped { // after a stop, the simulated time stands still
-		if why = w.disagreement(alive); why == "" {
-			break
-		}
-		w.advance(w.timeline.Now().Add(500*time.Millisecond), nil)
-	}
-	if why != "" {
-		w.fail("convergence", fmt.Sprintf("%s after the last fault, without new writes: %s", convergenceTime, why))
-	}
-	w.checkChangesEnd()
+	w.eventually("convergence", convergenceTime, func() string {
+		_, why := w.disagreement(alive)
+		return why
+	})
+	w.checkExpiry()
 	w.finalReads(alive)
 	w.runFinalAction("final writes", "not every key can be written", alive, "write-all", "2000")
 	w.addMissingWrites(alive)
 	w.checkTransactionsEnd()
+	w.checkChangesEnd()
 }
 
 // checkTransactionsEnd checks that nodes end the transactions of others that have failed.
 func (w *Simulation) checkTransactionsEnd() {
-	why := ""
-	for end := w.timeline.Now().Add(convergenceTime); w.timeline.Now() < end && !w.stopped; {
-		if why = w.openTransactions(); why == "" {
-			return
-		}
-		w.advance(w.timeline.Now().Add(500*time.Millisecond), nil)
-	}
-	if !w.stopped {
-		w.fail("transactions end", why)
-	}
+	w.eventually("transactions end", convergenceTime, w.openTransactions)
 }
 
 // openTransactions names a shard in which a transaction has not ended, or returns "".
@@ -121,13 +106,13 @@ func (w *Simulation) runFinalAction(oracle, failure string, alive []*Node, actio
 
 // disagreement asks all nodes for their states. It returns "" if the running nodes agree and each
 // shard has a leader, otherwise an error text.
-func (w *Simulation) disagreement(alive []*Node) string {
+func (w *Simulation) disagreement(alive []*Node) (wire.ClusterStatus, string) {
 	c := w.startClient(w.clientHost, w.endpoints(alive), "-action", "status", "-for", "5s")
 	w.advance(w.timeline.Now().Add(6*time.Second), func() bool { return c.done })
 	c.machine.Kill()
 	status, err := w.readDigests(c)
 	if err != nil {
-		return err.Error()
+		return status, err.Error()
 	}
 	living := map[string]bool{}
 	for _, n := range alive {
@@ -135,13 +120,13 @@ func (w *Simulation) disagreement(alive []*Node) string {
 	}
 	for _, shard := range status.Shards {
 		if why := disagreementOf(shard, living, w.monitor.tap.CommitIndex(shard.Shard)); why != "" {
-			return why
+			return status, why
 		}
 	}
 	if want := len(w.shardNumbers()); len(status.Shards) != want {
-		return fmt.Sprintf("the status has %d shards, want %d", len(status.Shards), want)
+		return status, fmt.Sprintf("the status has %d shards, want %d", len(status.Shards), want)
 	}
-	return ""
+	return status, ""
 }
 
 // disagreementOf compares the states that the replicas of a shard report, also with the commit

@@ -150,7 +150,7 @@ func Run(ctx context.Context, s *schedule.Schedule, o Options) *Result {
 // runFaults is the part of the run with clients and faults.
 func (w *Simulation) runFaults() {
 	draw := w.stream("start", 0)
-	for _, n := range w.founders() {
+	for _, n := range w.entrances() {
 		w.timeline.After(time.Duration(1+draw.IntN(100))*time.Millisecond, func() { w.nemesis.switchOn(n) })
 	}
 	w.timeline.After(100*time.Millisecond, w.initCluster)
@@ -237,8 +237,8 @@ func (w *Simulation) end() {
 	for _, c := range w.clients {
 		c.machine.Kill()
 	}
-	for _, n := range w.nodes {
-		if n.machine != nil {
+	for _, n := range append(w.nodes, w.router) {
+		if n != nil && n.machine != nil {
 			n.machine.Kill()
 		}
 	}

@@ -55,3 +55,31 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 		}
 	}
 }
+
+// TestFaultsHitStepsOfProtocols has one step of each kind: a call between nodes, a control message,
+// a reply to a client, a log entry, and a logged line.
+func TestFaultsHitStepsOfProtocols(t *testing.T) {
+	s, err := schedule.Read(strings.NewReader(`{"version":3,"seed":1,"nodes":3,"shards":2,"router":true,"duration":"6s",
+	"workload":{"clients":2,"rate":20,"features":["transfers"]},"faults":[
+	{"id":"lost-message","for":"4s","mode":"transaction: commit reply"},
+	{"id":"late-message","for":"6s","mode":"read: confirmation reply","amount":0.02},
+	{"id":"late-message","for":"6s","mode":"transaction: client reply","amount":0.02},
+	{"id":"kill","at":"4s","for":"100ms","on":{"kind":"step","match":"write: put committed"},"nodes":["coordinator"]},
+	{"id":"pause","for":"100ms","on":{"kind":"step","match":"election: leader ready"}}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := openLab(t).Run(t.Context(), s, sim.Options{})
+	for _, f := range s.Faults {
+		step := f.Mode
+		if f.On != nil {
+			step = f.On.Match
+		}
+		if r.Reached["fault at "+step] == 0 || r.Fired[f.ID] == 0 {
+			t.Errorf("%s has not hit %q", f.ID, step)
+		}
+	}
+	if len(r.Failures) > 0 {
+		t.Errorf("failures: %v", r.Failures)
+	}
+}

@@ -30,6 +30,9 @@ type Simulation struct {
 	network         *vnet.Network
 	trace           *machine.Trace
 	nodes           []*Node
+	router          *Node // nil without Schedule.Router; not one of nodes
+	actions         []*action
+	elected         map[replica]time.Duration // when it last became leader
 	disasters       []*disaster
 	clientHost      *vnet.Host // host of all clients
 	history         *history
@@ -89,15 +92,14 @@ func (w *Simulation) goroutines(name string, startCount int) *rand.Rand {
 
 func newSimulation(s *schedule.Schedule, o Options) *Simulation {
 	t := &timeline.Timeline{}
-	w := &Simulation{Schedule: s, options: o, timeline: t, trace: machine.NewTrace(o.Trace), reached: map[string]int{}, failed: map[string]int{}, starts: map[string][]int64{}, found: map[string]bool{}, memoryHash: xxh3.New(), leaders: map[int]*Node{}}
+	w := &Simulation{Schedule: s, options: o, timeline: t, trace: machine.NewTrace(o.Trace), reached: map[string]int{}, failed: map[string]int{}, starts: map[string][]int64{}, found: map[string]bool{}, memoryHash: xxh3.New(), elected: map[replica]time.Duration{}, leaders: map[int]*Node{}}
 	w.network = vnet.New(t, w.stream("network", 0).Uint64())
 	w.history = newHistory(w)
 	for i := range s.Nodes + s.Spares {
-		n := &Node{Name: schedule.NodeName(i), simulation: w, disk: disk.New(), clock: machine.NewClock(), leads: map[int]bool{}}
-		n.host = w.network.AddHost(n.Name)
-		n.disk.Watch = n.watchDisk
-		n.recordDown("is not switched on yet")
-		w.nodes = append(w.nodes, n)
+		w.nodes = append(w.nodes, w.newNode(schedule.NodeName(i)))
+	}
+	if s.Router {
+		w.router = w.newNode(routerName)
 	}
 	w.skew()
 	w.clientHost = w.network.AddHost("clients")
@@ -105,6 +107,13 @@ func newSimulation(s *schedule.Schedule, o Options) *Simulation {
 	w.nemesis = newNemesis(w)
 	w.monitor = newMonitor(w)
 	return w
+}
+
+func (w *Simulation) newNode(name string) *Node {
+	n := &Node{Name: name, simulation: w, host: w.network.AddHost(name), disk: disk.New(), clock: machine.NewClock(), rate: 1, leads: map[int]bool{}}
+	n.disk.Watch = n.watchDisk
+	n.recordDown("is not switched on yet")
+	return n
 }
 
 // skew sets each node's wall clock wrong, and lets its clocks run too fast or too slow, like real
@@ -230,6 +239,9 @@ func (w *Simulation) advance(end timeline.Time, done func() bool) {
 }
 
 func (w *Simulation) node(name string) *Node {
+	if name == routerName {
+		return w.router
+	}
 	for _, n := range w.nodes {
 		if n.Name == name {
 			return n

@@ -60,7 +60,7 @@ func importRules() map[string]importRule {
 		"jepsen-lite/netns":     {[]string{"network"}, []string{"golang.org/x/sys"}},
 		"jepsen-lite/dockernet": {[]string{"jepsen-lite/netns"}, none},
 		"workload":              {[]string{"archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
-		"sim":                   {[]string{"access", "archive", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "placement", "commitlog", "sim/model", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
+		"sim":                   {[]string{"access", "archive", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "peer", "placement", "commitlog", "sim/model", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
 		"sim/model":             {[]string{"store"}, []string{"github.com/zeebo/xxh3"}},
 		"sim/protocol":          {none, none},
 		"cmd/kvsim":             {[]string{"sim/kvsim"}, none},

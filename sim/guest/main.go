@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 	"github.com/kvorum/kvorum/workload"
 )
 
@@ -40,7 +41,7 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&life, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, transfer SHARD, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, transfer SHARD [NODE], add-voters SHARD NODES, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -51,9 +52,15 @@ func main() {
 	defer cancel()
 	if err := run(ctx, c, action, catchUp); err != nil {
 		fmt.Fprintln(os.Stderr, err)
+		if errors.Is(err, errRefused) {
+			os.Exit(3)
+		}
 		os.Exit(1)
 	}
 }
+
+// errRefused marks an action of an administrator that was certainly not applied.
+var errRefused = errors.New("refused")
 
 func run(ctx context.Context, c workload.Config, action string, catchUp time.Duration) error {
 	r := &printer{}
@@ -83,7 +90,9 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 	}
 	defer cl.Close()
 	reply, err := administer(ctx, cl, name, rest)
-	if err != nil {
+	if err != nil && client.OutcomeOf(err) == wire.NotApplied {
+		return fmt.Errorf("%w: %w", errRefused, err)
+	} else if err != nil {
 		return err
 	}
 	return r.print(map[string]any{"action": name, "reply": reply})
@@ -121,9 +130,12 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	if _, err := fmt.Sscan(about, &shard); err != nil {
 		return nil, fmt.Errorf("action %q: %w", name, err)
 	}
+	_, nodes, _ := strings.Cut(about, " ")
 	switch name {
+	case "add-voters":
+		return struct{}{}, addVoters(ctx, shard, strings.Fields(nodes))
 	case "transfer":
-		return cl.TransferLeader(ctx, shard, "")
+		return cl.TransferLeader(ctx, shard, nodes)
 	case "snapshot":
 		return cl.Snapshot(ctx, shard)
 	case "split":
@@ -132,14 +144,11 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	return nil, fmt.Errorf("no action %q", name)
 }
 
-// remove drains a node and removes it as soon as it has no replicas.
+// remove asks for the removal of a node until it is not refused.
 func remove(ctx context.Context, cl *client.Client, node string) (reply any, err error) {
-	if _, err := cl.DrainNode(ctx, node, false); err != nil {
-		return nil, err
-	}
 	for {
-		if reply, err = cl.RemoveNode(ctx, node); err == nil {
-			return reply, nil
+		if reply, err = cl.RemoveNode(ctx, node); err == nil || client.OutcomeOf(err) != wire.NotApplied {
+			return reply, err
 		}
 		select {
 		case <-time.After(500 * time.Millisecond):

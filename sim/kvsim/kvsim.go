@@ -134,7 +134,7 @@ type runFlags struct {
 	Clients  *int          `help:"Number of clients whose history is checked (default: the seed decides)."`
 	Faults   string        `default:"swarm" help:"Faults, separated by commas (names: kvsim faults). swarm: each seed selects some; all: every fault that kvorum must tolerate; none (default ${default})."`
 
-	Grow     bool     `help:"In every seed shards split, a node joins and replicas move, with crashes at the steps of this (default: in one seed in four of swarm)."`
+	Grow     bool     `help:"In every seed shards split, a node joins and replicas move (default: in some seeds of swarm)."`
 	Features []string `help:"Features that the clients use, separated by commas, such as locks,watches (default: each seed selects a few)."`
 }
 

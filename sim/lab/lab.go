@@ -120,13 +120,12 @@ func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 				d.Classes = append(d.Classes, c.ID)
 			}
 		}
-		d.Common, d.Creation = sim.CommonClasses(), sim.CreationClasses()
-		d.Rare, d.Grow = sim.ClassesOf(sim.Detectable), sim.DrawGrowth
+		d.Common, d.Creation, d.Lasting = sim.CommonClasses(), sim.CreationClasses(), sim.LastingClasses()
+		d.Rare, d.Topology, d.Aimed = sim.ClassesOf(sim.Detectable), sim.DrawTopology, sim.DrawAimed
 	}
 	if d.AlwaysGrow {
-		d.Grow = sim.DrawGrowth
+		d.Topology = sim.DrawTopology
 	}
-	d.Lasting = sim.LastingClasses()
 	return schedule.Draw(seed, d, sim.DrawFault)
 }
 

@@ -27,6 +27,11 @@ func (d *Drawer) Count(low, high int64) int64 {
 	return int64(float64(low) * math.Pow(float64(high)/float64(low), d.Float64()))
 }
 
+// Share returns a random time between two shares of the run's duration, each from 0 to 1.
+func (d *Drawer) Share(low, high float64) Duration {
+	return round(Duration(float64(d.Schedule.Duration) * (low + (high-low)*d.Float64())))
+}
+
 func round(d Duration) Duration {
 	return d / Duration(time.Microsecond) * Duration(time.Microsecond)
 }
@@ -75,6 +80,9 @@ func (d *Drawer) OneNode() []string {
 		return []string{fmt.Sprintf("leader:%d", d.Shard())}
 	case 3:
 		return []string{fmt.Sprintf("follower:%d", d.Shard())}
+	}
+	if d.Schedule.Router && d.IntN(2) == 0 {
+		return []string{"router"}
 	}
 	return []string{d.NodeName()}
 }

@@ -26,6 +26,8 @@ type Schedule struct {
 	// Spares are further nodes. A fault switches them on, and they join the cluster.
 	Spares int `json:"spares,omitempty"`
 	Shards int `json:"shards"` // with up to three replicas each, on different nodes
+	// Router: a further computer runs 'kvorum router', and clients use it too.
+	Router bool `json:"router,omitempty"`
 	// time with clients and faults; the recovery comes later
 	Duration Duration `json:"duration"`
 	Workload Workload `json:"workload"`
@@ -101,11 +103,11 @@ type Fault struct {
 // Event is the moment at which a fault begins: event number Count of this kind, from 1, after the
 // time At of the fault.
 type Event struct {
-	// a disk access (disk.Kinds), "disk" for any of them, a system call, "log" or "wire"
+	// a disk access (disk.Kinds), "disk" for any of them, a system call, "log", "wire" or "step"
 	Kind string `json:"kind"`
 	Node string `json:"node"` // "": any node
 	// text in the path, in the log line, or in the description of a Raft message
-	// (tap.MessageEvents)
+	// (tap.MessageEvents); the name of a step
 	Match string `json:"match,omitempty"`
 	// Shard whose replica the event must be about; nil: any event of the node
 	Shard *int `json:"shard,omitempty"`

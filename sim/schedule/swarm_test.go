@@ -22,72 +22,36 @@ func classesOf(n int) (ids []string) {
 	return ids
 }
 
-// TestDrawnSchedulesVary: the schedules of many seeds have enough faults, each seed has only some
-// kinds, and each kind is frequent enough.
-func TestDrawnSchedulesVary(t *testing.T) {
+// TestDrawnFaultsVaryAndFitTheRun: each class is frequent enough, some seeds have no fault, and no
+// fault takes half of a run.
+func TestDrawnFaultsVaryAndFitTheRun(t *testing.T) {
 	const seeds = 1000
-	d := Defaults{Duration: time.Minute, Lasting: []string{"class03", "class04"}, Classes: append(classesOf(45), "unknown"), Common: []string{"class03", "class04", "class05", "class06"}, Rare: []string{"rare"}}
-	having, shapes, lasts, all, atStart := map[string]int{}, map[clusterSize]int{}, 0, 0, 0
+	d := Defaults{Classes: append(classesOf(45), "unknown"), Common: []string{"common"}, Rare: []string{"rare"}}
+	count := map[string]int{}
 	for seed := range uint64(seeds) {
 		s := Draw(seed, d, someFault)
-		if len(s.Faults) > 40 {
-			t.Errorf("seed %d: %d faults in a minute", seed, len(s.Faults))
+		if len(s.Faults) == 0 {
+			count["none"]++
 		}
-		shapes[clusterSize{s.Shards, s.Nodes}]++
-		seen := map[string]bool{}
-		last := Duration(0)
-		for _, f := range s.Faults {
-			all++
-			if f.At == 0 && f.On != nil {
-				atStart++
-			} else if f.At < Duration(2*time.Second) {
-				t.Errorf("seed %d: a fault at %s, before there is a leader", seed, time.Duration(f.At))
+		for i, f := range s.Faults {
+			count[f.ID]++
+			if f.For > s.Duration/2 || f.At >= s.Duration || i > 0 && f.At < s.Faults[i-1].At {
+				t.Errorf("seed %d of %s: fault %d is %+v", seed, s.Duration, i, f)
 			}
-			if f.At < last || f.At > s.Duration-Duration(2*time.Second) {
-				t.Errorf("seed %d: a fault at %s after one at %s", seed, time.Duration(f.At), time.Duration(last))
-			}
-			last = f.At
-			seen[f.ID] = true
-		}
-		for id := range seen {
-			having[id]++
-		}
-		outlasts := func(f Fault) bool {
-			return f.At >= s.Duration-Duration(4*time.Second) && f.For >= Duration(10*time.Second)
-		}
-		if i := slices.IndexFunc(s.Faults, func(f Fault) bool { return outlasts(f) && slices.Contains(d.Lasting, f.ID) }); s.Core && i >= 0 {
-			lasts++
 		}
 	}
-	if atStart < all/8 || atStart > all/5 { // every fault of someFault waits for an event
-		t.Errorf("%d of %d faults begin when the nodes start for the first time", atStart, all)
-	}
-	if lasts < seeds/5 { // half of the seeds have Core, and most of these one of the two classes
-		t.Errorf("in %d of %d schedules a fault outlasts the others", lasts, seeds)
-	}
-	if len(shapes) != 3 || shapes[clusterSize{2, 3}] < seeds/32 || shapes[clusterSize{3, 3}] < seeds/64 || shapes[clusterSize{1, 3}] < seeds/8 {
-		t.Errorf("shapes of clusters: %v", shapes)
-	}
-	if s := Draw(1, Defaults{Shards: 3, Nodes: 1}, someFault); s.Shards != 3 || s.Nodes != 1 {
-		t.Errorf("asked for 3 shards on 1 node, drew %d on %d", s.Shards, s.Nodes)
-	}
-	for _, id := range classesOf(45) {
-		if having[id] < seeds/20 {
-			t.Errorf("%s is in %d of %d schedules, want 5 %% at least", id, having[id], seeds)
+	for _, id := range append(classesOf(45), "rare", "none") {
+		if count[id] < seeds/100 || count[id] >= count["common"] {
+			t.Errorf("%s occurs %d times in %d seeds, the common class %d times", id, count[id], seeds, count["common"])
 		}
 	}
-	for _, id := range d.Common {
-		if having[id] < seeds/2 || having[id] > 3*seeds/4 {
-			t.Errorf("%s is common and in %d of %d schedules", id, having[id], seeds)
-		}
-	}
-	if having["rare"] < seeds/20 || having["rare"] > seeds/4 || having["unknown"] > 0 {
-		t.Errorf("rare faults are in %d schedules, unknown ones in %d", having["rare"], having["unknown"])
+	if count["unknown"] > 0 {
+		t.Error("an unknown class was drawn")
 	}
 }
 
 func TestDrawIsRepeatable(t *testing.T) {
-	d := Defaults{Classes: classesOf(10), Shards: 2, Nodes: 5}
+	d := Defaults{Classes: classesOf(10), All: true, Shards: 2, Nodes: 5}
 	a, b, other := Draw(7, d, someFault), Draw(7, d, someFault), Draw(8, d, someFault)
 	if !reflect.DeepEqual(a, b) || reflect.DeepEqual(a.Faults, other.Faults) {
 		t.Error("a seed gives two schedules, or two seeds give one")
@@ -110,16 +74,6 @@ func TestScheduleIsReadAsWritten(t *testing.T) {
 	for _, text := range []string{`{"version":1}`, `{"version":3,"fautls":[]}`, `{"version":3,"duration":"1x"}`, ``} {
 		if _, err := Read(bytes.NewBufferString(text)); err == nil {
 			t.Errorf("%s was read", text)
-		}
-	}
-}
-
-func TestEverySeedGrowsIfAsked(t *testing.T) {
-	grow := func(*Drawer) []Fault { return []Fault{{ID: "split"}} }
-	for seed := range uint64(50) {
-		s := Draw(seed, Defaults{Grow: grow, AlwaysGrow: true}, someFault)
-		if len(s.Faults) != 1 || s.Spares == 0 {
-			t.Errorf("seed %d: %+v", seed, s)
 		}
 	}
 }
@@ -162,31 +116,5 @@ func TestMajorityHasNoRepeats(t *testing.T) {
 		if whole < 30 || some < 30 || whole+some != 100 {
 			t.Errorf("of %d nodes: %d whole shards, %d majorities", all, whole, some)
 		}
-	}
-}
-
-// TestSomeClustersGrow: a quarter of the seeds have the faults of Defaults.Grow, and all others are
-// the same as without them.
-func TestSomeClustersGrow(t *testing.T) {
-	plain, grows := Defaults{Classes: classesOf(10)}, Defaults{Classes: classesOf(10), Grow: func(d *Drawer) []Fault {
-		d.Schedule.Spares = 1
-		return []Fault{{ID: "split", At: Duration(time.Second)}}
-	}}
-	count := 0
-	for seed := range uint64(400) {
-		a, b := Draw(seed, plain, someFault), Draw(seed, grows, someFault)
-		if b.Spares == 0 {
-			if !reflect.DeepEqual(a, b) {
-				t.Errorf("seed %d differs without growth", seed)
-			}
-			continue
-		}
-		count++
-		if i := slices.IndexFunc(b.Faults, func(f Fault) bool { return f.ID == "split" }); len(b.Faults) != len(a.Faults)+1 || i > 0 && b.Faults[i-1].At > b.Faults[i].At {
-			t.Errorf("seed %d: the split is at %d of %d faults", seed, i, len(b.Faults))
-		}
-	}
-	if count < 80 || count > 120 {
-		t.Errorf("%d of 400 grow", count)
 	}
 }

@@ -144,6 +144,7 @@ func (s *shard) commitUpTo(index uint64, t *termState) {
 			break // never sent: the first configuration, or a part of a snapshot
 		}
 		k.committed = s.tap.now
+		s.signalEntry("committed", k, t.leader)
 		term = k.previous
 	}
 	s.commit = max(s.commit, index)

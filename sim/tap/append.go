@@ -102,6 +102,8 @@ func (s *shard) recordEntry(e *logEntry, previous uint64, q *request) {
 		}
 		at[e.Term] = &sentEntry{entry: *e, previous: previous, by: q.from, at: s.tap.now}
 		s.recordConfiguration(e)
+		at[e.Term].commands = s.commandsOf(e)
+		s.signalEntry("proposed", at[e.Term], q.from)
 		return
 	}
 	if !k.entry.same(e) {

@@ -16,7 +16,10 @@ type Call struct {
 func (t *Tap) Calls() []*Call { return t.calls }
 
 // clientConnection carries one HTTP/1.1 request at a time. Each head begins a write of its own.
-type clientConnection struct{ call *Call }
+type clientConnection struct {
+	call *Call
+	http *httpConnection // nil if nobody wants signals
+}
 
 func (c *clientConnection) sentBytes(t *Tap, back bool, b []byte) {
 	switch rest, isGet := bytes.CutPrefix(b, []byte("GET ")); {

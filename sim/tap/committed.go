@@ -10,6 +10,7 @@ import (
 
 // sentEntry is an entry that any node has sent.
 type sentEntry struct {
+	commands  []string // see commandsOf
 	entry     logEntry
 	previous  uint64 // term of the entry before it
 	by        string

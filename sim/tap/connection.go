@@ -17,6 +17,7 @@ type connection struct {
 	replied  uint64     // highest term in a reply on this connection
 	snapshot *incoming
 	commit   struct{ term, index uint64 } // last commit index that was sent here
+	http     *httpConnection              // nil if nobody wants signals
 	tls      *tlsConnection               // nil if it is not encrypted
 }
 
@@ -78,6 +79,9 @@ func (c *connection) sentBytes(back bool, b []byte) {
 			c.tap.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decrypted: %v", side(back), c.greeting.from, c.greeting.to, err))
 			c.ignore()
 		}
+	}
+	if len(b) > 0 && c.greeting.kind == kindAPI && c.back.greeted {
+		c.tap.sentHTTP(c.http, back, b)
 	}
 	if len(b) > 0 {
 		c.feed(back, b)

@@ -13,6 +13,7 @@ const (
 	typeHello  = 1
 	typeAnswer = 2
 	kindRaft   = 1
+	kindAPI    = 2
 )
 
 var errHandshake = errors.New("malformed handshake")

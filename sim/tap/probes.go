@@ -141,6 +141,7 @@ func Probes() []Doc {
 		{"leadership transfer asked for (TimeoutNow)", "a leader asked another node to take over"},
 		{"majority has entries of former terms only, not committed", "a majority had entries of earlier terms that were not committed yet (figure 8 of the Raft paper)"},
 		{"members of a shard changed", "a shard got or lost a replica, or one began to vote"},
+		{"shard with five voters", "a shard got its fifth voter"},
 		{"node restarted", "a node started again"},
 		{"one entry sent", "a leader sent a message with one entry"},
 		{"connection with TLS", "nodes with a secret connected to each other"},

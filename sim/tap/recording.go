@@ -75,9 +75,11 @@ func (c *connection) recordControl(b []byte) int {
 		return 0
 	case controlConfirm:
 		m.Kind = film.Confirm
+		c.signalControl("confirm", m.Reply)
 		c.record(m, controlFrameBytes)
 	case controlReadIndex:
 		m.Kind, m.Last = film.ReadIndex, controlNumber(b, 3)
+		c.signalControl("read-index", m.Reply)
 		c.record(m, controlFrameBytes)
 	}
 	return controlFrameBytes

@@ -55,6 +55,9 @@ func (s *shard) recordConfiguration(e *logEntry) {
 	if !slices.Equal(c.voters, s.configurations[0].voters) || len(s.configurations) > 1 {
 		s.tap.reach("members of a shard changed")
 	}
+	if len(c.voters) >= 5 {
+		s.tap.reach("shard with five voters")
+	}
 	s.configurations = append(s.configurations, c)
 	s.checkMove(c)
 }

@@ -14,6 +14,8 @@ import (
 type Network struct {
 	// Tap, if set, sees everything that is sent, even if it is lost later.
 	Tap Tap
+	// Fate, if set, is called for each write, after Tap has seen it.
+	Fate func() Fate
 	// Window is the maximum number of bytes of a stream that are sent but not yet read. More must
 	// wait.
 	Window int

@@ -24,16 +24,17 @@ type End struct {
 
 // stream carries packets from one side to the other.
 type stream struct {
-	from, to  *End
-	link      *Link
-	queue     []packet
-	bytes     int // number of bytes in the queue
-	event     *timeline.Event
-	wait      time.Duration // time before the next retransmission; 0: no packet was lost
-	failing   timeline.Time // when the first packet was lost for the first time
-	dialing   *Dialing
-	forgotten bool // see Network.Forget
-	held      int  // number of Holds without Release; nothing arrives until it is 0
+	from, to    *End
+	link        *Link
+	queue       []packet
+	bytes       int // number of bytes in the queue
+	event       *timeline.Event
+	wait        time.Duration // time before the next retransmission; 0: no packet was lost
+	failing     timeline.Time // when the first packet was lost for the first time
+	dialing     *Dialing
+	earliestEnd timeline.Time // see endAfterDelay
+	forgotten   bool          // see Network.Forget
+	held        int           // number of Holds without Release; nothing arrives until it is 0
 }
 
 // packet is data, the end of the data, or a function that is called when it arrives.
@@ -42,6 +43,7 @@ type packet struct {
 	end     bool
 	open    func()
 	arrives timeline.Time
+	fate    Fate
 }
 
 func (n *Network) pair(connection uint64, a, b *Host, _ int) (near, far *End) {
@@ -115,7 +117,11 @@ func (e *End) Write(p []byte, at timeline.Time) (int, Errno) {
 		tap.Sent(e.connection, e.accepted, b, at)
 	}
 	e.out.bytes += n
-	e.out.push(packet{bytes: b}, at)
+	sent := packet{bytes: b}
+	if fate := e.host.network.Fate; fate != nil {
+		sent.fate = fate()
+	}
+	e.out.push(sent, at)
 	return n, 0
 }
 
@@ -184,7 +190,12 @@ func (s *stream) drop() {
 }
 
 func (s *stream) push(p packet, at timeline.Time) {
-	p.arrives = s.link.arrival(at, len(p.bytes)+64)
+	p.arrives = s.link.arrival(at, len(p.bytes)+64).Add(p.fate.Delay)
+	if p.fate.Delay > 0 {
+		s.earliestEnd = p.arrives.Add(endAfterDelay)
+	} else if p.end {
+		p.arrives = max(p.arrives, s.earliestEnd)
+	}
 	s.link.Carried.Packets++
 	s.link.Carried.Bytes += int64(len(p.bytes))
 	s.queue = append(s.queue, p)
@@ -275,6 +286,10 @@ func (s *stream) deliver(p packet, now timeline.Time) bool {
 	if cut {
 		p = packet{bytes: p.bytes[:through]}
 		defer s.link.cut()
+	} else if cut = p.fate.Reset; cut {
+		p.bytes = p.bytes[:int(p.fate.Delivered*float64(len(p.bytes)))]
+		defer s.from.abort(ECONNRESET)
+		defer to.abort(ECONNRESET)
 	}
 	if p.end {
 		to.ended = true

@@ -1,0 +1,56 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// expiresSoon is the longest time to live that the check "expiry is due" waits for, in ms.
+const expiresSoon = 1500
+
+// checkExpiry must come before the final writes, because each log entry removes expired keys.
+func (w *Simulation) checkExpiry() {
+	limits := map[int]uint64{} // by shard, in the time of its state machine
+	w.eventually("expiry is due", convergenceTime, func() string {
+		why := ""
+		for _, log := range w.replayLogs() {
+			shard, state := int(log.Shard), log.Final
+			if limits[shard] == 0 {
+				limits[shard] = state.Elapsed + expiresSoon
+			}
+			for _, key := range slices.Sorted(maps.Keys(state.Rows)) {
+				if at := state.Rows[key].Expires; at > 0 && at <= limits[shard] {
+					why = fmt.Sprintf("key %q of shard %d expires at %d ms, and the log ends at %d ms", key, shard, at, state.Elapsed)
+				}
+			}
+		}
+		return why
+	})
+}
+
+// checkCompaction checks the disks in runs whose replicas look for due snapshots every second.
+func (w *Simulation) checkCompaction() {
+	interval, err1 := time.ParseDuration(w.Flag("snapshot-interval"))
+	threshold, err2 := strconv.ParseUint(w.Flag("snapshot-threshold"), 10, 64)
+	trailing, err3 := strconv.ParseUint(w.Flag("trailing-logs"), 10, 64)
+	if err1 != nil || err2 != nil || err3 != nil || interval > time.Second {
+		return
+	}
+	w.eventually("log compaction", convergenceTime, func() string {
+		for _, r := range w.allReplicas() {
+			image, err := r.image()
+			if err != nil || r.node.isDamaged() {
+				continue
+			}
+			// After a crash or a disk error, old entries stay until the next snapshot.
+			undisturbed := r.node.startCount == 1 && r.node.disturbedUntil == 0 && r.node.disk.Refused == 0
+			if at := image.SnapshotIndex(); image.Last > at+threshold || undisturbed && image.First > 0 && image.First+trailing < at {
+				return fmt.Sprintf("%s has the entries %d to %d, and a snapshot of entry %d", r, image.First, image.Last, at)
+			}
+		}
+		return ""
+	})
+}

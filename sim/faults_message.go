@@ -1,0 +1,87 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/sim/steps"
+	"github.com/kvorum/kvorum/sim/vnet"
+)
+
+// Faults at single messages make rare paths common while the cluster goes on working. FoundationDB
+// does this with BUGGIFY inside the program.
+const (
+	lateMessage = "late-message"
+	lostMessage = "lost-message"
+)
+
+// messageRule is called when the message of a step is sent. A client is nil.
+type messageRule func(step string, from, to *Node)
+
+func messageFaults() map[string]class {
+	draw := func(id string) func(*schedule.Drawer) schedule.Fault {
+		return func(d *schedule.Drawer) schedule.Fault {
+			for {
+				p := drawProtocol(d)
+				if step := oneOf(d, p.Steps...); step.IsMessage {
+					return drawMessageFault(d, id, p, step)
+				}
+			}
+		}
+	}
+	return map[string]class{
+		lateMessage: {
+			line: "messages of one step of a protocol arrive late, also after their sender has given up; other connections work",
+			tier: Tolerated, draw: draw(lateMessage),
+			inject: func(x *nemesis, inj *injection) func() {
+				return x.disturbMessages(inj, inj.fault.Mode, vnet.Fate{Delay: seconds(inj.fault.Amount)})
+			},
+		},
+		lostMessage: {
+			line: "a connection is reset before, within or right after the message of one step of a protocol, such as the reply to a request that has taken effect",
+			tier: Tolerated, draw: draw(lostMessage),
+			inject: func(x *nemesis, inj *injection) func() {
+				return x.disturbMessages(inj, inj.fault.Mode, vnet.Fate{Reset: true, Delivered: inj.fault.Amount})
+			},
+		},
+	}
+}
+
+// drawMessageFault hits only some messages of a frequent step, so that clients still get on.
+func drawMessageFault(d *schedule.Drawer, id string, p steps.Protocol, step steps.Step) schedule.Fault {
+	f := schedule.Fault{ID: id, Mode: step.Name, For: d.Share(0.4, 0.9), Bytes: oneOf[int64](d, 1, 2), Amount: oneOf(d, 0, 0, 0.5, 0.95, 1)}
+	if id == lateMessage { // below and above the timeouts of nodes and clients
+		f.Amount = oneOf(d, 0.03, 0.15, 0.6, 1.3, 2.5)
+	}
+	if isShort := id == lateMessage && f.Amount < 0.2; p.Frequent && !isShort {
+		f.Bytes = oneOf[int64](d, 2, 4, 8)
+	}
+	switch {
+	case p.Name == steps.Init:
+		f.For, f.Amount = schedule.Duration(time.Second), min(f.Amount, 1)
+	case d.IntN(4) == 0 || len(p.UsedBy) == 0 && p.Name != "write": // Raft needs a majority
+		f.Nodes, f.For = d.OneNode(), d.Share(0.2, 0.5)
+	}
+	return f
+}
+
+// disturbMessages gives one in Bytes messages of a step this fate. If the fault has nodes, only
+// messages from and to these count.
+func (x *nemesis) disturbMessages(inj *injection, step string, fate vnet.Fate) (end func()) {
+	rule := messageRule(func(sent string, from, to *Node) {
+		involved := len(inj.nodes) == 0 || slices.Contains(inj.nodes, from) || slices.Contains(inj.nodes, to)
+		if sent == step && involved && inj.draw.Int64N(max(1, inj.fault.Bytes)) == 0 {
+			x.fate = fate
+			x.countEffect(inj)
+			x.simulation.reach(faultAt(step))
+		}
+	})
+	return addRule(&x.messages, &rule, func() {})
+}
+
+// takeFate returns the fate of the bytes that the tap has just seen.
+func (x *nemesis) takeFate() (fate vnet.Fate) {
+	fate, x.fate = x.fate, vnet.Fate{}
+	return fate
+}

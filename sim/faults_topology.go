@@ -1,0 +1,110 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+// actionTime is how long a drawn action of an administrator waits for its reply.
+const actionTime = schedule.Duration(3 * time.Second)
+
+// DrawTopology draws what administrators do in a seed. As with the features of a workload, a seed
+// has few kinds of this, and some seeds have much of one kind. With grow, shards split and replicas
+// move in every seed. It also sets the spare nodes and the router of the schedule.
+func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
+	s := d.Schedule
+	if grow {
+		return append(drawSplits(d), drawMoves(d)...)
+	}
+	s.Router = d.IntN(5) == 0
+	if s.Nodes == mostReplicas && s.Flag("secret-file") == "" && d.IntN(8) == 0 {
+		return append(drawFiveVoters(d), drawHandovers(d)...)
+	}
+	for _, kind := range []struct {
+		percent int
+		draw    func(*schedule.Drawer) []schedule.Fault
+	}{{55, drawSplits}, {25, drawMoves}, {8, drawWipedDisk}, {25, drawRestartsFromSnapshots}, {20, drawHandovers}} {
+		if d.IntN(100) < kind.percent {
+			list = append(list, kind.draw(d)...)
+		}
+	}
+	return list
+}
+
+func drawSplits(d *schedule.Drawer) (list []schedule.Fault) {
+	for range oneOf(d, 1, 2, 3, 5) {
+		f := schedule.Fault{ID: "split", At: d.Share(0.2, 0.85), Mode: d.Of(busyShard, busyShard, newestShard, d.ShardName()), For: actionTime}
+		list = append(list, f)
+		switch d.IntN(6) {
+		case 0: // a router refuses a second split as soon as it knows of the first one
+			list = append(list, f)
+		case 1, 2: // a node misses the split, and goes on with its old slot table
+			list = append(list, schedule.Fault{ID: d.Of("isolate", "kill"), At: f.At - d.Share(0, 0.03), For: d.Share(0.1, 0.25), Nodes: []string{"follower:" + f.Mode}})
+		}
+	}
+	return list
+}
+
+func drawNewNodes(d *schedule.Drawer, count int, latest float64) (list []schedule.Fault) {
+	d.Schedule.Spares = max(d.Schedule.Spares, count)
+	for i := range d.Schedule.Spares {
+		list = append(list, schedule.Fault{ID: "new-node", At: d.Share(0.05, latest), Nodes: []string{schedule.NodeName(d.Schedule.Nodes + i)}})
+	}
+	return list
+}
+
+// drawMoves lets nodes join, and others leave. A second departure must often be refused.
+func drawMoves(d *schedule.Drawer) []schedule.Fault {
+	list, at := drawNewNodes(d, oneOf(d, 1, 1, 1, 2), 0.2), d.Share(0.2, 0.45)
+	for i := range oneOf(d, 1, 1, 2) {
+		id := d.Of("drain", "drain", "remove-node")
+		if i == 0 && d.IntN(5) == 0 {
+			id = "lost-node"
+		}
+		f := growth()[id].draw(d)
+		f.ID, f.At = id, at
+		list = append(list, f)
+		at += oneOf(d, 0, d.Share(0.1, 0.4))
+	}
+	return list
+}
+
+func drawWipedDisk(d *schedule.Drawer) []schedule.Fault {
+	f := schedule.Fault{ID: "wiped-disk", At: d.Share(0.2, 0.6), Nodes: []string{d.NodeName()}, For: d.Share(0.01, 0.2)}
+	if f.Nodes[0] == schedule.NodeName(0) {
+		f.ID, f.For = wipedFirstNode, schedule.Duration(6*time.Second)
+	}
+	return []schedule.Fault{f}
+}
+
+// drawRestartsFromSnapshots makes replicas take their state from a snapshot, their own or that of
+// their leader. Then they lead, so that clients see what the snapshot lacks.
+func drawRestartsFromSnapshots(d *schedule.Drawer) (list []schedule.Fault) {
+	const step = schedule.Duration(300 * time.Millisecond)
+	for range oneOf(d, 1, 2, 3) {
+		at, shard := d.Share(0.25, 0.8), d.Of(d.ShardName(), newestShard)
+		restart := schedule.Fault{ID: d.Of(byKill, byPower), At: at + step, For: step / 6, Nodes: []string{d.Of("follower:", "follower:", "shard:") + shard}}
+		if d.IntN(2) == 0 {
+			restart = schedule.Fault{ID: "left-behind", At: max(0, at-2*step), For: 5 * step, Nodes: []string{"follower:" + shard}}
+		}
+		list = append(list, schedule.Fault{ID: "snapshot", At: at, Mode: shard, For: actionTime}, restart,
+			schedule.Fault{ID: "transfer-leader", At: at + 5*step, Mode: shard, Nodes: []string{"snapshot-receiver"}, For: actionTime})
+	}
+	return list
+}
+
+func drawHandovers(d *schedule.Drawer) (list []schedule.Fault) {
+	for range oneOf(d, 2, 4, 8) {
+		list = append(list, schedule.Fault{ID: "transfer-leader", At: d.Share(0.15, 0.95), Mode: busyShard, Nodes: oneOf(d, nil, []string{d.NodeName()}), For: actionTime})
+	}
+	return list
+}
+
+// drawFiveVoters also separates the leader and one follower from the rest: with three voters these
+// two would be a majority.
+func drawFiveVoters(d *schedule.Drawer) []schedule.Fault {
+	shard := d.ShardName()
+	return append(drawNewNodes(d, 2, 0.06), schedule.Fault{ID: allVote, Mode: shard, For: d.Schedule.Duration},
+		schedule.Fault{ID: d.Of("partition", "partition", byPower), At: d.Share(0.4, 0.7), For: d.Share(0.15, 0.3), Nodes: []string{"leader:" + shard, "follower:" + shard}})
+}

@@ -1,0 +1,102 @@
+package schedule
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// One seed in this many has no faults, so that its workload gets far; has a rare fault; has a fault
+// in the first creationTime, while the cluster is created.
+const (
+	calmIn       = 10
+	rareIn       = 10
+	creationIn   = 10
+	creationTime = 700 * time.Millisecond
+)
+
+// faultDrawer adds faults to a schedule.
+type faultDrawer struct {
+	*Drawer
+	defaults Defaults
+	fault    DrawFault
+}
+
+func (d faultDrawer) drawAll() {
+	s := d.Schedule
+	if d.defaults.Topology != nil && s.Nodes > 1 {
+		s.Faults = d.defaults.Topology(d.Drawer, d.defaults.AlwaysGrow)
+	}
+	if d.defaults.All {
+		for _, id := range d.defaults.Classes {
+			for range max(1, d.times(4)/len(d.defaults.Classes)) {
+				d.add(id)
+			}
+		}
+	} else if d.IntN(calmIn) > 0 {
+		d.drawSwarm()
+	}
+	slices.SortStableFunc(s.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+}
+
+// times turns a number of faults in ten seconds into one for the whole run.
+func (d faultDrawer) times(inTenSeconds float64) int {
+	return int(inTenSeconds*time.Duration(d.Schedule.Duration).Seconds()/10 + d.Float64())
+}
+
+// drawSwarm adds faults of a few classes at random times, and faults at steps of protocols. A seed
+// with many of one sort has few of the other, so that the cluster has time to work.
+func (d faultDrawer) drawSwarm() {
+	s, mix := d.Schedule, oneOf(d.Rand, []struct{ random, aimed float64 }{{0, 5}, {1, 4}, {2, 3}, {3, 2}, {5, 0}}...)
+	classes := append(d.some(d.defaults.Classes, 3), d.some(d.defaults.Common, 3)...)
+	for i := d.times(mix.random); i > 0 && len(classes) > 0; i-- {
+		d.add(d.Of(classes...))
+	}
+	if len(d.defaults.Rare) > 0 && d.IntN(rareIn) == 0 {
+		d.add(d.Of(d.defaults.Rare...))
+	}
+	if len(d.defaults.Creation) > 0 && d.IntN(creationIn) == 0 {
+		f := d.add(d.Of(d.defaults.Creation...))
+		f.At, f.For = min(f.At, round(Duration(d.Int64N(int64(creationTime))))), min(f.For, s.Duration/8)
+	}
+	if s.Core && len(d.defaults.Lasting) > 0 && d.IntN(2) == 0 { // a node outside the core keeps it
+		f := d.add(d.Of(d.defaults.Lasting...))
+		f.At, f.For = d.Share(0.85, 0.95), s.Duration
+	}
+	for i := d.times(mix.aimed); i > 0 && d.defaults.Aimed != nil; i-- {
+		s.Faults = append(s.Faults, d.defaults.Aimed(d.Drawer)...)
+	}
+}
+
+// some returns n of the classes, or all if there are fewer.
+func (d faultDrawer) some(classes []string, n int) []string {
+	some := slices.Clone(classes)
+	d.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
+	return some[:min(n, len(some))]
+}
+
+// add adds a fault of the class, shortened to less than half of the run with all its repetitions.
+func (d faultDrawer) add(id string) *Fault {
+	f, ok := d.fault(id, d.Drawer)
+	if !ok {
+		return &f
+	}
+	f.ID, f.At = id, d.Share(0.15, 0.85)
+	// These files are hardly written after the cluster is created.
+	if id == "late-start" || f.On != nil && (f.On.Match == "identity" || f.On.Match == "node.json") {
+		f.At = 0
+	}
+	longest := d.Share(0.15, 0.45)
+	if f.Amount == time.Duration(f.For).Seconds() { // a stall, which would outlast its fault
+		f.Amount = min(f.Amount, time.Duration(longest).Seconds())
+	}
+	f.For = min(f.For, longest)
+	f.Again = min(f.Again, int(longest/(f.For+Duration(time.Second/2))))
+	d.Schedule.Faults = append(d.Schedule.Faults, f)
+	return &d.Schedule.Faults[len(d.Schedule.Faults)-1]
+}
+
+// HasFault reports whether the schedule has a fault of the class.
+func (s *Schedule) HasFault(id string) bool {
+	return slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.ID == id })
+}

@@ -1,0 +1,83 @@
+package schedule
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+)
+
+// drawFlags returns flags for the nodes that make rare events frequent, such as snapshots,
+// compaction of the log, and sending many entries to a follower.
+func drawFlags(draw *rand.Rand) (flags []string) {
+	pick := func(name string, values ...string) {
+		flags = append(flags, fmt.Sprintf("--%s=%s", name, oneOf(draw, values...)))
+	}
+	// the election timeout must not be shorter than this, the lease not longer
+	heartbeat := oneOf(draw, "300ms", "300ms", "300ms", "500ms", "500ms", "1s")
+	pick("heartbeat-timeout", heartbeat)
+	pick("election-timeout", heartbeat, heartbeat, "1s")
+	pick("leader-lease-timeout", "200ms", heartbeat)
+	// an idle leader sends messages this often, which takes much time in a simulation
+	pick("commit-timeout", "50ms", "100ms", "200ms", "200ms")
+	pick("rpc-timeout", "500ms", "1s", "5s")
+	pick("max-append-entries", "1", "4", "64")
+	pick("max-rpcs-in-flight", "1", "2", "8")
+	pick("snapshot-interval", "300ms", "1s", "5s")
+	pick("snapshot-threshold", "8", "32", "128", "8192")
+	pick("trailing-logs", "1", "1", "4", "4", "32", "10240")
+	pick("snapshot-retain", "1", "2")
+	pick("batch-operations", "1", "2", "16", "512")
+	pick("batches-in-flight", "1", "4", "16")
+	pick("read-rounds-in-flight", "1", "2")
+	pick("confirm-timeout", "300ms", "1s")
+	pick("disk-stall-timeout", "1s", "2s")
+	pick("proposal-timeout", "300ms", "1s", "2s", "10s")
+	// some are shorter than the timeouts of clients, so that clients get a reply
+	pick("request-timeout", "400ms", "1s", "2s", "4s")
+	pick("idempotency-bytes", "1MiB", "64MiB")
+	pick("drain-time", "10ms", "300ms", "1500ms")
+	for _, s := range extremeSettings() {
+		if draw.IntN(s.oneIn) == 0 {
+			pick(s.name, s.values...)
+		}
+	}
+	return flags
+}
+
+// setting is a flag that one seed in oneIn has, with one of the values.
+type setting struct {
+	name   string
+	oneIn  int
+	values []string
+}
+
+// extremeSettings are legal, and lead into paths that a short run does not reach otherwise.
+func extremeSettings() []setting {
+	return []setting{
+		{"log-least-bytes", 2, []string{"4096", "16384"}},
+		{"log-cache-bytes", 4, []string{"1", "2048"}},
+		{"snapshot-bytes", 8, []string{"65536"}},
+		{"trailing-bytes", 8, []string{"1", "1024"}},
+		{"batch-bytes", 8, []string{"1", "200"}},
+		{"queue-operations", 10, []string{"2", "8"}},
+		{"queue-bytes", 16, []string{"8192"}},
+		{"max-requests", 16, []string{"12"}},
+		{"leader-wait", 6, []string{"5ms", "100ms"}},
+		{"read-attempt", 6, []string{"50ms", "200ms"}},
+		{"http-idle-timeout", 12, []string{"200ms", "1s"}},
+		{"disk-probe-interval", 8, []string{"50ms"}},
+		{"disk-reserve-bytes", 2, []string{"0", "65536"}},
+		{"slot-function", 6, []string{"hash"}},
+		{"watch-history-bytes", 3, []string{"1", "1024", "8192"}},
+	}
+}
+
+// Flag returns the value that Flags has for the flag with this name, or "".
+func (s *Schedule) Flag(name string) (value string) {
+	for _, flag := range s.Flags {
+		if rest, found := strings.CutPrefix(flag, "--"+name+"="); found {
+			value = rest
+		}
+	}
+	return value
+}

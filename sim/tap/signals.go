@@ -1,0 +1,142 @@
+package tap
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Signal is something that the network shows of a protocol. Its Text is one of:
+//
+//	raft sends entries              a Raft message, see Message.Sender
+//	proposed put, committed put     a command in a log entry, see commandNames
+//	request confirm, reply confirm  a control message: confirm or read-index
+//	request GET /v1/node            an HTTP request between nodes, with a space after the path
+//	reply GET /v1/node              the first bytes of its reply
+//	more request ..., more reply    later bytes of either
+//	client request ...              the same four for a client; with TLS without method and path
+//
+// A request with a step of a transaction has the name of its command after the path.
+type Signal struct {
+	Text     string
+	Shard    int    // -1: not known
+	From, To string // hosts; To is "" for a log entry
+}
+
+func (t *Tap) signal(text string, shard int, from, to string) {
+	if t.config.Signal != nil {
+		t.config.Signal(Signal{text, shard, NodeOf(from), NodeOf(to)})
+	}
+}
+
+func commandNames() map[store.CommandKind]string {
+	return map[store.CommandKind]string{
+		store.CommandInit: "init", store.CommandTermStart: "term-start", store.CommandTick: "tick",
+		store.CommandPut: "put", store.CommandIncrement: "increment", store.CommandSetExpiry: "set-expiry", store.CommandDeletePrefix: "delete-prefix",
+		store.CommandPrepareRestore: "begin-restore", store.CommandRestore: "restore",
+		store.CommandTransact: "transact", store.CommandPrepare: "prepare", store.CommandCommit: "commit",
+		store.CommandDecide: "decide", store.CommandFinish: "finish", store.CommandForget: "forget",
+		store.CommandRegisterShard: "register-shard", store.CommandRegisterNode: "register-node",
+		store.CommandDrainNodeIf: "drain-node", store.CommandRemoveNodeIf: "remove-node",
+		store.CommandCreateToken: "create-token", store.CommandRevokeToken: "revoke-token",
+		store.CommandPlanSplit: "plan-split", store.CommandSplit: "split", store.CommandAdvanceSplit: "advance-split", store.CommandReleasePart: "release-part",
+	}
+}
+
+// commandsIn names the commands in the data of a log entry.
+func commandsIn(data []byte) (names []string) {
+	entry, _ := store.DecodeEntry(data) // the check of the committed log reports a bad entry
+	for _, c := range entry.Commands {
+		if c.Kind == store.CommandPut && (c.TTL > 0 || c.Deadline > 0) {
+			names = append(names, "expiring-put")
+		} else if name := commandNames()[c.Kind]; name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// commandsOf names what an entry does. A configuration must have been recorded just before.
+func (s *shard) commandsOf(e *logEntry) []string {
+	if e.Type != configurationEntry {
+		return commandsIn(e.Data)
+	}
+	before, now := s.committedConfiguration(), s.configurations[len(s.configurations)-1]
+	switch {
+	case e.Index == 1:
+		return nil
+	case len(now.voters) > len(before.voters):
+		return []string{"promote"}
+	case len(now.learners) > len(before.learners):
+		return []string{"add-learner"}
+	}
+	return []string{"remove-member"}
+}
+
+func (s *shard) signalEntry(state string, e *sentEntry, leader string) {
+	for _, name := range e.commands {
+		s.tap.signal(state+" "+name, int(s.number), leader, "")
+	}
+}
+
+func (c *connection) signalControl(name string, isReply bool) {
+	if g := c.greeting; isReply {
+		c.tap.signal("reply "+name, int(g.shard), g.to, g.from)
+	} else {
+		c.tap.signal("request "+name, int(g.shard), g.from, g.to)
+	}
+}
+
+// httpConnection follows the requests of an HTTP/1.1 connection. It relies on each request
+// beginning a write of its own, as those of net/http do.
+type httpConnection struct {
+	from, to string
+	isClient bool
+	request  string // method and path of the latest request; "" if the bytes are encrypted
+	shard    int
+	answered bool
+}
+
+const transactionStep = "POST /v1/shard/transaction "
+
+// sentHTTP signals more bytes of a connection.
+func (t *Tap) sentHTTP(c *httpConnection, back bool, b []byte) {
+	if c == nil {
+		return
+	}
+	from, to, text, begins := c.to, c.from, "reply ", !c.answered
+	if back {
+		c.answered = true
+	} else {
+		from, to, text, begins = c.from, c.to, "request ", c.readRequest(b)
+	}
+	if !begins && c.request != "" {
+		text = "more " + text
+	}
+	if c.isClient {
+		text = "client " + text
+	}
+	t.signal(text+c.request, c.shard, from, to)
+}
+
+// readRequest reports whether b begins a request, or has the command of a transaction's step.
+func (c *httpConnection) readRequest(b []byte) (begins bool) {
+	if line, rest, found := bytes.Cut(b, []byte(" HTTP/1.1\r\n")); found {
+		request, _, _ := strings.Cut(string(line), "?")
+		c.request, c.shard, c.answered, begins = request+" ", -1, false, true
+		_, value, _ := bytes.Cut(rest, []byte(wire.HeaderShard+": "))
+		value, _, _ = bytes.Cut(value, []byte("\r"))
+		if shard, err := strconv.Atoi(string(value)); err == nil {
+			c.shard = shard
+		}
+		_, b, _ = bytes.Cut(rest, []byte("\r\n\r\n"))
+	}
+	if c.request == transactionStep {
+		c.request += strings.Join(commandsIn(b), " ")
+		return true
+	}
+	return begins
+}
