@@ -30,6 +30,9 @@ type Options struct {
 	// Without names oracles that are switched off, to see whether others find the same bug
 	Without []string
 	Find    []string // texts to look for in the log
+
+	Progress func(time.Duration) // if set, gets the simulated time in each simulated second
+	Failed   func(Failure)       // if set, gets each failure at once
 }
 
 // AnyOracle as Options.Until ends a run at its first failure.

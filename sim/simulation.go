@@ -185,6 +185,9 @@ func (w *Simulation) failSince(since timeline.Time, oracle, detail string) {
 	}
 	w.failed[oracle]++
 	w.failures = append(w.failures, Failure{oracle, w.now().Seconds(), detail, time.Duration(since).Seconds()})
+	if w.options.Failed != nil {
+		w.options.Failed(w.failures[len(w.failures)-1])
+	}
 	w.stopped = w.stopped || oracle == w.options.Until || w.options.Until == AnyOracle
 	w.recordFailure(cmp.Or(since, w.timeline.Now()), oracle, detail)
 	w.logEvent("FAIL %s: %s", oracle, detail)
@@ -234,7 +237,12 @@ func (w *Simulation) log(who, text string) {
 
 // advance runs the simulation until the given time, or until done returns true.
 func (w *Simulation) advance(end timeline.Time, done func() bool) {
+	second := w.now() / time.Second
 	for !w.stopped && (done == nil || !done()) && w.timeline.Next(end) {
+		if w.options.Progress != nil && w.now()/time.Second > second {
+			second = w.now() / time.Second
+			w.options.Progress(w.now())
+		}
 	}
 }
 

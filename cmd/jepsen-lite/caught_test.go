@@ -70,7 +70,11 @@ func buildWithBug(t *testing.T, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range mutants.List() {
+	list, err := mutants.Read(root + "/" + mutants.Directory)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range list {
 		if m.Name != name {
 			continue
 		}

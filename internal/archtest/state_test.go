@@ -48,7 +48,6 @@ func readOnlyTables() map[string]string {
 		"linearizability.reportTemplate":              "an embedded file",
 		"internal/wasmbuild/wasm.files":               "embedded files",
 		"film.pageFiles":                              "embedded files",
-		"sim/mutants.files":                           "embedded patches",
 		"linearizability/transactions.reportTemplate": "an embedded file",
 	}
 }

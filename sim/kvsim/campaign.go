@@ -4,15 +4,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
-
-	"github.com/schollz/progressbar/v3"
-	"golang.org/x/term"
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
@@ -23,6 +19,7 @@ import (
 type campaignCmd struct {
 	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good, the films of those that fail, and the coverage profile (default: they are not written). A folder that kvsim wrote before is replaced."`
 	patched
+	recorded
 	many `embed:""`
 
 	Find []string `sep:"none" placeholder:"TEXT" help:"Report the seeds whose log contains this text, such as 'replacing the raft instance'. Can be repeated."`
@@ -34,12 +31,17 @@ func (c *campaignCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
+	record, err := c.recorder(p)
+	if err != nil {
+		return err
+	}
+	p.say("seeds %d-%d, %d at a time", campaign.From, campaign.To, campaign.Workers)
 	l, patch, err := c.prepare(p)
 	if err != nil {
 		return err
 	}
 	defer l.Close()
-	began := time.Now()
+	began, cpu := time.Now(), cpuSeconds()
 	summary := lab.Summarize(c.runSeeds(p, l, patch, campaign), time.Since(began))
 	summary.Patch, summary.Coverage = patch, l.Coverage().Packages()
 	printSummary(p.stderr, summary)
@@ -57,7 +59,10 @@ func (c *campaignCmd) Run(p *program) error {
 	if summary.Verdict == sim.Good {
 		summary.Verdict = p.goodUnlessInterrupted()
 	}
-	return p.finish(summary, summary.Verdict)
+	if err := record(summary, cpuSeconds()-cpu); err != nil {
+		return err
+	}
+	return p.finish(summary)
 }
 
 // prepare builds the programs and then creates the output folder, in place of an earlier one. So a
@@ -83,31 +88,26 @@ func (c *campaignCmd) prepare(p *program) (*lab.Lab, *lab.Patch, error) {
 // runSeeds shows the progress, names each failed seed at once, and writes the schedules of all
 // seeds that are not good.
 func (c *campaignCmd) runSeeds(p *program, l *lab.Lab, patch *lab.Patch, campaign lab.Campaign) []*sim.Result {
-	bar := newBar(p.stderr, campaign.Size(), "seeds")
-	failed := 0
+	progress, stop := p.progress(campaign.Size(), "seeds")
+	defer stop()
 	campaign.Find = c.Find
 	campaign.Done = func(s *schedule.Schedule, r *sim.Result) bool {
 		if r.Verdict == sim.Failed {
-			failed++
-			_ = bar.Clear()
 			p.say("seed %d: %s", s.Seed, listed(r.Oracles()))
-			bar.Describe(fmt.Sprintf("seeds (%d failed)", failed))
 		}
-		_ = bar.Add(1)
+		progress.Add(1)
 		if r.Verdict != sim.Good && c.Out != "" {
 			s.Patch = patch
 			if err := lab.WriteSchedule(filepath.Join(c.Out, scheduleOf(s.Seed)), s); err != nil {
 				p.say("%v", err)
 			}
 			if r.Verdict == sim.Failed {
-				p.writeFilm(filepath.Join(c.Out, scheduleOf(s.Seed)), r.Film)
+				p.writeFilm(l, lab.Task{Schedule: s}, filepath.Join(c.Out, scheduleOf(s.Seed)), r.Film)
 			}
 		}
 		return true
 	}
-	results := l.Campaign(p.ctx, campaign)
-	_ = bar.Finish()
-	return results
+	return l.Campaign(p.ctx, campaign)
 }
 
 // printNext prints the commands to look at the worst seed.
@@ -132,16 +132,6 @@ func (c *campaignCmd) printNext(p *program, s lab.Summary) {
 }
 
 func scheduleOf(seed uint64) string { return fmt.Sprintf("seed-%d.json", seed) }
-
-// newBar shows the progress on a terminal. Elsewhere it shows nothing, because a file would keep
-// every step.
-func newBar(w io.Writer, n int, what string) *progressbar.ProgressBar {
-	if file, ok := w.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
-		return progressbar.DefaultSilent(int64(n))
-	}
-	return progressbar.NewOptions(n, progressbar.OptionSetWriter(w), progressbar.OptionSetDescription(what), progressbar.OptionShowCount(),
-		progressbar.OptionShowIts(), progressbar.OptionThrottle(time.Second), progressbar.OptionSetWidth(30), progressbar.OptionOnCompletion(func() { fmt.Fprintln(w) }))
-}
 
 func printSummary(w io.Writer, s lab.Summary) {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)

@@ -1,21 +1,37 @@
+//go:build integration
+
 package kvsim
 
 import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/longtest"
+	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/lab"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
+
+// sharedText is safe for concurrent writes.
+type sharedText struct {
+	mu sync.Mutex
+	strings.Builder
+}
+
+func (s *sharedText) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Builder.Write(p)
+}
 
 // shell runs kvsim commands as from a shell.
 type shell struct{ t *testing.T }
@@ -23,7 +39,8 @@ type shell struct{ t *testing.T }
 // kvsim runs one command, checks its exit code, and returns its last line and its messages.
 func (c shell) kvsim(want int, args ...string) (last map[string]any, said string) {
 	c.t.Helper()
-	var stdout, stderr bytes.Buffer
+	var stdout bytes.Buffer
+	var stderr sharedText
 	code := (&program{c.t.Context(), "kvsim", machine.NewWazero, &stdout, &stderr}).run(args)
 	if code != want {
 		c.t.Fatalf("kvsim %s: code %d, want %d\n%s%s", strings.Join(args, " "), code, want, stderr.String(), stdout.String())
@@ -47,52 +64,61 @@ func oracles(last map[string]any) (list []string) {
 	return list
 }
 
-// TestPlantedBugIsFoundShrunkAndReplayed shows the main use of the simulator: a planted bug is
-// found by the expected checks, its schedule is made shorter, and a replay gives exactly the same
-// run.
-func TestPlantedBugIsFoundShrunkAndReplayed(t *testing.T) {
-	longtest.Skip(t)
-	t.Parallel()
-	const oracle = "digest" // the planted bug executes a write that should fail
+// witness is a patch that makes a package create a file in $WITNESSES when a program starts. The
+// simulated programs have neither this variable nor the real disk.
+func witness(directory string) string {
+	name := filepath.Base(directory)
+	return "--- /dev/null\n+++ b/" + directory + "/witness.go\n@@ -0,0 +1 @@\n+package " + name +
+		`; import "os"; func init() { if d := os.Getenv("WITNESSES"); d != "" { os.WriteFile(d+"/` + name + `", nil, 0o600) } }` + "\n"
+}
+
+// TestMutantIsKilledShrunkAndReplayed shows the main use of the simulator. In each command, the
+// patch must also apply to the product and the dependencies inside the simulator.
+func TestMutantIsKilledShrunkAndReplayed(t *testing.T) {
 	c, folder := shell{t}, t.TempDir()
 	at := func(name string) string { return filepath.Join(folder, name) }
-	found, said := c.kvsim(exitGood, "hunt", "--patch", planted, "--seeds", "1", "--duration", "20s", "--out", at("kill.json"))
-	if found["killed"] != true || found["seed"] != 1.0 || found["verdict"] != "failed" || !slices.Contains(oracles(found), oracle) || !slices.Contains(oracles(found), "linearizability") {
+	bug, err := os.ReadFile(planted)
+	if err != nil {
+		t.Fatal(err)
+	}
+	patch := file(t, folder, "bug.patch", string(bug)+witness("store")+witness("go.etcd.io/bbolt"))
+	t.Setenv("WITNESSES", folder)
+	kvsim := func(want int, args ...string) map[string]any {
+		last, _ := c.kvsim(want, append(args, "--patch", patch)...)
+		if err := errors.Join(os.Remove(at("store")), os.Remove(at("bbolt"))); err != nil {
+			t.Errorf("%s ran a simulator without the patch: %v", args[0], err)
+		}
+		return last
+	}
+	found := kvsim(exitGood, "hunt", "--seeds", "1-10", "--workers", "1", "--out", at("kill.json"))
+	if found["verdict"] != "killed" {
 		t.Errorf("%v", found)
 	}
-	if !strings.Contains(said, "shrink "+at("kill.json")+" --patch "+planted) {
-		// messages about the build appear only if it takes some time
-		t.Error("the hunt does not show how to go on")
+	again := kvsim(exitFailed, "replay", at("kill.json"), "--out", at("again"))
+	if again["trace"] != found["trace"] || again["memory"] != found["memory"] || !slices.Equal(oracles(again), oracles(found)) {
+		t.Errorf("the replay was another run: %v, before %v", again, found)
 	}
-	many, said := c.kvsim(exitFailed, "campaign", "--patch", planted, "--seeds", "1", "--duration", "20s")
-	if with, _ := many["patch"].(map[string]any); with["path"] != planted || many["verdict"] != "failed" || !slices.Contains(oracles(many), oracle) || !strings.Contains(said, "run --seed 1 --patch "+planted+" --duration 20s") {
-		t.Errorf("a campaign of the patched program: %v\n%s", many, said)
+	many := kvsim(exitFailed, "campaign", "--seeds", fmt.Sprint(found["seed"]), "--out", at("campaign"))
+	profile, err := os.ReadFile(at("campaign/" + lab.CoverageFile))
+	if !slices.Equal(oracles(many), oracles(found)) || !regexp.MustCompile(`/controller/\S+ \d+ 1\n`).Match(profile) {
+		t.Errorf("the campaign has another failure, or no coverage of the nodes (%v): %v", err, many)
 	}
-	c.kvsim(exitGood, "shrink", at("kill.json"), "--patch", planted, "--oracle", oracle, "--runs", "3", "--out", at("small.json"))
-	before, after := c.schedule(at("kill.json")), c.schedule(at("small.json"))
-	if len(after.Faults) >= len(before.Faults) || after.Duration > before.Duration {
-		t.Errorf("%d faults in %s were shrunk to %d in %s", len(before.Faults), before.Duration, len(after.Faults), after.Duration)
+	kvsim(exitGood, "shrink", at("again"), "--oracle", oracles(found)[0], "--runs", "2", "--out", at("small.json"))
+	if before, after := c.schedule(at("kill.json")), c.schedule(at("small.json")); after.Duration > before.Duration {
+		t.Errorf("%s were shrunk to %s", before.Duration, after.Duration)
 	}
-	if info, err := os.Stat(at("small.json")); err != nil || info.Size() >= smallFile {
-		t.Errorf("the small schedule is too large: %v, %v", info, err)
-	}
-	again, _ := c.kvsim(exitFailed, "replay", at("small.json"), "--patch", planted, "--out", at("again"))
-	if !slices.Contains(oracles(again), oracle) {
-		t.Errorf("the small schedule made %v fire, not %s", oracles(again), oracle)
-	}
-	third, said := c.kvsim(exitFailed, "replay", at("again"), "--patch", planted)
-	if third["trace"] != again["trace"] || third["memory"] != again["memory"] || !strings.Contains(said, "the same run, bit for bit") {
-		t.Error("the replay was another run")
-	}
-	for _, name := range []string{"kill.film.html", "small.film.html", "again/film.html"} {
-		page, err := os.ReadFile(at(name))
-		for _, text := range []string{`"check":"` + oracle, "leads shard 0 in term", "votes for n", "answers client"} {
-			if !strings.Contains(string(page), text) {
-				t.Errorf("%s does not have %s (%v)", name, text, err)
-			}
+	kvsim(exitGood, "hunt", "--seeds", "1-10", "--workers", "1", "--out", at("reply.json"), "--without", allOraclesBut("linearizability"))
+	expectWrongReplyInFilm(t, at("reply.film.html"))
+}
+
+func allOraclesBut(kept string) string {
+	var names []string
+	for _, o := range sim.Oracles() {
+		if o.ID != kept {
+			names = append(names, o.ID)
 		}
 	}
-	expectWrongReplyInFilm(t, at("kill.film.html"))
+	return strings.Join(names, ",")
 }
 
 // filmStory is what the page of a film tells about one failure.

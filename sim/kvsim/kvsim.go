@@ -42,8 +42,8 @@ The same seed gives the same run.
 Most commands end with one line of JSON on standard output; sim/README.md describes it.
 
 Exit codes:
-  0  all good; for hunt and mutants: each planted bug was found
-  1  a check failed; for hunt and mutants: a planted bug was not found; for twice and replay:
+  0  all good; for hunt and mutants: each mutant was killed
+  1  a check failed; for hunt and mutants: a mutant survived; for twice and replay:
      the same program gave a different run
   2  wrong usage, or the patch does not apply, does not build, or changes nothing that the nodes run
   3  undecided, or the run proves nothing (too few writes, or a fault or situation never occurred)
@@ -55,8 +55,10 @@ type commands struct {
 	Replay   replayCmd   `cmd:"" help:"Run the schedule of a folder or file again."`
 	Twice    twiceCmd    `cmd:"" help:"Run seeds twice and check that both runs are the same."`
 	Shrink   shrinkCmd   `cmd:"" help:"Make a failing schedule shorter."`
-	Hunt     huntCmd     `cmd:"" help:"Look for a seed that finds the bug planted by a patch."`
-	Mutants  mutantsCmd  `cmd:"" help:"Run hunt for all patches in sim/mutants and print which seed found which bug."`
+	Hunt     huntCmd     `cmd:"" help:"Look for a seed that kills a mutant: a patch with a bug."`
+	Mutants  mutantsCmd  `cmd:"" help:"Try to kill all mutants in sim/mutants."`
+	Refresh  refreshCmd  `cmd:"" help:"Adapt the mutants to code that has moved, and generate the pages of results again."`
+	Worker   workerCmd   `cmd:"" hidden:""`
 	Faults   faultsCmd   `cmd:"" help:"List the faults that can be simulated."`
 	Oracles  oraclesCmd  `cmd:"" help:"List the checks (oracles)."`
 	Probes   probesCmd   `cmd:"" help:"List the rare situations (probes) that a campaign must have reached."`
@@ -67,7 +69,7 @@ type program struct {
 	ctx            context.Context
 	name           string // how to start it again
 	engine         lab.NewEngine
-	stdout, stderr io.Writer
+	stdout, stderr io.Writer // stderr must be safe for concurrent use
 }
 
 // Main runs the command and ends the process. The engine runs the machines; nil means wazero.
@@ -217,7 +219,7 @@ func (w runFlags) defaults() (schedule.Defaults, error) {
 
 // many holds the flags of commands that run a range of seeds.
 type many struct {
-	Seeds    string `required:"" placeholder:"A-B" help:"Range of seeds, such as 1-200."`
+	Seeds    string `required:"" placeholder:"A-B" help:"Range of seeds, such as 1-200. +200 means the next 200 after all recorded campaigns."`
 	Workers  int    `help:"Number of parallel runs (default: one per core)."`
 	runFlags `embed:""`
 }
@@ -232,17 +234,20 @@ func (m many) campaign() (c lab.Campaign, err error) {
 }
 
 // lab builds the programs and reports the progress.
-func (p *program) lab() (*lab.Lab, error) { return p.labWith(lab.Config{}) }
+func (p *program) lab() (*lab.Lab, error) {
+	config, err := p.labConfig()
+	if err != nil {
+		return nil, err
+	}
+	return lab.New(p.ctx, config)
+}
 
-func (p *program) labWith(c lab.Config) (_ *lab.Lab, err error) {
+func (p *program) labConfig() (c lab.Config, err error) {
+	c.Engine, c.Build.Say = p.engine, p.say
 	if c.Build.Root, err = lab.Root(); err != nil {
-		return nil, cli.UsageError{Err: err}
+		return c, cli.UsageError{Err: err}
 	}
-	c.Build.Say = p.say
-	if c.Engine == nil {
-		c.Engine = p.engine
-	}
-	return lab.New(p.ctx, c)
+	return c, nil
 }
 
 func (p *program) say(format string, args ...any) { fmt.Fprintf(p.stderr, format+"\n", args...) }
@@ -255,8 +260,11 @@ func workers(n int) int {
 	return runtime.NumCPU()
 }
 
-// seeds reads a range such as 1-200, or a single seed.
+// seeds reads a range such as 1-200, a single seed, or a number of new seeds such as +200.
 func seeds(text string) (from, to uint64, err error) {
+	if count, areNew := strings.CutPrefix(text, "+"); areNew {
+		return newSeeds(count)
+	}
 	first, last, found := strings.Cut(text, "-")
 	if !found {
 		last = first

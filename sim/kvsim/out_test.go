@@ -59,7 +59,6 @@ func TestForeignFilesAreNotOverwritten(t *testing.T) {
 		{"run", "--seed", "3", "--out", folder},
 		{"campaign", "--seeds", "3", "--out", folder},
 		{"replay", run, "--out", folder},
-		{"mutants", "--only", "cas", "--out", folder},
 		{"hunt", "--patch", planted, "--seeds", "3", "--out", precious},
 		{"shrink", run, "--out", precious},
 	} {

@@ -1,6 +1,7 @@
 package kvsim
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -8,14 +9,13 @@ import (
 	"syscall"
 
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
 // patched is the flag of commands that can run kvorum with a patch.
 type patched struct {
-	Patch string `placeholder:"FILE" help:"Build the nodes with this unified diff, as for hunt (default: none)."`
+	Patch string `placeholder:"FILE" help:"Build the nodes, the clients and the checks with this unified diff, as for hunt (default: none)."`
 }
 
 // lab builds the programs and returns the patch that they were built with, or nil.
@@ -28,7 +28,14 @@ func (c patched) lab(p *program) (*lab.Lab, *lab.Patch, error) {
 	if err != nil {
 		return nil, nil, cli.UsageError{Err: err}
 	}
-	l, err := p.patchedLab(c.Patch, text, p.say)
+	config, err := p.labConfig()
+	if err != nil {
+		return nil, nil, err
+	}
+	l, err := lab.NewPatched(p.ctx, config, text)
+	if broken, ok := errors.AsType[*lab.BuildError](err); ok {
+		return nil, nil, cli.Usagef("%s %w", c.Patch, broken.Err)
+	}
 	return l, lab.PatchOf(c.Patch, text), err
 }
 
@@ -67,15 +74,9 @@ func (c patched) sameAs(p *program, path string, made *lab.Patch, otherwise stri
 	return nil
 }
 
-// patchedLab builds the programs with a patch.
-func (p *program) patchedLab(name string, text []byte, say func(format string, args ...any)) (*lab.Lab, error) {
-	root, err := lab.Root()
-	if err != nil {
-		return nil, cli.UsageError{Err: err}
-	}
-	l, err := lab.NewPatched(p.ctx, lab.Config{Build: build.Config{Root: root, Say: say}, Engine: p.engine, Patched: true}, text)
-	if broken := (*lab.BuildError)(nil); errors.As(err, &broken) {
-		return nil, cli.Usagef("%s %w", name, broken.Err)
-	}
-	return l, err
+type workerCmd struct{}
+
+// Run does one task of a patched lab. An interrupt is for that lab to handle.
+func (workerCmd) Run(p *program) error {
+	return lab.Work(context.WithoutCancel(p.ctx), p.engine, os.Stdin, p.stdout)
 }

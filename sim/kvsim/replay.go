@@ -33,8 +33,7 @@ func (c *replayCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	verdict := after.Verdict
-	if before != nil {
+	if before != nil && after.Trace != "" { // a simulator that has crashed leaves no trace
 		same := before.Trace == after.Trace && before.Memory == after.Memory
 		after.Same = &same
 		switch {
@@ -44,10 +43,10 @@ func (c *replayCmd) Run(p *program) error {
 			p.say("not the same run: the program has changed since then")
 		default:
 			p.say("not the same run, although the program is the same: the schedule was edited, the simulator has changed, or it is not deterministic (to find out where two runs of a seed differ: %s twice --seeds %d)", p.name, s.Seed)
-			verdict = sim.Failed
+			after.Verdict, after.Why = sim.Failed, "the same program gave another run"
 		}
 	}
-	return p.finish(after, verdict)
+	return p.finish(after)
 }
 
 // replayFolder is the default folder for a replay: beside the folder of the run, or in the current

@@ -39,7 +39,7 @@ func (c *runCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	return p.finish(r, r.Verdict)
+	return p.finish(r)
 }
 
 // one runs a schedule and writes a folder about it. It creates the folder only after the build has
@@ -48,22 +48,26 @@ func (p *program) one(s *schedule.Schedule, out string, c patched) (*lab.Record,
 	if err := lab.OfRun().MayMake(out); err != nil {
 		return nil, cli.UsageError{Err: err}
 	}
+	p.say("seed %d: nodes %d, shards %d, clients %d, faults %d, %s", s.Seed, s.Nodes, s.Shards, s.Workload.Clients+s.Workload.Bound, len(s.Faults), time.Duration(s.Duration))
 	l, patch, err := c.lab(p)
 	if err != nil {
 		return nil, err
 	}
 	defer l.Close()
-	folder, err := lab.NewFolder(out, s)
-	if err != nil {
-		return nil, cli.UsageError{Err: err}
-	}
-	p.say("seed %d: nodes %d, shards %d, clients %d, faults %d, %s", s.Seed, s.Nodes, s.Shards, s.Workload.Clients+s.Workload.Bound, len(s.Faults), time.Duration(s.Duration))
-	r := lab.NewRecord(l.Run(p.ctx, s, sim.Options{Log: folder.Log()}), patch)
 	if err := p.keepEdited(out); err != nil {
 		return nil, err
 	}
-	if err := folder.Finish(s, r); err != nil {
+	progress, stop := p.progress(0, "simulated seconds")
+	outcome, err := l.Do(p.ctx, lab.Task{Schedule: s, Folder: out, Patch: patch, Progress: func(now time.Duration) { progress.Store(int64(now.Seconds())) }})
+	stop()
+	if err != nil {
 		return nil, err
+	}
+	r := lab.NewRecord(outcome.Result, patch)
+	if outcome.Crash != "" {
+		p.printFailures(r.Failures)
+		p.say("%s", outcome.Crash)
+		return r, nil
 	}
 	p.printResult(r, out)
 	if list := withoutEffect(s, r.Fired); len(list) > 0 {
@@ -175,17 +179,22 @@ func option(patch *lab.Patch) string {
 	return " --patch " + patch.Path
 }
 
-// finish prints the last line and turns the verdict into the exit code.
-func (p *program) finish(v any, verdict sim.Verdict) error {
+// finish prints the last line and takes the exit code from its field "verdict", so that the two
+// cannot disagree.
+func (p *program) finish(v any) error {
+	var printed struct{ Verdict sim.Verdict }
 	b, err := json.Marshal(v)
+	if err == nil {
+		err = json.Unmarshal(b, &printed)
+	}
 	if err != nil {
 		return fmt.Errorf("print the result: %w", err)
 	}
 	fmt.Fprintf(p.stdout, "%s\n", b)
-	switch verdict {
-	case sim.Good:
+	switch printed.Verdict {
+	case sim.Good, lab.Killed:
 		return nil
-	case sim.Failed:
+	case sim.Failed, lab.Survived:
 		return cli.ExitError{Code: exitFailed}
 	}
 	return cli.ExitError{Code: exitUndecided}

@@ -24,6 +24,8 @@ func TestWrongUsageExitsWith2(t *testing.T) {
 		{"run --seed 1 --faults nonsense", "the command faults"},
 		{"run --seed 1 --nodes 0", "at least 1"},
 		{"campaign --seeds 9-1", "1-200"},
+		{"campaign --seeds +0", "+200"},
+		{"campaign --seeds +1 --record --patch x", "--record cannot"},
 		{"campaign --seeds x", "1-200"},
 		{"replay /does/not/exist", "no such file"},
 		{"shrink /does/not/exist", "no such file"},

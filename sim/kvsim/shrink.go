@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -34,7 +33,8 @@ func (c *shrinkCmd) Run(p *program) error {
 	}
 	defer l.Close()
 	if c.Oracle == "" {
-		oracles := l.Run(p.ctx, s, sim.Options{}).Oracles()
+		outcome, _ := l.Do(p.ctx, lab.Task{Schedule: s}) // it writes no file
+		oracles := outcome.Result.Oracles()
 		if len(oracles) == 0 {
 			return cli.Usagef("%s does not fail, so there is nothing to make shorter", c.Path)
 		}
@@ -42,19 +42,16 @@ func (c *shrinkCmd) Run(p *program) error {
 	}
 	how := lab.Shrinking{Oracle: c.Oracle, Runs: c.Runs, Log: p.say}
 	if patch != nil {
-		h, err := p.hunter()
+		plain, err := p.lab()
 		if err != nil {
 			return err
 		}
-		defer h.close()
-		s.Patch = patch
-		if how.Passes, err = h.passes(); err != nil {
-			return err
-		}
+		defer plain.Close()
+		s.Patch, how.Passes = patch, func(s *schedule.Schedule) bool { return p.passes(plain, s) }
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, c.For)
 	defer cancel()
-	return c.report(p, l.Shrink(ctx, s, how), patch)
+	return c.report(p, l, l.Shrink(ctx, s, how), patch)
 }
 
 // schedule checks the arguments, sets the default of --out, and reads the schedule.
@@ -84,7 +81,7 @@ func (c *shrinkCmd) schedule(p *program) (*schedule.Schedule, error) {
 }
 
 // report writes the shorter schedule and says how to run it.
-func (c *shrinkCmd) report(p *program, small lab.Shrunk, patch *lab.Patch) error {
+func (c *shrinkCmd) report(p *program, l *lab.Lab, small lab.Shrunk, patch *lab.Patch) error {
 	if small.Result == nil {
 		return cli.Usagef("the check %q does not fail: name another one with --oracle", c.Oracle)
 	}
@@ -93,7 +90,7 @@ func (c *shrinkCmd) report(p *program, small lab.Shrunk, patch *lab.Patch) error
 	}
 	p.say("%s: %d faults, %d operations, after %d runs in %s: %s", c.Oracle, len(small.Schedule.Faults), small.Operations, small.Runs, small.Duration.Round(time.Second), c.Out)
 	p.printFailures(small.Result.Failures)
-	p.writeFilm(c.Out, small.Result.Film)
+	p.writeFilm(l, lab.Task{Schedule: small.Schedule, Until: c.Oracle}, c.Out, small.Result.Film)
 	p.say("run it again: %s replay %s%s", p.name, c.Out, option(patch))
 	if small.Unrepeatable && p.ctx.Err() != nil {
 		// the run without the patch was interrupted, so it proves nothing

@@ -43,21 +43,24 @@ func (c *twiceCmd) Run(p *program) error {
 		return cli.Usagef("--second wazero: this kvsim always uses wazero; build the one with Wasmtime: make kvsim")
 	}
 	if c.Second != "same" {
-		if second, err = p.labWith(lab.Config{Engine: machine.NewWazero, Interpreter: c.Second == "interpreter"}); err != nil {
+		config, _ := p.labConfig() // it has worked for the first lab
+		config.Engine, config.Interpreter = machine.NewWazero, c.Second == "interpreter"
+		if second, err = lab.New(p.ctx, config); err != nil {
 			return err
 		}
 		defer second.Close()
 	}
-	bar := newBar(p.stderr, 2*campaign.Size(), "runs")
+	progress, stop := p.progress(2*campaign.Size(), "runs")
 	campaign.Done = func(*schedule.Schedule, *sim.Result) bool {
-		_ = bar.Add(1)
+		progress.Add(1)
 		return true
 	}
 	began := time.Now()
 	different, results, err := first.Twice(p.ctx, campaign, second)
-	_ = bar.Finish()
+	stop()
 	result.FirstRuns = lab.Summarize(results, time.Since(began))
 	printSummary(p.stderr, result.FirstRuns)
+	result.FirstRuns.Verdict = "" // it could contradict the exit code
 	result.Different, result.Wall = append(result.Different, different...), time.Since(began).Seconds()
 	if err != nil { // interrupted, or no space for a trace
 		result.Verdict = sim.Undecided
@@ -69,5 +72,5 @@ func (c *twiceCmd) Run(p *program) error {
 	for _, d := range different {
 		p.say("seed %d: the %s differs: %s", d.Seed, d.What, d.First)
 	}
-	return p.finish(result, result.Verdict)
+	return p.finish(result)
 }

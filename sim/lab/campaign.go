@@ -12,7 +12,6 @@ import (
 
 // Campaign says which seeds to run, and how.
 type Campaign struct {
-	Until    string // for Hunt, see sim.Options
 	From, To uint64
 	Workers  int
 	Defaults schedule.Defaults
@@ -29,7 +28,7 @@ func (c Campaign) Size() int { return int(c.To - c.From + 1) }
 // Campaign runs all seeds and returns the results, sorted by seed. Seeds begin in their order, so
 // when one has ended, all lower ones have ended or are running.
 func (l *Lab) Campaign(ctx context.Context, c Campaign) []*sim.Result {
-	return c.run(ctx, func(s *schedule.Schedule) *sim.Result { return l.Run(ctx, s, sim.Options{Find: c.Find}) })
+	return c.run(ctx, func(s *schedule.Schedule) *sim.Result { return l.result(ctx, Task{Schedule: s, Find: c.Find}) })
 }
 
 func (c Campaign) run(ctx context.Context, one func(*schedule.Schedule) *sim.Result) []*sim.Result {

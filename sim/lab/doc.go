@@ -1,5 +1,5 @@
 // Package lab runs many simulations: a range of seeds (Campaign), a search for a seed that finds a
-// planted bug (Hunt), and the search for a short schedule with the same failure (Shrink). It also
+// mutant (Hunt), and the search for a short schedule with the same failure (Shrink). It also
 // writes and reads the folders of runs.
 //
 // Start reading at Lab, which holds the compiled programs.

@@ -64,9 +64,6 @@ const CoverageFile = "coverage.out"
 // OfCampaign is a folder with the schedules that failed, their films, and the coverage.
 func OfCampaign() Kind { return Kind{"seed-*.json", FilmOf("seed-*.json"), CoverageFile} }
 
-// OfHunts is a folder with the schedules that found planted bugs, each named after its patch.
-func OfHunts() Kind { return Kind{"*.json"} }
-
 // MayMake returns the error that Make would return, without changing anything. Call it before a
 // long run.
 func (k Kind) MayMake(path string) error {

@@ -52,7 +52,7 @@ func TestLowestFailingSeedIsReported(t *testing.T) {
 		return ok, err
 	}
 	k, err := hunt(t.Context(), one, after, Campaign{From: 1, To: 100, Workers: 3, Done: done})
-	if err != nil || !k.Killed || *k.Seed != 3 || k.Schedule.Seed != 3 || k.Seeds != 3 || k.Virtual != 180 || k.Verdict != sim.Failed {
+	if err != nil || !k.Killed || *k.Seed != 3 || k.Schedule.Seed != 3 || k.Seeds != 3 || k.Virtual != 180 || k.Verdict != Killed {
 		t.Errorf("%+v, %v; want a kill by seed 3, the third", k, err)
 	}
 	slices.Sort(begun)
@@ -66,7 +66,7 @@ func TestLowestFailingSeedIsReported(t *testing.T) {
 func TestHuntEndsForEveryOutcome(t *testing.T) {
 	fails := func(s *schedule.Schedule) *sim.Result { return failing(s.Seed) }
 	k, err := hunt(t.Context(), fails, func(*schedule.Schedule) (bool, error) { return false, nil }, Campaign{From: 7, To: 9, Workers: 2})
-	if err != nil || k.Killed || k.Seed != nil || k.Seeds != 3 || k.Verdict != sim.Good || k.Fired["kill"] != 6 || k.Outcomes[lin.Applied] != 1800 {
+	if err != nil || k.Killed || k.Seed != nil || k.Seeds != 3 || k.Verdict != Survived || k.Fired["kill"] != 6 || k.Outcomes[lin.Applied] != 1800 {
 		t.Errorf("%+v, %v", k, err)
 	}
 	vague := func(s *schedule.Schedule) *sim.Result {

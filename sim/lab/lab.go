@@ -18,10 +18,13 @@ import (
 
 // Lab holds the compiled programs. It is safe for concurrent use.
 type Lab struct {
+	// A lab has either engine and programs, or, if it is patched, a worker.
 	engine   machine.Engine
 	programs *sim.Programs
+	worker   *worker
+	sources  build.Config // of a patched lab
+	tests    sync.Map     // by directory, a func() error that builds its tests once
 	blocks   map[string][]coverage.Block
-	env      []string // of all simulated programs
 
 	mu       sync.Mutex
 	counters machine.Counters // of all runs; guarded by mu
@@ -33,7 +36,6 @@ type NewEngine func(context.Context, machine.Options) (machine.Engine, error)
 // Config of a lab. Only Root is needed.
 type Config struct {
 	Build       build.Config
-	Patched     bool      // the cache keeps only the newest few of such programs
 	Interpreter bool      // slow; to test wazero's compiler
 	Engine      NewEngine // nil: wazero
 }
@@ -45,28 +47,24 @@ func New(ctx context.Context, c Config) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	return load(ctx, c, built)
-}
-
-func load(ctx context.Context, c Config, built build.Programs) (*Lab, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return nil, fmt.Errorf("no cache folder: %w", err)
 	}
-	options := machine.Options{Interpreter: c.Interpreter, Cache: filepath.Join(cache, "kvorum", "machines")}
-	if c.Patched {
-		if options.Cache, err = patchedCache(filepath.Join(cache, "kvorum", "machines-patched"), built.Hash); err != nil {
-			return nil, err
-		}
+	defer c.Build.While(compiling)()
+	return load(ctx, c.Engine, machine.Options{Interpreter: c.Interpreter, Cache: filepath.Join(cache, "kvorum", "machines")}, built)
+}
+
+const compiling = "compiling the programs to machine code (a minute, unless they are in the cache)"
+
+func load(ctx context.Context, newEngine NewEngine, options machine.Options, built build.Programs) (*Lab, error) {
+	if newEngine == nil || options.Interpreter {
+		newEngine = machine.NewWazero
 	}
-	if c.Engine == nil || c.Interpreter {
-		c.Engine = machine.NewWazero
-	}
-	engine, err := c.Engine(ctx, options)
+	engine, err := newEngine(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	defer c.Build.While("compiling the programs for the simulation (the first time takes half a minute)")()
 	programs, err := sim.Load(ctx, engine, built)
 	if err != nil {
 		return nil, err
@@ -75,15 +73,25 @@ func load(ctx context.Context, c Config, built build.Programs) (*Lab, error) {
 }
 
 // Close frees the programs.
-func (l *Lab) Close() error { return l.engine.Close(context.Background()) }
+func (l *Lab) Close() error {
+	if l.worker != nil {
+		return l.worker.directory.Close()
+	}
+	return l.engine.Close(context.Background())
+}
 
-// Run runs one simulation.
+// Run runs one simulation in this process. A patched lab cannot: see Do.
 func (l *Lab) Run(ctx context.Context, s *schedule.Schedule, o sim.Options) *sim.Result {
+	r, _ := l.simulate(ctx, s, o, nil)
+	return r
+}
+
+func (l *Lab) simulate(ctx context.Context, s *schedule.Schedule, o sim.Options, env []string) (*sim.Result, machine.Counters) {
 	counters, programs := machine.Counters{}, *l.programs
-	programs.Node, programs.Client = observed{programs.Node, l.env, counters}, observed{programs.Client, l.env, counters}
+	programs.Node, programs.Client = observed{programs.Node, env, counters}, observed{programs.Client, env, counters}
 	o.Programs = &programs
 	defer l.count(counters)
-	return sim.Run(ctx, s, o)
+	return sim.Run(ctx, s, o), counters
 }
 
 // observed is a program with more environment variables, whose counters are collected.

@@ -4,14 +4,17 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
 	"github.com/kvorum/kvorum/sim/build"
+	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/patch"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -34,18 +37,45 @@ func (e *BuildError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *BuildError) Unwrap() error { return e.Err }
 
-// NewPatched is like New, with a patch (a unified diff) applied to the source code.
+// NewPatched is like New, with a patch (a unified diff) applied to the simulated programs and to
+// the simulator itself.
 func NewPatched(ctx context.Context, c Config, text []byte) (*Lab, error) {
 	changed, err := patchedBuild(ctx, c.Build, text)
 	if err != nil {
 		return nil, err
 	}
-	c.Build = changed
-	built, err := build.All(ctx, c.Build)
+	return newChanged(ctx, changed)
+}
+
+func newChanged(ctx context.Context, c build.Config) (*Lab, error) {
+	built, err := build.All(ctx, c)
 	if err != nil {
 		return nil, &BuildError{fmt.Errorf("does not build: %w", err)}
 	}
-	return load(ctx, c, built)
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return nil, fmt.Errorf("no cache folder: %w", err)
+	}
+	directory, err := patchedCache(filepath.Join(cache, "kvorum", "patched-labs"), built.Hash)
+	if err != nil {
+		return nil, err
+	}
+	l := &Lab{worker: &worker{directory: directory}, sources: c, blocks: built.Blocks, counters: machine.Counters{}}
+	if err := l.worker.install(ctx, c, built); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// Identity is equal for two patched labs only if they have the same programs and simulator.
+func (l *Lab) Identity() string { return l.worker.executable }
+
+// Tests returns an executable with the Go tests in a directory of the project, built with the patch
+// of this lab. The path must be absolute.
+func (l *Lab) Tests(ctx context.Context, directory string) (string, error) {
+	output := filepath.Join(l.worker.directory.Name(), fmt.Sprintf("%.8x.test", sha256.Sum256([]byte(directory))))
+	once, _ := l.tests.LoadOrStore(directory, sync.OnceValue(func() error { return build.Tests(ctx, l.sources, directory, output) }))
+	return output, once.(func() error)()
 }
 
 // patchedBuild returns the build configuration with the patch applied.
@@ -87,15 +117,7 @@ func changesOf(ctx context.Context, root string, text []byte) ([]patch.Change, e
 	if err != nil {
 		return nil, err
 	}
-	return changesIn(tree, text)
-}
-
-func changesIn(tree *patch.Tree, text []byte) ([]patch.Change, error) {
-	parsed, err := patch.Parse(text)
-	if err != nil {
-		return nil, err
-	}
-	return tree.Apply(parsed)
+	return tree.Changes(string(text))
 }
 
 // touchesBuild reports whether the patch changes a file that the programs are built from, before or
@@ -122,12 +144,10 @@ func touchesBuild(ctx context.Context, changes []patch.Change, before, after bui
 	return false, nil
 }
 
-const module = "github.com/kvorum/kvorum"
-
 // importPath is the name that package wasm uses for the file.
 func importPath(c patch.Change) string {
 	if c.Module == nil {
-		return module + "/" + c.File
+		return build.Module + "/" + c.File
 	}
 	return c.Module.Path + "/" + c.File
 }

@@ -8,29 +8,21 @@ import (
 	"time"
 )
 
-// TestNewestPatchedProgramsAreKept: the programs that were used last are kept.
-func TestNewestPatchedProgramsAreKept(t *testing.T) {
+func TestNewestPatchedProgramsAndThoseInUseAreKept(t *testing.T) {
 	folder := t.TempDir()
-	name := func(i int) string { return filepath.Join(folder, fmt.Sprint("program", i)) }
-	for i := range keptPatched + 1 {
-		if i == keptPatched { // the first is used again
-			if _, err := patchedCache(folder, "program0"); err != nil {
-				t.Fatal(err)
-			}
+	for age, program := range []int{0, 1, 2, 3, 1, 4, 5} {
+		own := must(patchedCache(folder, fmt.Sprint(program)))
+		defer own.Close()
+		if program != 0 { // that one stays in use
+			own.Close()
 		}
-		own, err := patchedCache(folder, fmt.Sprint("program", i))
-		if err != nil || own != name(i) {
-			t.Fatal(own, err)
-		}
-		if i < keptPatched { // all were used some time ago, one after the other
-			if err := os.Chtimes(own, time.Time{}, time.Now().Add(time.Duration(i-100)*time.Second)); err != nil {
-				t.Fatal(err)
-			}
+		if err := os.Chtimes(own.Name(), time.Time{}, time.Unix(int64(1+age), 0)); err != nil {
+			t.Fatal(err)
 		}
 	}
-	for i := range keptPatched + 1 {
-		if _, err := os.Stat(name(i)); (err == nil) != (i != 1) {
-			t.Errorf("program %d: %v", i, err)
+	for program := range 6 {
+		if _, err := os.Stat(filepath.Join(folder, fmt.Sprint(program))); (err == nil) != (program != 2) {
+			t.Errorf("program %d: %v", program, err)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func coincidence(original *schedule.Schedule) func(s *schedule.Schedule) *sim.Re
 		if s.Workload.Operations > 0 {
 			operations = min(operations, s.Workload.Operations)
 		}
-		r := &sim.Result{Seed: s.Seed, Verdict: sim.Good, History: make([]lin.Operation, operations)}
+		r := &sim.Result{Seed: s.Seed, Verdict: sim.Good, Outcomes: map[lin.Outcome]int{lin.Applied: operations}}
 		hasFault := slices.ContainsFunc(s.Faults, func(f schedule.Fault) bool { return f.ID == "needed" })
 		h := fnv.New64a()
 		fmt.Fprint(h, s.Seed, s.Duration, s.Workload, len(s.Faults))
@@ -68,7 +68,7 @@ func TestShorterScheduleWithAnotherSeedIsFound(t *testing.T) {
 func TestShrinkingTerminates(t *testing.T) {
 	s := &schedule.Schedule{Version: schedule.Version, Seed: 7, Shards: 1, Nodes: 3, Duration: schedule.Duration(time.Minute), Workload: schedule.Workload{Clients: 8, Keys: 3, Rate: 50}}
 	always := func(s *schedule.Schedule) *sim.Result {
-		return &sim.Result{Seed: s.Seed, Verdict: sim.Failed, History: make([]lin.Operation, 2*fewOperations+s.Workload.Operations), Failures: []sim.Failure{{Oracle: "final writes", At: 99}}}
+		return &sim.Result{Seed: s.Seed, Verdict: sim.Failed, Outcomes: map[lin.Outcome]int{lin.Applied: 2*fewOperations + s.Workload.Operations}, Failures: []sim.Failure{{Oracle: "final writes", At: 99}}}
 	}
 	const most = 1000
 	if got := shrink(t.Context(), s, Shrinking{Oracle: "final writes", Runs: most}, always); got.Runs == most || got.Schedule.Workload.Operations > 5 {

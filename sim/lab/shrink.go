@@ -17,7 +17,7 @@ type Shrunk struct {
 	Operations int // number of operations in the run
 	Runs       int
 	Duration   time.Duration
-	// The schedule also fails without the planted bug, so the bug is not the cause.
+	// The schedule also fails without the mutant, so the bug is not the cause.
 	Unrepeatable bool
 }
 
@@ -25,8 +25,8 @@ type Shrunk struct {
 type Shrinking struct {
 	Oracle string // the check that must still fail
 	Runs   int    // maximum number of runs; 0: only the context limits them
-	// Passes reports whether the program without the planted bug passes a schedule. It is called
-	// for schedules with another seed, and for the last one. nil: there is no planted bug.
+	// Passes reports whether the program without the mutant passes a schedule. It is called
+	// for schedules with another seed, and for the last one. nil: there is no mutant.
 	Passes func(*schedule.Schedule) bool
 	Log    func(format string, args ...any) // progress; nil: none
 }
@@ -37,7 +37,7 @@ type Shrinking struct {
 // shortens the remaining faults. If the schedule is still too long to read, it tries other seeds
 // (see reseed.go).
 func (l *Lab) Shrink(ctx context.Context, s *schedule.Schedule, how Shrinking) Shrunk {
-	run := func(s *schedule.Schedule) *sim.Result { return l.Run(ctx, s, sim.Options{Until: how.Oracle}) }
+	run := func(s *schedule.Schedule) *sim.Result { return l.result(ctx, Task{Schedule: s, Until: how.Oracle}) }
 	return shrink(ctx, s, how, run)
 }
 
@@ -98,9 +98,12 @@ func (k *shrinker) fails(s *schedule.Schedule) bool {
 	if s.Seed != k.best.Schedule.Seed && k.Passes != nil && !k.Passes(s) {
 		return false
 	}
-	k.best.Schedule, k.best.Result, k.best.Operations = s, r, len(r.History)
+	k.best.Schedule, k.best.Result, k.best.Operations = s, r, 0
+	for _, n := range r.Outcomes {
+		k.best.Operations += n
+	}
 	if k.Log != nil {
-		k.Log("%d runs: %d faults, %d operations, %s", k.best.Runs, len(s.Faults), len(r.History), time.Duration(s.Duration))
+		k.Log("%d runs: %d faults, %d operations, %s", k.best.Runs, len(s.Faults), k.best.Operations, time.Duration(s.Duration))
 	}
 	return true
 }

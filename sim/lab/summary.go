@@ -63,7 +63,7 @@ type Summary struct {
 	Virtual  float64     `json:"virtual_seconds"`
 	CPU      float64     `json:"run_seconds"` // sum for all runs
 	Wall     float64     `json:"wall_seconds"`
-	Verdict  sim.Verdict `json:"verdict"`
+	Verdict  sim.Verdict `json:"verdict,omitempty"`
 	// Seeds whose log has a text, by text (Campaign.Find).
 	Found map[string][]uint64 `json:"found,omitempty"`
 	// Statement coverage by import path. Summarize does not set it.

@@ -1,53 +1,86 @@
 package mutants
 
 import (
-	"embed"
+	"fmt"
 	"io/fs"
-	"path"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/sim/patch"
 )
 
+// Directory holds the project's mutants. It is relative to the root of the project.
+const Directory = "sim/mutants"
+
 // Mutant is one patch.
 type Mutant struct {
-	Name   string // name of its file, without folder and .patch
-	Breaks string // the promise that it breaks
-	Class  string // raft, disk, read, outcome or store; "" if it is harmless
-	Patch  string // a unified diff that package patch reads
-	Path   string // path of its file from the root of the project, if it has one
+	Name     string // name of its file, without directory and .patch
+	Path     string // of its file
+	Patch    string // a unified diff that package patch reads
+	Breaks   string // the promise that it breaks
+	Class    string // raft, disk, read, outcome or store
+	KilledBy string // the name of a Go test, the path of a schedule in the project, or ""
+	Harmless bool   // it is no bug, so nothing may kill it
 }
 
-//go:embed *.patch wild/*.patch harmless/*.patch
-var files embed.FS
+// Read returns the patches in the directories and below them, sorted by name. It is an error if one
+// is malformed, or if two have the same name.
+func Read(directories ...string) (list []Mutant, err error) {
+	add := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".patch" {
+			return err
+		}
+		m, err := readFile(path)
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		if slices.ContainsFunc(list, func(other Mutant) bool { return other.Name == m.Name }) {
+			return fmt.Errorf("%s: another mutant has the same name", path)
+		}
+		list = append(list, m)
+		return nil
+	}
+	for _, directory := range directories {
+		if err := filepath.WalkDir(directory, add); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(list, func(a, b Mutant) int { return strings.Compare(a.Name, b.Name) })
+	return list, nil
+}
 
-// List returns all patches that plant a bug, sorted by name, with those of Wild at the end.
-func List() []Mutant { return append(folder("."), Wild()...) }
-
-// Wild returns the patches that remove protection against a known bug of a dependency.
-func Wild() []Mutant { return folder("wild") }
-
-// Harmless returns the patches that plant no bug.
-func Harmless() []Mutant { return folder("harmless") }
-
-func folder(name string) []Mutant {
-	names, err := fs.Glob(files, path.Join(name, "*.patch"))
+func readFile(path string) (Mutant, error) {
+	text, err := os.ReadFile(path)
 	if err != nil {
-		panic(err) // the pattern is valid
+		return Mutant{}, err
 	}
-	list := make([]Mutant, 0, len(names))
-	for _, name := range names {
-		text, err := files.ReadFile(name)
-		if err != nil {
-			panic(err) // embedded files always exist
-		}
-		parsed, err := patch.Parse(text)
-		if err != nil {
-			panic(name + ": " + err.Error()) // a test parses all of them
-		}
-		list = append(list, Mutant{
-			Name: strings.TrimSuffix(path.Base(name), ".patch"), Breaks: parsed.Comment("breaks"), Class: parsed.Comment("class"), Patch: string(text), Path: path.Join("sim/mutants", name),
-		})
+	p, err := patch.Parse(text)
+	if err != nil {
+		return Mutant{}, err
 	}
-	return list
+	return Mutant{
+		Name: strings.TrimSuffix(filepath.Base(path), ".patch"), Path: path, Patch: string(text),
+		Breaks: p.Comment("breaks"), Class: p.Comment("class"), KilledBy: p.Comment("killed-by"),
+		Harmless: filepath.Base(filepath.Dir(path)) == "harmless",
+	}, nil
+}
+
+var testFunction = regexp.MustCompile(`\nfunc (Test\w+)\(`)
+
+// Tests returns, by the name of each Go test below root, the directories that have such a test.
+func Tests(root string) (map[string][]string, error) {
+	directories := map[string][]string{}
+	return directories, filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		for _, match := range testFunction.FindAllStringSubmatch(string(text), -1) {
+			directories[match[1]] = append(directories[match[1]], filepath.Dir(path))
+		}
+		return err
+	})
 }

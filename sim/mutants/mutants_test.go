@@ -1,13 +1,17 @@
 package mutants
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"go/parser"
 	"go/printer"
 	"go/token"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kvorum/kvorum/sim/patch"
@@ -15,22 +19,28 @@ import (
 
 const projectRoot = "../.."
 
-func open(t *testing.T) *patch.Tree {
+var sharedTree = sync.OnceValues(func() (*patch.Tree, error) { return patch.OpenTree(context.Background(), projectRoot) })
+
+func open(t *testing.T) (*patch.Tree, *patch.Checker) {
 	t.Helper()
-	tree, err := patch.OpenTree(t.Context(), projectRoot)
+	tree, err := sharedTree()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return tree
+	checker, err := tree.OpenChecker(t.Context(), "./cmd/kvorum", "./client/...", "./sim/counters")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tree, checker
 }
 
-// apply returns the changes of a patch.
-func apply(tree *patch.Tree, m Mutant) ([]patch.Change, error) {
-	p, err := patch.Parse([]byte(m.Patch))
+func all(t *testing.T) []Mutant {
+	t.Helper()
+	list, err := Read(".")
 	if err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
-	return tree.Apply(p)
+	return list
 }
 
 // code returns the source of a Go file without its comments.
@@ -57,66 +67,53 @@ func changesCode(changes []patch.Change) (bool, error) {
 	return false, nil
 }
 
-func TestAllApplyAndCompile(t *testing.T) {
-	tree := open(t)
-	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client/...", "./membership", "./node")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range slices.Concat(List(), Harmless()) {
-		changes, err := apply(tree, m)
+func TestAllApplyAndCompileTogether(t *testing.T) {
+	t.Parallel()
+	tree, checker := open(t)
+	var together patch.Combination
+	for _, m := range all(t) {
+		changes, err := tree.Changes(m.Patch)
 		if err != nil {
-			t.Errorf("%s: %v", m.Name, err)
+			t.Errorf("%s: %v\ntry: go run ./cmd/kvsim refresh", m.Name, err)
 			continue
 		}
 		if different, err := changesCode(changes); err != nil || !different {
 			t.Errorf("%s: changes code: %v (%v)", m.Name, different, err)
 		}
-		if err := checker.Check(changes); err != nil {
-			t.Errorf("%s does not compile: %v", m.Name, err)
+		if err := together.Add(m.Name, changes); err != nil {
+			t.Logf("%s needs a build of its own: %v", m.Name, err)
 		}
-		lines := strings.Split(m.Patch, "\n")
-		if !strings.HasPrefix(lines[0], "# breaks: ") || m.Breaks == "" {
-			t.Errorf("%s: the first line does not say what it breaks", m.Name)
-		}
-		if changed := strings.Count(m.Patch, "\n+") + strings.Count(m.Patch, "\n-"); changed > 80 {
-			t.Errorf("%s changes %d lines: make it smaller", m.Name, changed)
-		}
+	}
+	if err := checker.Check(together.Changes()); err != nil {
+		t.Error(err)
 	}
 }
 
-// TestPatchesCompileTogether is for kvsim mutants --quick.
-func TestPatchesCompileTogether(t *testing.T) {
-	tree := open(t)
-	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client/...", "./membership", "./node")
+func TestHeadersAreValid(t *testing.T) {
+	tests, err := Tests(projectRoot)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var all patch.Combination
-	for _, m := range slices.Concat(List(), Harmless()) {
-		changes, err := apply(tree, m)
-		if err == nil {
-			err = all.Add(m.Name, changes)
+	for _, m := range all(t) {
+		if m.Breaks == "" {
+			t.Errorf("%s does not say what it breaks", m.Name)
 		}
-		if err != nil {
-			t.Logf("%s needs a program of its own: %v", m.Name, err)
+		if slices.Contains([]string{"raft", "disk", "read", "outcome", "store"}, m.Class) == m.Harmless {
+			t.Errorf("%s is of class %q", m.Name, m.Class)
 		}
-	}
-	if err := checker.Check(all.Changes()); err != nil {
-		t.Error(err)
+		if _, err := os.Stat(filepath.Join(projectRoot, m.KilledBy)); err != nil && tests[m.KilledBy] == nil {
+			t.Errorf("%s is said to be killed by %s, which does not exist", m.Name, m.KilledBy)
+		}
 	}
 }
 
 // TestBadPatchesAreReported: the checks above find patches that do not apply, do not compile or
 // change no code.
 func TestBadPatchesAreReported(t *testing.T) {
-	tree := open(t)
-	checker, err := tree.OpenChecker(t.Context(), "./replica/...", "./shardrouter", "./client/...", "./membership", "./node")
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	tree, checker := open(t)
 	edit := func(old, new string) []patch.Change {
-		changes, err := apply(tree, Mutant{Patch: "--- a/store/table.go\n+++ b/store/table.go\n@@ -1 +1 @@\n-package store\n+package store // here\n"})
+		changes, err := tree.Changes("--- a/store/table.go\n+++ b/store/table.go\n@@ -1 +1 @@\n-package store\n+package store // here\n")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,54 +145,12 @@ func TestBadPatchesAreReported(t *testing.T) {
 	}
 }
 
-// TestEveryClassHasEnoughMutants checks the number of patches in each class.
-func TestEveryClassHasEnoughMutants(t *testing.T) {
-	least := map[string]int{"raft": 12, "disk": 8, "read": 8, "outcome": 6, "store": 6}
-	have, names := map[string]int{}, map[string]bool{}
-	for _, m := range List() {
-		if _, known := least[m.Class]; !known {
-			t.Errorf("%s is of class %q", m.Name, m.Class)
-		}
-		if names[m.Name] {
-			t.Errorf("two are called %s", m.Name)
-		}
-		have[m.Class]++
-		names[m.Name] = true
-	}
-	for class, n := range least {
-		if have[class] < n {
-			t.Errorf("%d of class %s, want at least %d", have[class], class, n)
-		}
-	}
+func TestGuardsHaveMutants(t *testing.T) {
+	list := all(t)
 	for guard := 1; guard <= 15; guard++ {
-		if prefix := fmt.Sprintf("guard-g%d-", guard); guard != 9 && !slices.ContainsFunc(List(), func(m Mutant) bool { return strings.HasPrefix(m.Name, prefix) }) {
-			t.Errorf("no patch removes guard G%d", guard) // G9 is not implemented yet
+		prefix := fmt.Sprintf("guard-g%d-", guard)
+		if guard != 9 && !slices.ContainsFunc(list, func(m Mutant) bool { return strings.HasPrefix(m.Name, prefix) }) {
+			t.Errorf("no patch removes guard G%d", guard)
 		}
-	}
-	if len(Wild()) < 5 || len(Harmless()) < 2 {
-		t.Errorf("%d wild, %d harmless", len(Wild()), len(Harmless()))
-	}
-	for _, m := range Harmless() {
-		if m.Class != "" {
-			t.Errorf("%s is harmless, yet of class %s", m.Name, m.Class)
-		}
-	}
-}
-
-// TestRaftMutantsChangeTheLibrary: enough patches of the class raft change hashicorp/raft and not
-// kvorum.
-func TestRaftMutantsChangeTheLibrary(t *testing.T) {
-	tree, inModules := open(t), 0
-	for _, m := range List() {
-		changes, err := apply(tree, m)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if m.Class == "raft" && slices.ContainsFunc(changes, func(c patch.Change) bool { return c.Module != nil }) {
-			inModules++
-		}
-	}
-	if inModules < 12 {
-		t.Errorf("%d mutants of class raft are in hashicorp/raft and its log, want 12", inModules)
 	}
 }

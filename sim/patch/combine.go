@@ -2,6 +2,7 @@ package patch
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"go/ast"
 	"maps"
@@ -10,8 +11,17 @@ import (
 	"strings"
 )
 
-// SwitchVariable is the environment variable that names the active patch of a Combination.
-const SwitchVariable = "PLANTED_BUG"
+const switchVariable = "KVSIM_MUTANT"
+
+// Switch is the environment variable, as NAME=value, that activates one patch of a Combination, or
+// none if name is "". All have the same length, which keeps the layout of the program's memory.
+func Switch(name string) string { return switchVariable + "=" + idOf(name) }
+
+// Counter names the counter (see package counters) that says whether a patch of a Combination would
+// have had an effect, had it been active. It may be set without need, but is never missing.
+func Counter(name string) string { return "patch " + name }
+
+func idOf(name string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(name))) }
 
 // Combination puts many patches into one program, which is compiled once. Each changed function
 // begins with a branch to its patched body. Source: Untch, Offutt and Harrold, "Mutation analysis
@@ -27,6 +37,7 @@ type insertion struct {
 	offset   int // in bytes, in the file without patches
 	text     string
 	declares string // a name that must be unique in its package; "": none
+	encloses int    // bytes up to the parenthesis that closes text; the outer one comes first
 }
 
 // Add adds a patch. It may change bodies of functions, and add imports, fields and declarations.
@@ -64,7 +75,9 @@ func (i insertion) conflictsWith(other insertion) bool {
 
 // Changes returns the files of the combined program.
 func (c *Combination) Changes() (changes []Change) {
-	slices.SortStableFunc(c.insertions, func(a, b insertion) int { return cmp.Compare(a.offset, b.offset) })
+	slices.SortStableFunc(c.insertions, func(a, b insertion) int {
+		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(b.encloses, a.encloses))
+	})
 	for _, name := range slices.Sorted(maps.Keys(c.files)) {
 		change, copied := c.files[name], 0
 		var text strings.Builder
@@ -80,7 +93,7 @@ func (c *Combination) Changes() (changes []Change) {
 	return changes
 }
 
-// insertionsOf returns what makes one changed file depend on SwitchVariable.
+// insertionsOf returns what makes one changed file depend on Switch.
 func insertionsOf(patch string, change Change) ([]insertion, error) {
 	before, err := parseDeclarations(change.Before)
 	if err != nil {
@@ -95,28 +108,35 @@ func insertionsOf(patch string, change Change) ([]insertion, error) {
 	}
 	file, imports, end := change.Name, offsetOf(before.file.Name.End()), len(change.Before)
 	active := fmt.Sprintf("activePatch%x", path.Base(file)) // each file has a variable of its own
-	list := []insertion{
-		{file, imports, "\nimport patchos \"os\"", ""},
-		{file, end, fmt.Sprintf("\nvar %s = patchos.Getenv(%q)\n", active, SwitchVariable), ""},
+	reached := fmt.Sprintf("reached%s%x", idOf(patch), path.Base(file))
+	marker := reachMarker{before: before, after: after, file: file, counter: reached + "[0]"}
+	var list []insertion
+	insert := func(offset int, text, declares string) {
+		list = append(list, insertion{file: file, offset: offset, text: "\n" + text + "\n", declares: declares})
 	}
+	insert(imports, `import (patchos "os"; patchcounters "github.com/kvorum/kvorum/sim/counters")`, "")
+	insert(end, fmt.Sprintf("var %s = patchos.Getenv(%q)", active, switchVariable), "")
+	insert(end, fmt.Sprintf("var %s [1]byte\nfunc init() { patchcounters.Register(%q, %[1]s[:]) }", reached, Counter(patch)), "")
 	for _, name := range slices.Sorted(maps.Keys(after.byName)) {
 		d := after.byName[name]
 		old, existed := before.byName[name]
+		ofNewType := after.byName[d.methodOf].node != nil && before.byName[d.methodOf].node == nil
 		switch owner, hasOwner := before.byName[d.fieldOf]; {
 		case existed && old.body != d.body:
 			function := old.node.(*ast.FuncDecl)
-			branch := fmt.Sprintf("\nif %s == %q {\n%s\n}\n", active, patch, before.callOf(function, d.body))
-			list = append(list, insertion{file, offsetOf(function.Body.Lbrace) + 1, branch, ""})
+			branch := fmt.Sprintf("if %s == %q {\n%s\n}", active, idOf(patch), before.callOf(function, d.body))
+			insert(offsetOf(function.Body.Lbrace)+1, branch, "")
+			marker.compareStatements(partOf(function.Body), d.node.(*ast.FuncDecl).Body.List)
 		case existed, d.fieldOf != "" && !hasOwner: // a new type comes with its fields
-		case d.actsByItself:
+		case d.actsByItself && !ofNewType:
 			return nil, fmt.Errorf("the patch adds %s, which has an effect without a call", name)
 		case hasOwner:
-			list = append(list, insertion{file, offsetOf(owner.node.End()) - 1, "\n" + d.text + "\n", name})
+			insert(offsetOf(owner.node.End())-1, d.text, name)
 		case strings.HasPrefix(name, "import "):
-			list = append(list, insertion{file, imports, "\n" + name, ""})
+			insert(imports, name, "")
 		default:
-			list = append(list, insertion{file, end, "\n" + d.text + "\n", name})
+			insert(end, d.text, name)
 		}
 	}
-	return list, nil
+	return append(list, marker.insertions...), nil
 }

@@ -54,9 +54,13 @@ func TestCombinedProgramHasOnePatchAtATime(t *testing.T) {
 	if err := os.WriteFile(file, []byte(c.Changes()[0].After), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if out, err := exec.Command("go", "build", "-o", file+".exe", file).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 	for name, want := range map[string]string{"": "11", "refused": "11", "body": "9", "import": "12", "field": "0", "main": "+11"} {
-		t.Setenv(SwitchVariable, name)
-		if out, err := exec.Command("go", "run", file).CombinedOutput(); string(out) != want {
+		program := exec.Command(file + ".exe")
+		program.Env = []string{Switch(name)}
+		if out, err := program.CombinedOutput(); string(out) != want {
 			t.Errorf("with %q: %s (%v), want %s", name, out, err, want)
 		}
 	}

@@ -18,11 +18,12 @@ type declarations struct {
 }
 
 type declaration struct {
-	node    ast.Node
-	text    string
-	head    string // text without the body of a function, or the fields of a struct
-	body    string // of a function
-	fieldOf string // the name of its struct
+	node     ast.Node
+	text     string
+	head     string // text without the body of a function, or the fields of a struct
+	body     string // of a function
+	fieldOf  string // the name of its struct
+	methodOf string // the name of its type
 	// actsByItself is true of init, and of what may implement an interface or be encoded: exported
 	// methods and fields, and embedded fields.
 	actsByItself bool
@@ -51,14 +52,15 @@ func parseDeclarations(source string) (*declarations, error) {
 }
 
 func (d *declarations) addFunction(f *ast.FuncDecl) {
-	name, body := f.Name.Name, ""
+	name, body, receiver := f.Name.Name, "", ""
 	if f.Recv != nil {
-		name = strings.TrimPrefix(d.text(f.Recv.List[0].Type), "*") + "." + name
+		receiver = strings.TrimPrefix(d.text(f.Recv.List[0].Type), "*")
+		name = receiver + "." + name
 	}
 	if f.Body != nil {
 		body = d.text(f.Body)
 	}
-	d.byName[name] = declaration{node: f, text: d.text(f), head: strings.TrimSuffix(d.text(f), body), body: body,
+	d.byName[name] = declaration{node: f, text: d.text(f), head: strings.TrimSuffix(d.text(f), body), body: body, methodOf: receiver,
 		actsByItself: name == "init" || f.Recv != nil && f.Name.IsExported()}
 }
 

@@ -2,44 +2,48 @@ package patch
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // contextLines is the number of unchanged lines before and after a change, as in git diff.
 const contextLines = 3
 
-// Diff returns the change of a file as a patch with one hunk, from the first different line to the
-// last. For equal texts it returns "".
-func Diff(name, before, after string) string {
-	old, changed := split(before), split(after)
-	head := 0
-	for head < min(len(old), len(changed)) && old[head] == changed[head] {
-		head++
-	}
-	tail := 0
-	for tail < min(len(old), len(changed))-head && old[len(old)-1-tail] == changed[len(changed)-1-tail] {
-		tail++
-	}
-	if before == after {
-		return ""
-	}
-	from, behind := max(head-contextLines, 0), min(tail, contextLines)
-	oldEnd, newEnd := len(old)-tail, len(changed)-tail
-	var b strings.Builder
-	fmt.Fprintf(&b, "--- a/%s\n+++ b/%s\n@@ -%s +%s @@\n", name, name, rangeOf(from, oldEnd+behind), rangeOf(from, newEnd+behind))
-	write := func(op byte, lines []string) {
-		for _, l := range lines {
-			b.WriteByte(op)
-			b.WriteString(l)
-			if !strings.HasSuffix(l, "\n") {
-				b.WriteString("\n\\ No newline at end of file\n")
+// edit replaces the lines from..to-1, counted from 0.
+type edit struct {
+	from, to int
+	added    []string
+}
+
+// diffOf returns the edits of one file as a unified diff. It is an error if they overlap.
+func diffOf(name string, old []string, edits []edit) (string, error) {
+	slices.SortStableFunc(edits, func(a, b edit) int { return a.from - b.from })
+	diff, growth := fmt.Sprintf("--- a/%s\n+++ b/%[1]s\n", name), 0
+	for len(edits) > 0 {
+		from := max(edits[0].from-contextLines, 0)
+		body, copied, newFrom := "", from, from+growth
+		for ; len(edits) > 0 && edits[0].from <= copied+2*contextLines; edits = edits[1:] {
+			e := edits[0]
+			if e.from < copied {
+				return "", fmt.Errorf("two changes match %s:%d", name, e.from+1)
 			}
+			body += prefixed(" ", old[copied:e.from]) + prefixed("-", old[e.from:e.to]) + prefixed("+", e.added)
+			copied, growth = e.to, growth+len(e.added)-(e.to-e.from)
+		}
+		to := min(copied+contextLines, len(old))
+		diff += fmt.Sprintf("@@ -%s +%s @@\n%s%s", rangeOf(from, to), rangeOf(newFrom, to+growth), body, prefixed(" ", old[copied:to]))
+	}
+	return diff, nil
+}
+
+func prefixed(op string, lines []string) string {
+	var b strings.Builder
+	for _, l := range lines {
+		b.WriteString(op + l)
+		if !strings.HasSuffix(l, "\n") {
+			b.WriteString("\n\\ No newline at end of file\n")
 		}
 	}
-	write(' ', old[from:head])
-	write('-', old[head:oldEnd])
-	write('+', changed[head:newEnd])
-	write(' ', old[oldEnd:oldEnd+behind])
 	return b.String()
 }
 

@@ -23,7 +23,7 @@ func TestDiffAppliesToGiveTheNewText(t *testing.T) {
 		from := rapid.IntRange(0, len(old)).Draw(t, "from")
 		to := rapid.IntRange(from, len(old)).Draw(t, "to")
 		before, after := text(old), text(slices.Concat(old[:from], some.Draw(t, "instead"), old[to:]))
-		patch := Diff("replica/f.go", before, after)
+		patch := diffBetween("replica/f.go", before, after)
 		if before == after {
 			if patch != "" {
 				t.Fatalf("equal texts give %q", patch)
@@ -67,9 +67,28 @@ func FuzzParse(f *testing.F) {
 }
 
 func TestDiffMatchesGit(t *testing.T) {
-	got := Diff("store/f.go", numbers, strings.Replace(numbers, "5\n", "fuenf\n", 1))
+	got := diffBetween("store/f.go", numbers, strings.Replace(numbers, "5\n", "fuenf\n", 1))
 	want := "--- a/store/f.go\n+++ b/store/f.go\n@@ -2,7 +2,7 @@\n 2\n 3\n 4\n-5\n+fuenf\n 6\n 7\n 8\n"
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// diffBetween returns a patch with one hunk, from the first different line to the
+// last. For equal texts it returns "".
+func diffBetween(name, before, after string) string {
+	old, changed := split(before), split(after)
+	head := 0
+	for head < min(len(old), len(changed)) && old[head] == changed[head] {
+		head++
+	}
+	tail := 0
+	for tail < min(len(old), len(changed))-head && old[len(old)-1-tail] == changed[len(changed)-1-tail] {
+		tail++
+	}
+	if before == after {
+		return ""
+	}
+	text, _ := diffOf(name, old, []edit{{head, len(old) - tail, changed[head : len(changed)-tail]}})
+	return text
 }

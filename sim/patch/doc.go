@@ -12,8 +12,8 @@
 //
 // All old lines of a hunk must be found exactly; only the line number may differ. Everything else
 // is an error. Other libraries are less strict: github.com/bluekeyes/go-gitdiff ignores text
-// between files, for example. If a part of a patch were left out silently, the planted bug would
-// seem impossible to find.
+// between files, for example. If a part of a patch were left out silently, the mutant would
+// seem impossible to kill.
 //
 // Start reading at Parse and Tree.
 package patch

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -20,7 +19,6 @@ import (
 type Tree struct {
 	root    string
 	modules []Module
-	changed map[string]string // absolute path -> text, see With
 }
 
 // Module is a dependency in the version that go.mod requires.
@@ -34,7 +32,7 @@ func OpenTree(ctx context.Context, root string) (*Tree, error) {
 		return nil, fmt.Errorf("patch: %w", err)
 	}
 	// go list -m would not download missing modules
-	cmd := exec.CommandContext(ctx, "go", "list", "-deps", "-json=Module", "./...")
+	cmd := exec.CommandContext(ctx, "go", "list", "-e", "-deps", "-json=Module", "./...")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly")
 	out, err := cmd.Output()
@@ -107,7 +105,8 @@ func (t *Tree) Apply(p *Patch) ([]Change, error) {
 		if err != nil {
 			return nil, err
 		}
-		before, err := t.read(at.path)
+		content, err := os.ReadFile(at.path)
+		before := string(content)
 		missing := errors.Is(err, fs.ErrNotExist)
 		switch {
 		case f.added && err == nil:
@@ -133,24 +132,11 @@ func (t *Tree) Apply(p *Patch) ([]Change, error) {
 	return changes, nil
 }
 
-func (t *Tree) read(path string) (string, error) {
-	if text, ok := t.changed[path]; ok {
-		return text, nil
+// Changes parses a patch and applies it.
+func (t *Tree) Changes(text string) ([]Change, error) {
+	p, err := Parse([]byte(text))
+	if err != nil {
+		return nil, err
 	}
-	b, err := os.ReadFile(path)
-	return string(b), err
-}
-
-// With returns the tree after some changes, so that several patches can be applied one after the
-// other. The changes must not add or delete files.
-func (t *Tree) With(changes []Change) *Tree {
-	n := *t
-	n.changed = maps.Clone(t.changed)
-	if n.changed == nil {
-		n.changed = map[string]string{}
-	}
-	for _, c := range changes {
-		n.changed[c.path] = c.After
-	}
-	return &n
+	return t.Apply(p)
 }

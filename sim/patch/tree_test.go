@@ -29,14 +29,14 @@ func changing(t *testing.T, tr *Tree, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Diff(name, string(before), "// changed\n"+string(before))
+	return diffBetween(name, string(before), "// changed\n"+string(before))
 }
 
 func TestPatchesOfOwnAndLibraryFiles(t *testing.T) {
 	tr, work := tree(t), t.TempDir()
 	const ours, raft, log = "store/apply.go", "github.com/hashicorp/raft/raft.go", "github.com/hashicorp/raft-boltdb/v2/bolt_store.go"
 	text := "# breaks: nothing\n" + changing(t, tr, ours) + changing(t, tr, raft) + changing(t, tr, log) +
-		Diff("github.com/hashicorp/raft/extra.go", "", "package raft\n") + Diff("store/extra.go", "", "package store\n")
+		diffBetween("github.com/hashicorp/raft/extra.go", "", "package raft\n") + diffBetween("store/extra.go", "", "package store\n")
 	text = strings.ReplaceAll(text, "--- a/github.com/hashicorp/raft/extra.go", "--- /dev/null")
 	text = strings.ReplaceAll(text, "--- a/store/extra.go", "--- /dev/null") + "--- a/store/doc.go\n+++ /dev/null\n" + deletion(t, "store/doc.go")
 	got, err := Prepare(t.Context(), projectRoot, work, []byte(text))
@@ -86,11 +86,12 @@ func deletion(t *testing.T, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := Diff(name, string(b), "")
+	d := diffBetween(name, string(b), "")
 	return d[strings.Index(d, "@@"):]
 }
 
 func TestMissingAndExistingFilesAreReported(t *testing.T) {
+	tr := tree(t)
 	const hunk = "@@ -1 +1 @@\n-no such line\n+b\n"
 	for name, c := range map[string]struct{ text, want string }{
 		"unknown file":   {"--- a/store/none.go\n+++ b/store/none.go\n" + hunk, "no file of this project, nor of a module"},
@@ -102,7 +103,7 @@ func TestMissingAndExistingFilesAreReported(t *testing.T) {
 		"requirements":   {"--- a/go.mod\n+++ b/go.mod\n" + hunk, "go.mod cannot be patched"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got, err := Prepare(t.Context(), projectRoot, t.TempDir(), []byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
+			if got, err := tr.Changes(c.text); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, %v; want %q", got, err, c.want)
 			}
 		})

@@ -73,27 +73,27 @@ func command(ctx context.Context, config Config, verb string, args ...string) (*
 	if err != nil {
 		return nil, err
 	}
-	flags, err := c.flags(ctx)
+	replaces, err := c.prepare(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("wasm %s: %w", verb, err)
 	}
-	cmd := goCommand(ctx, c.Root, slices.Concat([]string{verb}, flags, args)...)
+	flags, err := c.flags(ctx, replaces)
+	if err != nil {
+		return nil, fmt.Errorf("wasm %s: %w", verb, err)
+	}
+	cmd := goCommand(ctx, c.Root, slices.Concat([]string{verb, "-trimpath"}, flags, args)...)
 	cmd.Env = append(cmd.Env, "GOOS=wasip1", "GOARCH=wasm")
 	return cmd, nil
 }
 
 // flags prepares all that the flags name.
-func (c Config) flags(ctx context.Context) ([]string, error) {
-	replaces, err := c.prepare(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (c Config) flags(ctx context.Context, replaces map[string]string) ([]string, error) {
 	maps.Copy(replaces, c.Replaces)
 	modfile, err := c.writeModfile(ctx, replaces)
 	if err != nil {
 		return nil, err
 	}
-	flags := append([]string{"-modfile=" + modfile, "-trimpath"}, c.Flags...)
+	flags := append([]string{"-modfile=" + modfile}, c.Flags...)
 	if len(c.Overlay) == 0 {
 		return flags, nil
 	}
@@ -135,7 +135,7 @@ func (c Config) writeModfile(ctx context.Context, replaces map[string]string) (s
 	if err := errorsFirst(err, draft.Close()); err != nil {
 		return "", err
 	}
-	args := []string{"mod", "edit"}
+	args := []string{"mod", "edit", "-fmt"}
 	for _, path := range slices.Sorted(maps.Keys(replaces)) {
 		args = append(args, "-replace="+path+"="+replaces[path])
 	}

@@ -61,7 +61,10 @@ func find(ctx context.Context, root string, patches []Patch) (map[string]module,
 // prepare returns module -> folder of the patched copy. Copies are made once: the folder's name is
 // the hash of the patches.
 func (c Config) prepare(ctx context.Context) (map[string]string, error) {
-	patches := append(LogPatches(), c.Patches...)
+	return c.copiesWith(ctx, append(LogPatches(), c.Patches...))
+}
+
+func (c Config) copiesWith(ctx context.Context, patches []Patch) (map[string]string, error) {
 	parent := filepath.Join(c.Work, "modules-"+hash(patches))
 	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
 		found, err := find(ctx, c.Root, patches)

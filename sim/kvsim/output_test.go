@@ -1,0 +1,87 @@
+package kvsim
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/cli"
+	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/mutants"
+	"github.com/kvorum/kvorum/sim/results"
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+// TestCampaignSaysHowToGoOn: a campaign prints commands for the worst seed that can be copied.
+func TestCampaignSaysHowToGoOn(t *testing.T) {
+	bad := lab.Summary{Verdicts: map[sim.Verdict]int{sim.Failed: 1, sim.Vacuous: 2}, Failing: []lab.Failing{{Seed: 7, Verdict: sim.Failed}, {Seed: 3, Verdict: sim.Vacuous}}}
+	thin := lab.Summary{Verdicts: map[sim.Verdict]int{sim.Vacuous: 1}, Failing: []lab.Failing{{Seed: 3, Verdict: sim.Vacuous}}}
+	for name, c := range map[string]struct {
+		out       string
+		of        lab.Summary
+		want, not string
+	}{
+		"nothing kept":  {"", bad, "kvsim run --seed 7 --duration 20s", "replay"},
+		"kept":          {"d", bad, "kvsim shrink d/seed-7.json", "--seed"},
+		"only vacuous":  {"d", thin, "achieved too little", "shrink"},
+		"all were good": {"d", lab.Summary{}, "", "seed"},
+	} {
+		var said bytes.Buffer
+		campaign := campaignCmd{Out: c.out}
+		campaign.Duration, campaign.Faults = 20*time.Second, "swarm"
+		campaign.printNext(&program{t.Context(), "kvsim", nil, &said, &said}, c.of)
+		if !strings.Contains(said.String(), c.want) || strings.Contains(said.String(), c.not) || (c.want == "") != (said.Len() == 0) {
+			t.Errorf("%s: %s", name, said.String())
+		}
+	}
+	if text := verdicts(map[sim.Verdict]int{sim.Good: 3, sim.Failed: 1}); text != "1 failed, 3 good" {
+		t.Error(text)
+	}
+}
+
+// TestFaultsWithoutEffectAreReported: without this report, a run whose faults had no effect would
+// look good.
+func TestFaultsWithoutEffectAreReported(t *testing.T) {
+	s := &schedule.Schedule{Faults: []schedule.Fault{{ID: "kill"}, {ID: "power-cluster"}, {ID: "power-cluster"}, {ID: "pause"}}}
+	if classes := listed(withoutEffect(s, map[string]int{"kill": 2})); classes != "power-cluster, pause" {
+		t.Error(classes)
+	}
+}
+
+func TestProgressIsPrintedWithoutATerminal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		progress, stop := (&program{stderr: &log}).progress(4, "seeds")
+		<-time.After(2 * time.Second)
+		progress.Add(1)
+		<-time.After(5 * time.Second)
+		stop()
+		if want := "    1 s  0 of 4 seeds\n    6 s  1 of 4 seeds, about 18s left\n"; log.String() != want {
+			t.Errorf("%q, want %q", log.String(), want)
+		}
+	})
+}
+
+func TestExitCodeFollowsThePrintedVerdict(t *testing.T) {
+	list := []mutants.Mutant{{Name: "bug"}, {Name: "fine", Harmless: true}}
+	type found = map[string]results.Mutant
+	var out strings.Builder
+	p := &program{t.Context(), "kvsim", nil, &out, io.Discard}
+	expect := func(err error, verdict string, code int) {
+		t.Helper()
+		if got := cli.Report(io.Discard, "", "", err); got != code || !strings.Contains(out.String(), `"verdict":"`+verdict) {
+			t.Errorf("code %d after %s, want %d and %s", got, out.String(), code, verdict)
+		}
+		out.Reset()
+	}
+	expect(p.finish(lab.HuntResult{Verdict: lab.Killed}), "killed", exitGood)
+	expect(p.finish(lab.HuntResult{Verdict: lab.Survived}), "survived", exitFailed)
+	expect(p.finishMutants(list, found{"bug": {Oracle: "exit"}, "fine": {Tried: 1}}), "good", exitGood)
+	expect(p.finishMutants(list, found{"bug": {Oracle: "exit"}, "fine": {Oracle: "exit"}}), "failed", exitFailed)
+	expect(p.finishMutants(list, found{"bug": {Tried: 1}}), "survived", exitFailed)
+	expect(p.finishMutants(list, nil), "undecided", exitUndecided)
+}

@@ -1,0 +1,80 @@
+package mutation
+
+import (
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/results"
+)
+
+// trial says what to run.
+type trial struct {
+	Mutant string `json:"mutant,omitempty"` // "": the baseline
+	Seed   uint64 `json:"seed,omitempty"`
+	// KilledBy is a test or a schedule to run in place of the seed.
+	KilledBy string `json:"killed_by,omitempty"`
+}
+
+// run is a trial and its result.
+type run struct {
+	trial
+	Verdict sim.Verdict   `json:"verdict"`
+	Oracle  string        `json:"oracle,omitempty"` // that failed first
+	Detail  string        `json:"detail,omitempty"` // why the verdict is not good
+	CPU     time.Duration `json:"cpu_nanoseconds"`
+	Reached []string      `json:"reached,omitempty"` // names of mutants; only of a baseline
+}
+
+// journal runs each trial only once, and keeps the runs in a file. It is safe for concurrent use.
+type journal struct {
+	file    string
+	execute func(trial) (run, error)
+
+	mu    sync.Mutex
+	begun map[trial]func() (run, error) // guarded by mu
+	ended map[trial]run                 // guarded by mu
+}
+
+func openJournal(file string, execute func(trial) (run, error)) (*journal, error) {
+	j := &journal{file: file, execute: execute, begun: map[trial]func() (run, error){}, ended: map[trial]run{}}
+	runs, err := results.ReadLines[run](file)
+	for _, r := range runs {
+		j.ended[r.trial] = r
+	}
+	return j, err
+}
+
+// peek runs nothing. The verdict is "" unless the trial has ended.
+func (j *journal) peek(t trial) (r run, isRunning bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	r, hasEnded := j.ended[t]
+	return r, !hasEnded && j.begun[t] != nil
+}
+
+// get waits if another goroutine runs the same trial.
+func (j *journal) get(t trial) (run, error) {
+	if r, _ := j.peek(t); r.Verdict != "" {
+		return r, nil
+	}
+	j.mu.Lock()
+	if j.begun[t] == nil {
+		j.begun[t] = sync.OnceValues(func() (run, error) { return j.add(t) })
+	}
+	once := j.begun[t]
+	j.mu.Unlock()
+	return once()
+}
+
+func (j *journal) add(t trial) (run, error) {
+	r, err := j.execute(t)
+	if err != nil {
+		return r, err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	r.trial = t
+	j.ended[t] = r
+	return r, results.AppendLine(j.file, r)
+}

@@ -1,0 +1,182 @@
+package patch
+
+import (
+	"fmt"
+	"go/ast"
+	"go/token"
+)
+
+// reachMarker makes the original body of a function set a counter wherever the patched body could
+// begin to act differently. A run that leaves the counter at 0 says nothing about the patch. In
+// doubt the counter is set. Source: Just, Ernst and Fraser, "Efficient mutation analysis by
+// propagating and partitioning infected execution states", 2014.
+type reachMarker struct {
+	before, after *declarations
+	file, counter string // the counter is a Go expression
+	insertions    []insertion
+}
+
+// part is a condition, or else a list of statements, inside a statement.
+type part struct {
+	from, to   token.Pos
+	condition  ast.Expr
+	statements []ast.Stmt
+}
+
+func partOf(b *ast.BlockStmt) part { return part{from: b.Lbrace + 1, to: b.Rbrace, statements: b.List} }
+
+// outline returns the outermost parts of a statement, and its text without them.
+func (d *declarations) outline(statement ast.Stmt) (rest string, parts []part) {
+	isCondition, hasClauses := map[ast.Node]bool{}, map[ast.Node]bool{}
+	copied := statement.Pos()
+	add := func(p part) {
+		rest += d.source[offsetOf(copied):offsetOf(p.from)] + "\x00"
+		parts, copied = append(parts, p), p.to
+	}
+	var visit func(ast.Node) bool
+	visit = func(node ast.Node) bool {
+		if isCondition[node] {
+			add(part{from: node.Pos(), to: node.End(), condition: node.(ast.Expr)})
+			return false
+		}
+		switch node := node.(type) {
+		case *ast.IfStmt:
+			isCondition[node.Cond] = true
+		case *ast.SwitchStmt:
+			hasClauses[node.Body] = true
+			for _, clause := range node.Body.List {
+				for _, e := range clause.(*ast.CaseClause).List {
+					isCondition[e] = node.Tag == nil
+				}
+			}
+		case *ast.TypeSwitchStmt:
+			hasClauses[node.Body] = true
+		case *ast.SelectStmt:
+			hasClauses[node.Body] = true
+		case *ast.CaseClause:
+			for _, e := range node.List {
+				ast.Inspect(e, visit)
+			}
+			add(part{from: node.Colon + 1, to: node.End(), statements: node.Body})
+			return false
+		case *ast.CommClause:
+			add(part{from: node.Colon + 1, to: node.End(), statements: node.Body})
+			return false
+		case *ast.BlockStmt:
+			if !hasClauses[node] {
+				add(partOf(node))
+				return false
+			}
+		}
+		return true
+	}
+	ast.Inspect(statement, visit)
+	return rest + d.source[offsetOf(copied):offsetOf(statement.End())], parts
+}
+
+func (m *reachMarker) same(old, patched ast.Node) bool {
+	return m.before.text(old) == m.after.text(patched)
+}
+
+// compareStatements needs no mark after an unconditional one: the later statements come after it.
+func (m *reachMarker) compareStatements(old part, patched []ast.Stmt) {
+	at := old.from
+	for i, statement := range old.statements {
+		at = statement.Pos()
+		check, isIf := statement.(*ast.IfStmt)
+		switch isShorter := len(patched) < len(old.statements)-i; {
+		case len(patched) > 0 && m.same(statement, patched[0]):
+		case isShorter && isIf && check.Init == nil && check.Else == nil && isPure(check.Cond):
+			m.markCondition(check.Cond, "IfTrue") // the patch has removed this check
+			continue
+		case len(patched) == 0 || !m.compareParts(statement, patched[0]):
+			m.mark(at)
+			return
+		}
+		patched = patched[1:]
+	}
+	if len(patched) > 0 {
+		m.mark(at) // not after the last statement, which may have to end the function
+	}
+}
+
+// compareParts returns false if the statements differ in more than their parts.
+func (m *reachMarker) compareParts(old, patched ast.Stmt) bool {
+	oldRest, oldParts := m.before.outline(old)
+	patchedRest, patchedParts := m.after.outline(patched)
+	if oldRest != patchedRest {
+		return false
+	}
+	for i, p := range oldParts {
+		if p.condition != nil {
+			m.compareConditions(p.condition, patchedParts[i].condition)
+		} else {
+			m.compareStatements(p, patchedParts[i].statements)
+		}
+	}
+	return true
+}
+
+func (m *reachMarker) compareConditions(old, patched ast.Expr) {
+	old, patched = ast.Unparen(old), ast.Unparen(patched)
+	a, b := logical(old), logical(patched)
+	// the value of an operand with which the other one counts, and with which it does not
+	goesOn := map[token.Token]string{token.LAND: "IfTrue", token.LOR: "IfFalse"}
+	decides := map[token.Token]string{token.LAND: "IfFalse", token.LOR: "IfTrue"}
+	switch {
+	case m.same(old, patched):
+	case b != nil && m.same(old, b.X), b != nil && m.same(old, b.Y) && isPure(b):
+		m.markCondition(old, goesOn[b.Op])
+	case a != nil && m.same(a.X, patched) && isPure(a.Y):
+		m.markCondition(a.Y, decides[a.Op])
+	case a != nil && m.same(a.X, patched):
+		m.markCondition(a.Y, "Always")
+	case a != nil && m.same(a.Y, patched) && isPure(a.X):
+		m.markCondition(a.X, decides[a.Op])
+	case a != nil && b != nil && a.Op == b.Op:
+		m.compareConditions(a.X, b.X)
+		m.compareConditions(a.Y, b.Y)
+	case m.after.text(patched) == "false" && isPure(old):
+		m.markCondition(old, "IfTrue")
+	default:
+		m.markCondition(old, "Always")
+	}
+}
+
+// logical returns e if its operator is && or ||, or else nil.
+func logical(e ast.Expr) *ast.BinaryExpr {
+	if b, ok := e.(*ast.BinaryExpr); ok && (b.Op == token.LAND || b.Op == token.LOR) {
+		return b
+	}
+	return nil
+}
+
+// isPure reports whether an expression certainly has no side effect.
+func isPure(e ast.Expr) bool {
+	for node := range ast.Preorder(e) {
+		switch node := node.(type) {
+		case *ast.CallExpr:
+			if name, ok := node.Fun.(*ast.Ident); !ok || name.Name != "len" {
+				return false
+			}
+		case *ast.UnaryExpr:
+			if node.Op == token.ARROW {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (m *reachMarker) mark(at token.Pos) {
+	m.insertions = append(m.insertions, insertion{file: m.file, offset: offsetOf(at), text: m.counter + " = 1; "})
+}
+
+// markCondition passes a condition through a function of package counters.
+func (m *reachMarker) markCondition(e ast.Expr, function string) {
+	from, to := offsetOf(e.Pos()), offsetOf(e.End())
+	m.insertions = append(m.insertions,
+		insertion{file: m.file, offset: from, encloses: to - from, text: fmt.Sprintf("patchcounters.%s(&%s, ", function, m.counter)},
+		// without the comment, it would count as a repetition of another patch's insertion
+		insertion{file: m.file, offset: to, text: "/*" + m.counter + "*/)"})
+}

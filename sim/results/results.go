@@ -1,0 +1,191 @@
+package results
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/sim/coverage"
+)
+
+// Files, relative to the root of the project.
+const (
+	campaignsFile = "sim/results/campaigns.jsonl"
+	mutantsFile   = "sim/results/mutants.jsonl"
+	campaignsPage = "sim/CAMPAIGNS.md"
+	mutantsPage   = "sim/MUTANTS.md"
+	readme        = "README.md"
+)
+
+// Origin says what was run. A seed gives another run at another commit.
+type Origin struct {
+	Date   string `json:"date"`
+	Commit string `json:"commit"`          // ends with + if there were changes beside it
+	Flags  string `json:"flags,omitempty"` // that change the seeds; "": default seeds
+}
+
+// Campaign is the result of a range of seeds.
+type Campaign struct {
+	Origin
+	From     uint64                    `json:"from"`
+	To       uint64                    `json:"to"`
+	Verdicts map[string]int            `json:"verdicts"`         // number of seeds
+	Failed   map[uint64]string         `json:"failed,omitempty"` // the first oracle, by seed
+	Virtual  float64                   `json:"virtual_seconds,omitempty"`
+	CPU      float64                   `json:"cpu_seconds,omitempty"`
+	Coverage map[string]coverage.Count `json:"coverage,omitempty"` // by import path
+}
+
+// Mutant is the result of trying to kill one mutant.
+type Mutant struct {
+	Name string `json:"name"`
+	Origin
+	Seed   uint64 `json:"seed,omitempty"`   // that killed it, if Oracle is set
+	Oracle string `json:"oracle,omitempty"` // that failed first; "": no seed killed it
+	// KilledBy is the test or schedule of its header, if that was seen to kill it.
+	KilledBy string `json:"killed_by,omitempty"`
+
+	Tried     int     `json:"seeds_tried"`     // were run with the mutant
+	Undecided int     `json:"seeds_undecided"` // of these, such as by a crash of the simulator
+	Unreached int     `json:"seeds_unreached"` // were skipped, as they do not reach its change
+	CPU       float64 `json:"cpu_seconds"`     // of the seeds that were tried
+	// HuntCPU adds what the skipped seeds took without the mutant. So it estimates kvsim hunt.
+	HuntCPU float64 `json:"hunt_cpu_seconds"`
+}
+
+// Status is what is known about a mutant.
+type Status string
+
+// The statuses, the best first.
+const (
+	Killed   Status = "killed by default seeds"
+	Directed Status = "killed only by a test or directed run"
+	Survived Status = "survived"
+	NotRun   Status = "not run"
+)
+
+// Statuses lists all, the best first.
+func Statuses() []Status { return []Status{Killed, Directed, Survived, NotRun} }
+
+// Status of the zero value is NotRun.
+func (m Mutant) Status() Status {
+	switch {
+	case m.Oracle != "" && m.Flags == "":
+		return Killed
+	case m.Oracle != "" || m.KilledBy != "":
+		return Directed
+	case m.Tried+m.Unreached > 0:
+		return Survived
+	}
+	return NotRun
+}
+
+// Evidence says in a few words what has killed the mutant, or why nothing could. It may be "".
+func (m Mutant) Evidence() string {
+	switch {
+	case m.Oracle != "":
+		return strings.TrimSpace(fmt.Sprintf("seed %d %s", m.Seed, m.Flags)) + ": " + m.Oracle
+	case m.KilledBy != "":
+		return m.KilledBy
+	case m.Undecided > 0:
+		return fmt.Sprintf("%d runs without a verdict", m.Undecided)
+	case m.Tried == 0 && m.Unreached > 0:
+		return fmt.Sprintf("not reached by %d seeds", m.Unreached)
+	}
+	return ""
+}
+
+// Checkout is the root directory of the project.
+type Checkout string
+
+func (c Checkout) path(name string) string { return filepath.Join(string(c), name) }
+
+// Origin describes the checkout now. Without git the commit is "unknown".
+func (c Checkout) Origin(ctx context.Context, flags string) Origin {
+	git := func(args ...string) string {
+		out, _ := exec.CommandContext(ctx, "git", append([]string{"-C", string(c)}, args...)...).Output()
+		return strings.TrimSpace(string(out))
+	}
+	o := Origin{time.Now().UTC().Format(time.DateOnly), cmp.Or(git("rev-parse", "--short=8", "HEAD"), "unknown"), strings.TrimSpace(flags)}
+	if git("status", "--porcelain", "--", "*.go", "*.patch", "*go.mod") != "" {
+		o.Commit += "+"
+	}
+	return o
+}
+
+// NextSeed is the first one after all recorded campaigns.
+func (c Checkout) NextSeed() (uint64, error) {
+	campaigns, err := ReadLines[Campaign](c.path(campaignsFile))
+	next := uint64(1)
+	for _, campaign := range campaigns {
+		next = max(next, campaign.To+1)
+	}
+	return next, err
+}
+
+// Mutants returns, by name, the result that counts: the latest one with default seeds. A later one
+// with flags counts if it has killed a survivor. So does an earlier kill at the same commit.
+func (c Checkout) Mutants() (map[string]Mutant, error) {
+	all, err := ReadLines[Mutant](c.path(mutantsFile))
+	latest := map[string]Mutant{}
+	rank := func(m Mutant) int { return slices.Index(Statuses(), m.Status()) }
+	for _, m := range all {
+		before := latest[m.Name]
+		isNoWorse := rank(m) <= rank(before)
+		if m.Flags == "" && (isNoWorse || m.Commit != before.Commit) || m.Status() == Directed && isNoWorse {
+			latest[m.Name] = m
+		}
+	}
+	return latest, err
+}
+
+// AddCampaign records a campaign and writes the pages again.
+func (c Checkout) AddCampaign(campaign Campaign) error {
+	return errors.Join(AppendLine(c.path(campaignsFile), campaign), c.WritePages())
+}
+
+// AddMutant records a result, unless it is known, and writes the pages again.
+func (c Checkout) AddMutant(m Mutant) error {
+	if known, err := c.Mutants(); err != nil || known[m.Name] == m || m.Status() == NotRun {
+		return err
+	}
+	return errors.Join(AppendLine(c.path(mutantsFile), m), c.WritePages())
+}
+
+// ReadLines reads a file with one JSON value on each line. A missing file is empty.
+func ReadLines[T any](name string) (list []T, err error) {
+	text, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for line := range bytes.Lines(text) {
+		var value T
+		if err := json.Unmarshal(line, &value); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", name, len(list)+1, err)
+		}
+		list = append(list, value)
+	}
+	return list, err
+}
+
+// AppendLine adds a line for ReadLines with one write. It creates the file and its directory.
+func AppendLine(name string, value any) error {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	return errors.Join(json.NewEncoder(f).Encode(value), f.Close())
+}
