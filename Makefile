@@ -11,9 +11,7 @@ CONCURRENT = ./client ./httpapi ./httpserver ./internal/budget ./linearizability
 PREVIOUS ?= 18fe132c
 
 SEED     ?= 1
-# New seeds: sim/CAMPAIGNS.md says where they begin. Add each campaign there.
-NEXT      = $(shell sed -n 's/.*Next new seed: \([0-9]*\).*/\1/p' sim/CAMPAIGNS.md)
-SEEDS    ?= $(NEXT)-$(shell expr $(NEXT) + 199)
+SEEDS    ?= +200
 ONLY     ?=
 TIME     ?= 60s
 SOAK     ?= 10m
@@ -22,7 +20,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants mutant-builds help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
+.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -68,15 +66,11 @@ test-wasmtime: ## both engines must give the same runs, bit for bit (needs a C c
 test-sim-wasmtime: ## all tests of the package sim; Wasmtime runs their clusters (needs a C compiler)
 	$(wasmtime) test -tags integration -overlay testdata/overlay.json -vet=off -timeout 20m $(TESTFLAGS) github.com/kvorum/kvorum/sim
 
-campaign: kvsim ## many simulated runs, by default 200 new seeds: make campaign SEEDS=1-200
-	bin/kvsim campaign --seeds $(SEEDS) --out kvsim-failing
+campaign: kvsim ## run and record many seeds, by default 200 new ones: make campaign SEEDS=1-200
+	bin/kvsim campaign --seeds $(SEEDS) --record --out kvsim-failing
 
-mutants: kvsim ## plant every known bug and see the simulator find it (hours); ONLY=name for some
-	bin/kvsim mutants --only "$(ONLY)" --out kvsim-kills
-
-mutant-builds: ## compile every planted bug for wasip1, many in each build (minutes)
-	$(GO) test -tags wasip1builds -count 1 -timeout 60m -v -run '^TestAllBuildForWasip1$$' ./sim/mutants
-	$(GO) test -tags longsim -count 1 -timeout 10m -v -run '^TestHarmlessPatchSurvives$$' ./sim/kvsim
+mutants: kvsim ## try to kill each mutant, and record the results (about half an hour); ONLY=name for some
+	bin/kvsim mutants --only "$(ONLY)" --record
 
 jepsen: ## break real processes and judge what clients saw: make jepsen TIME=2m SEED=7 JEPSEN="--nemesis kill"
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite

@@ -154,8 +154,8 @@ func Work(ctx context.Context, engine NewEngine, stdin io.Reader, stdout io.Writ
 	if err := json.NewDecoder(stdin).Decode(&r); err != nil {
 		return fmt.Errorf("read the task: %w", err)
 	}
-	node, err1 := os.ReadFile(filepath.Join(r.Directory, nodeFile))
-	client, err2 := os.ReadFile(filepath.Join(r.Directory, clientFile))
+	node, err1 := mapFile(filepath.Join(r.Directory, nodeFile))
+	client, err2 := mapFile(filepath.Join(r.Directory, clientFile))
 	if err := errors.Join(err1, err2, limitCPU(r.Task.CPULimit)); err != nil {
 		return err
 	}
@@ -171,6 +171,20 @@ func Work(ctx context.Context, engine NewEngine, stdin io.Reader, stdout io.Writ
 		last.Error = err.Error()
 	}
 	return out.Encode(last)
+}
+
+// mapFile saves each run a copy of the programs. The mapping lasts as long as the process.
+func mapFile(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return syscall.Mmap(int(f.Fd()), 0, int(info.Size()), syscall.PROT_READ, syscall.MAP_PRIVATE)
 }
 
 // limitCPU leaves the limit to the kernel: nothing else ends a loop in a simulated program.

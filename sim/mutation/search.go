@@ -11,8 +11,8 @@ import (
 // Limits bound the search for each mutant.
 type Limits struct {
 	From, To uint64 // seeds
-	// Budget is the CPU time of a mutant's runs after which no further one begins. A seed that takes
-	// more than half of it is skipped, or one long seed would use up the budget of all mutants.
+	// Budget is the CPU time of a mutant's runs after which no further one begins. A seed that alone
+	// takes longer is skipped.
 	Budget time.Duration
 }
 
@@ -30,7 +30,7 @@ func (l Limits) search(j *journal, name string) (results.Mutant, error) {
 			return results.Mutant{}, err
 		}
 		t := trial{Mutant: name, Seed: seed}
-		if earlier, _ := j.peek(t); earlier.Verdict != "" || baseline.Verdict != sim.Good || baseline.CPU > l.Budget/2 || !slices.Contains(baseline.Reached, name) {
+		if earlier, _ := j.peek(t); earlier.Verdict != "" || baseline.Verdict != sim.Good || baseline.CPU > l.Budget || !slices.Contains(baseline.Reached, name) {
 			continue
 		}
 		r, err := j.get(t)

@@ -46,7 +46,7 @@ func TestSearchResumesWithAGreaterBudget(t *testing.T) {
 		budget time.Duration
 		want   results.Mutant
 	}{
-		{time.Second, results.Mutant{Name: "bug"}}, // all seeds are too long
+		{time.Second / 2, results.Mutant{Name: "bug"}}, // all seeds are too long
 		{2 * time.Second, results.Mutant{Name: "bug", Tried: 2, Undecided: 1, Unreached: 1, CPU: 2, HuntCPU: 14}},
 		{5 * time.Second, killed},
 		{time.Hour, killed},
