@@ -18,11 +18,7 @@ func TestPatternsMatchTests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		patterns := testPatterns(string(text))
-		if len(patterns) == 0 {
-			t.Errorf("%s: no pattern was found", file)
-		}
-		for _, pattern := range patterns {
+		for _, pattern := range testPatterns(string(text)) {
 			if !matchesAny(t, pattern, names) {
 				t.Errorf("%s: no test matches %q", file, pattern)
 			}

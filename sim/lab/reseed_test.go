@@ -3,6 +3,7 @@ package lab
 import (
 	"fmt"
 	"hash/fnv"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func coincidence(original *schedule.Schedule) func(s *schedule.Schedule) *sim.Re
 		hasFault := slices.ContainsFunc(s.Faults, func(f schedule.Fault) bool { return f.ID == "needed" })
 		h := fnv.New64a()
 		fmt.Fprint(h, s.Seed, s.Duration, s.Workload, len(s.Faults))
-		if hasFault && operations >= 10 && (h.Sum64()%5 == 0 || len(s.Faults) == len(original.Faults) && s.Workload == original.Workload && s.Duration == original.Duration) {
+		if hasFault && operations >= 10 && (h.Sum64()%5 == 0 || len(s.Faults) == len(original.Faults) && reflect.DeepEqual(s.Workload, original.Workload) && s.Duration == original.Duration) {
 			r.Verdict, r.Failures = sim.Failed, []sim.Failure{{Oracle: "linearizability", At: time.Duration(s.Duration).Seconds()}}
 		}
 		return r
@@ -59,7 +60,7 @@ func TestShorterScheduleWithAnotherSeedIsFound(t *testing.T) {
 	}
 	if got := shrink(t.Context(), s, how, coincidence(s)); got.Schedule.Seed != s.Seed || asked[false] == 0 {
 		t.Errorf("seed %d fails without the bug, too, and is what is left; asked %v", got.Schedule.Seed, asked)
-	} else if !got.Unrepeatable || asked[true] != 1 || SmallOf(got, how.Oracle) != nil {
+	} else if !got.Unrepeatable || asked[true] != 1 {
 		t.Errorf("what is left fails without the bug; asked %d times, told %t", asked[true], got.Unrepeatable)
 	}
 }

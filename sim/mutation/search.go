@@ -11,8 +11,8 @@ import (
 // Limits bound the search for each mutant.
 type Limits struct {
 	From, To uint64 // seeds
-	// Budget is the CPU time of a mutant's runs after which no further one begins. A seed that alone
-	// takes longer is skipped.
+	// Budget is the CPU time of a mutant's runs after which no further one begins. A seed that
+	// alone takes longer is skipped.
 	Budget time.Duration
 }
 

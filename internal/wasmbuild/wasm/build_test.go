@@ -119,7 +119,7 @@ func TestReplacesAndOverlay(t *testing.T) {
 	write("go.mod", "module github.com/hashicorp/raft\n")
 	c := Config{Root: root(t), Work: work, Replaces: map[string]string{"github.com/hashicorp/raft": own},
 		Overlay: map[string]string{filepath.Join(root(t), "network", "network.go"): write("other.go", "package network\n")}}
-	flags, err := c.flags(t.Context())
+	flags, err := c.flags(t.Context(), map[string]string{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestReplacesAndOverlay(t *testing.T) {
 	if err != nil || strings.Contains(string(mod), "=>") {
 		t.Errorf("go.mod itself was changed (%v)", err)
 	}
-	again, err := c.flags(t.Context())
+	again, err := c.flags(t.Context(), map[string]string{})
 	if err != nil || again[0] != flags[0] || again[1] != flags[1] {
 		t.Errorf("the same config gave %q and %q (%v)", flags, again, err)
 	}
