@@ -5,7 +5,6 @@ FUZZTIME ?= 10s
 FUZZ     ?= .
 BENCH    ?= .
 PACKAGES ?= ./...
-CONCURRENT = ./client ./httpapi ./httpserver ./internal/budget ./linearizability ./network ./node/... ./peer ./replica/... ./shardrouter/... ./store
 
 # The release before this one. There is none yet, so it is an earlier commit.
 PREVIOUS ?= 18fe132c
@@ -20,7 +19,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check fmt vet staticcheck test test-all race wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
+.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
 
 help: ## this list
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
@@ -29,26 +28,12 @@ build: ## all programs, into bin/
 	$(GO) build -o bin/ ./cmd/...
 	@if command -v cc >/dev/null; then $(MAKE) --no-print-directory kvsim; fi # the fast one, where there is a C compiler
 
-check: fmt vet staticcheck test ## all but the slow ones: fmt, vet, staticcheck, test
-
-fmt: ## fail if a file is not as gofmt would write it (gofmt -w . fixes that)
-	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not formatted:"; echo "$$unformatted"; exit 1; fi
-
-vet:
-	$(GO) vet ./...
-
-staticcheck: ## the version that go.mod pins
-	$(GO) tool staticcheck ./...
-
-test: ## go test ./...: all but the long tests
+check: ## before a commit: gofmt, go mod tidy, vet, staticcheck, go test ./...
+	.ci/run format vet staticcheck
 	$(GO) test ./...
 
-# The time limit of a package is twice the default of go test, which a slow machine needs.
-test-all: ## the long tests too: simulations, and real clusters under faults; PACKAGES=./sim/... for some
-	KVORUM_LONG=1 $(GO) test -timeout 20m $(TESTFLAGS) $(PACKAGES)
-
-race: ## the packages with goroutines, under the race detector
-	$(GO) test -race $(CONCURRENT)
+nightly: ## the long forms of all tests (hours; root); .ci/nightly NAME... for some
+	.ci/nightly
 
 sim: ## one simulated run: make sim SEED=42
 	$(GO) run ./cmd/kvsim run --seed $(SEED)
@@ -139,12 +124,12 @@ microbench: ## the benchmarks of all packages; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
 fuzz: ## each fuzz target for FUZZTIME (10s); FUZZ=regexp or PACKAGES=./node for some
-	@set -e; for package in $$($(GO) list $(PACKAGES)); do \
+	@failed=; for package in $$($(GO) list $(PACKAGES)); do \
 		for target in $$($(GO) test -list '$(FUZZ)' $$package | grep '^Fuzz' || true); do \
 			echo "$$package $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package; \
+			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package || failed="$$failed $$target"; \
 		done; \
-	done
+	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
 audit: ## known vulnerabilities of what kvorum is built from, and its licences (needs the network)
 	$(GO) run github.com/google/go-licenses/v2@v2.0.1 report ./cmd/kvorum

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/access"
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/memdir"
 	"github.com/kvorum/kvorum/internal/testcluster"
 	"github.com/kvorum/kvorum/node"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -32,7 +33,7 @@ func startCluster(t *testing.T, config node.Config) *cluster {
 	config.DrainTime, config.Tuning = 1, controller.DefaultTuning()
 	config.Tuning.DiskReserveBytes = 64 << 10
 	c := &cluster{t: t, config: config, nodes: map[string]*node.Node{}}
-	c.config.DataDir = t.TempDir()
+	c.config.DataDir = memdir.New(t)
 	c.start("n1") // it creates the cluster
 	c.stop("n1")
 	c.config.Join = []string{"127.0.0.1:1"} // or the console warns when others join

@@ -102,7 +102,7 @@ func (n *testNodes) created() map[string]int {
 // belong to one.
 func TestThereIsNeverASecondCluster(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		folder, err := os.MkdirTemp("", "kvorum-membership-")
+		folder, err := os.MkdirTemp(memdir.Parent(), "kvorum-membership-")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -76,7 +76,6 @@ func importRules() map[string]importRule {
 		"internal/budget":      {none, none},
 		"internal/browsertest": {none, []string{"github.com/chromedp"}},
 		"internal/watchdog":    {none, none},
-		"internal/longtest":    {none, none},
 		"internal/testcluster": {[]string{"client", "internal/memdir", "internal/memnet", "node", "replica/controller"}, none},
 		"internal/memdir":      {none, none},
 		"internal/memnet":      {none, none},

@@ -13,7 +13,7 @@ import (
 // exist. A renamed test would otherwise be run, or skipped, without notice.
 func TestPatternsMatchTests(t *testing.T) {
 	names := testNames(t)
-	for _, file := range []string{"Makefile", ".ci/run"} {
+	for _, file := range []string{"Makefile", ".ci/run", ".ci/nightly"} {
 		text, err := os.ReadFile(filepath.Join(root, file))
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func testPatterns(text string) (patterns []string) {
 	text = strings.ReplaceAll(text, "$$", "$")
 	for _, m := range regexp.MustCompile(`-(?:run|skip)[ =](?:'([^']+)'|"([^"]+)"|([^ '"]+))`).FindAllStringSubmatch(text, -1) {
 		pattern, _, _ := strings.Cut(m[1]+m[2]+m[3], "/")
-		if pattern == "^$" || strings.Contains(pattern, "$(") {
+		if pattern == "^$" || regexp.MustCompile(`\$[(\w]`).MatchString(pattern) {
 			continue
 		}
 		before, group, grouped := strings.Cut(pattern, "(")

@@ -1,13 +1,14 @@
+//go:build integration
+
 // Package browsertest tests pages in headless Chromium, by what a person sees and does.
 //
 // A test fails if its page throws an exception, breaks its content security policy, or sends a
-// request to a host that the test did not open. Without Chromium a test is skipped, or fails with
-// KVORUM_CI=1.
+// request to a host that the test did not open. The package has the build tag integration, since
+// it needs Chromium, and its driver takes long to compile.
 package browsertest
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"testing"
 	"time"
@@ -79,11 +80,7 @@ func findChromium(t testing.TB) string {
 			return path
 		}
 	}
-	const reason = "Chromium is not installed (Debian: package chromium)"
-	if os.Getenv("KVORUM_CI") == "1" {
-		t.Fatal("KVORUM_CI=1 and " + reason)
-	}
-	t.Skip(reason)
+	t.Fatal("Chromium is not installed (Debian: package chromium)")
 	return ""
 }
 
