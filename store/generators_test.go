@@ -16,8 +16,8 @@ func pick[T any](t *rapid.T, label string, values ...T) T {
 
 // topics are kinds of commands that belong together.
 var topics = [][]CommandKind{
-	{CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish, CommandFinish, CommandForget, CommandCommit},
-	{CommandPut, CommandPut, CommandPut, CommandDelete, CommandIncrement, CommandIncrement, CommandSetExpiry},
+	{CommandCommit, CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish, CommandFinish, CommandForget},
+	{CommandPut, CommandIncrement, CommandPut, CommandDelete, CommandIncrement, CommandSetExpiry},
 	{CommandPrepareRestore, CommandRestore, CommandRestore, CommandRestore, CommandDelete},
 	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
 	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart, CommandRegisterShard},
@@ -61,7 +61,7 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 			c.SlotRevision = pick[Revision](t, "slot revision", 50, 50, 2, 50+RestoreStep, 0)
 		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 			c.Key, c.Transaction = keys.Draw(t, "home"), drawTransaction(t, c.Kind, keys)
-			c.IdempotencyKey = pick(t, "idempotency key", "", "", "i0", "i1")
+			c.IdempotencyKey = drawIdempotencyKey(t)
 		case CommandDeletePrefix:
 			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Slots: GenSlots.Draw(t, "slots")}
 		default:
@@ -71,13 +71,18 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 	})
 }
 
+// drawIdempotencyKey gives none, one that many requests share, or one that is probably new.
+func drawIdempotencyKey(t *rapid.T) string {
+	return pick(t, "idempotency key", "", fmt.Sprint("a-long-key-", rapid.Uint64().Draw(t, "n")), "", "shared")
+}
+
 func drawOperation(t *rapid.T, kind CommandKind, key []byte) Command {
 	c := Command{Kind: kind, Key: key}
 	switch kind {
 	case CommandGet, CommandDelete:
 		return c
 	case CommandPut, CommandRestore:
-		c.Value = []byte(pick(t, "value", "1", "", "2", "9223372036854775807", strings.Repeat("long", 30)))
+		c.Value = []byte(pick(t, "value", "", "1", "2", "9223372036854775807", strings.Repeat("long", 30)))
 	case CommandIncrement:
 		c.Step = pick[int64](t, "step", 1, 1, 5, -1, 0, math.MinInt64, math.MaxInt64)
 	}
@@ -95,7 +100,7 @@ func drawWrite(t *rapid.T, kind CommandKind, key []byte) Command {
 	if c.Condition = pick(t, "condition", Always, Always, Always, IfAbsent, IfPresent, IfRevision); c.Condition == IfRevision {
 		c.Revision = Revision(rapid.IntRange(0, 30).Draw(t, "revision"))
 	}
-	c.IdempotencyKey = pick(t, "idempotency key", "", "", "i0", "i1", "i2", "i3", "i4", "i5")
+	c.IdempotencyKey = drawIdempotencyKey(t)
 	switch pick(t, "share", single, single, batched, numbered) {
 	case batched:
 		c.Batched = true
@@ -119,7 +124,7 @@ func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]
 	}
 	for _, list := range []*[]Command{&o.Then, &o.Else} {
 		for _, key := range rapid.SliceOfNDistinct(keys, 0, 3, func(key []byte) string { return string(key) }).Draw(t, "operations") {
-			*list = append(*list, drawOperation(t, pick(t, "kind", CommandPut, CommandGet, CommandDelete, CommandIncrement, CommandSetExpiry), key))
+			*list = append(*list, drawOperation(t, pick(t, "kind", CommandPut, CommandIncrement, CommandGet, CommandDelete, CommandSetExpiry), key))
 		}
 	}
 	o.Keys = append(o.Keys, rapid.SliceOfN(keys, 0, 4).Draw(t, "keys")...)

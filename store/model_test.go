@@ -72,7 +72,7 @@ func (r *modelTest) apply(t *rapid.T) {
 
 // retry sends earlier commands again, as clients do.
 func (r *modelTest) retry(t *rapid.T) {
-	r.applyCommands(t, r.log[rapid.IntRange(0, len(r.log)-1).Draw(t, "entry")].Commands...)
+	r.applyCommands(t, r.log[len(r.log)-rapid.IntRange(1, len(r.log)).Draw(t, "age")].Commands...)
 }
 
 func (r *modelTest) applyCommands(t *rapid.T, commands ...store.Command) {
