@@ -47,7 +47,7 @@ func (w *Simulation) checkCompaction() {
 			}
 			// After a crash or a disk error, old entries stay until the next snapshot.
 			undisturbed := r.node.startCount == 1 && r.node.disturbedUntil == 0 && r.node.disk.Refused == 0
-			if at := image.SnapshotIndex(); image.Last > at+threshold || undisturbed && image.First > 0 && image.First+trailing < at {
+			if at := image.SnapshotIndex(); image.Last > at+threshold || undisturbed && image.First > 0 && image.First+trailing < min(at, image.Last) {
 				return fmt.Sprintf("%s has the entries %d to %d, and a snapshot of entry %d", r, image.First, image.Last, at)
 			}
 		}
