@@ -29,6 +29,19 @@ func applicationProbes() []Probe {
 		probe(workload.Elected, "a program became the leader in an election"),
 		probe(workload.WatchResumed, "a watcher connected again, at any node, and went on after its last event"),
 		probe(workload.LockTakenOver, "a program got a lock that its holder had not released"),
+		probe(workload.Modeled, "the only writer of a key checked the result of an operation"),
+		probe(workload.TransactionModeled, "the only writer of some keys got the reply to a transaction"),
+		probe(workload.ChangeModeled, "a watcher got exactly the next version of a key"),
+		probe(workload.Raced, "a transaction and another write were sent together for the same key"),
+		probe(workload.Repeated, "a write was sent again later under its idempotency key"),
+		probe(workload.Listed, "the only writer of a prefix listed it"),
+		probe(workload.ReadByHTTP, "a read with tags or a range was checked"),
+		probe(workload.BulkChecked, "more than 1,000 keys were stored, listed or removed"),
+		probe(workload.HandedOver, "a waiter got a lock, a leadership or a job"),
+		probe(workload.CallAllowed, "a node accepted a call within the rights of its token"),
+		probe(workload.CallForbidden, "a node refused a call beyond the rights of its token"),
+		probe(workload.TokenRevoked, "a token with a running watch was revoked"),
+		probe(workload.WatchGap, "a watcher had to begin anew"),
 	}
 }
 

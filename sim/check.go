@@ -33,6 +33,9 @@ func CheckSchedule(s *schedule.Schedule) error {
 	if _, err := workload.FeaturesNamed(s.Workload.Features); err != nil {
 		return fmt.Errorf("schedule: workload: %w", err)
 	}
+	if secret := "--secret-file=" + schedule.SecretFile; s.Workload.Has(workload.FeatureTokens) && !slices.Contains(s.Flags, secret) {
+		return fmt.Errorf("schedule: workload: the feature %s needs the flag %s", workload.FeatureTokens, secret)
+	}
 	for i := range s.Faults {
 		if err := checkFault(s, &s.Faults[i]); err != nil {
 			return fmt.Errorf("schedule: fault %d, %s: %w", i+1, s.Faults[i].ID, err)

@@ -107,6 +107,7 @@ func (w *Simulation) runFinalAction(oracle, failure string, alive []*Node, actio
 // disagreement asks all nodes for their states. It returns "" if the running nodes agree and each
 // shard has a leader, otherwise an error text.
 func (w *Simulation) disagreement(alive []*Node) (wire.ClusterStatus, string) {
+	asked := w.timeline.Now() // leaders go on writing entries while keys have a time to live
 	c := w.startClient(w.clientHost, w.endpoints(alive), "-action", "status", "-for", "5s")
 	w.advance(w.timeline.Now().Add(6*time.Second), func() bool { return c.done })
 	c.machine.Kill()
@@ -119,7 +120,7 @@ func (w *Simulation) disagreement(alive []*Node) (wire.ClusterStatus, string) {
 		living[n.Name] = true
 	}
 	for _, shard := range status.Shards {
-		if why := disagreementOf(shard, living, w.monitor.tap.CommitIndex(shard.Shard)); why != "" {
+		if why := disagreementOf(shard, living, w.monitor.tap.CommittedBefore(shard.Shard, asked)); why != "" {
 			return status, why
 		}
 	}

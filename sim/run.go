@@ -182,7 +182,7 @@ func (w *Simulation) coreOf() map[*Node]bool {
 	for _, n := range w.present() {
 		core[n] = true
 	}
-	if !w.Core {
+	if !w.Core || len(w.leaders) < w.Shards { // a new cluster needs all its nodes
 		return core
 	}
 	draw, list := w.stream("core", 0), w.present()

@@ -3,11 +3,11 @@ package workload
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/client"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/linearizability/transactions"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Applications are small programs that use the Features, and check by themselves what they are
@@ -24,7 +23,8 @@ type Applications struct {
 	Seed      uint64
 	Endpoints []string
 	Credentials
-	Features []Feature // default: all that work with any cluster
+	Dial     func(ctx context.Context, address string) (net.Conn, error) // as in client.Config
+	Features []Feature                                                   // default: all that work with any cluster
 	// Broken is called with a *BrokenPromise, from several goroutines.
 	Broken func(error)
 	// ClockError is how much faster than real time the clock of a node may be; 0.2 is 20 %.
@@ -99,20 +99,24 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 	defer running.Wait()
 	working, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
+	due, giveUp := context.WithCancel(context.WithoutCancel(ctx))
+	defer giveUp()
 	for i, program := range programs {
 		p, err := a.program(working, i)
 		if err != nil {
 			return ApplicationsReport{}, err
 		}
-		p.successes = &counted
+		p.successes, p.due, p.transport = &counted, due, a.newTransport()
 		running.Go(func() {
 			defer p.client.Close()
+			defer p.transport.CloseIdleConnections()
 			program(p)
 		})
 	}
 	<-ctx.Done()
 	counted.await(neededBy(a.Features), a.CatchUp)
 	stop()
+	defer time.AfterFunc(2*a.CatchUp, giveUp).Stop() // once for the cluster, once for the clients
 	running.Wait()
 	shared.lock.check(a.Broken)
 	_, undecided := shared.registers.check(a.Broken)
@@ -127,7 +131,11 @@ type application struct {
 	random *rand.Rand
 	number int
 
-	successes *successes // nil in the programs of a Set, which has its own counts
+	// The programs of a Set do not have these.
+	successes    *successes
+	due          context.Context // ends when all that is due after the last fault must have happened
+	transport    *http.Transport
+	httpFailures int
 }
 
 func (a Applications) program(ctx context.Context, number int) (*application, error) {
@@ -138,14 +146,31 @@ func (a Applications) program(ctx context.Context, number int) (*application, er
 	return &application{Applications: a, ctx: ctx, client: cl, random: rand.New(rand.NewPCG(a.Seed, uint64(number)|1<<34)), number: number}, nil
 }
 
-// connect returns the client of a program. Programs begin at different nodes.
-func (a Applications) connect(number int, attemptTimeout time.Duration) (*client.Client, error) {
+// config is for the client of a program. Programs begin at different nodes.
+func (a Applications) config(number int) client.Config {
 	turned := make([]string, 0, len(a.Endpoints))
 	for i := range a.Endpoints {
 		turned = append(turned, a.Endpoints[(i+number)%len(a.Endpoints)])
 	}
-	cl, err := client.New(client.Config{Endpoints: turned, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: attemptTimeout, AutoIdempotency: number%2 == 0,
-		ConnectTimeout: 2 * time.Second, Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}})
+	return client.Config{Endpoints: turned, Dial: a.Dial, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: 2 * time.Second, AutoIdempotency: (a.Seed+uint64(number))%2 == 0,
+		ConnectTimeout: 2 * time.Second, Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}}
+}
+
+// newClient returns a further client of a program, with other settings.
+func (p *application) newClient(number int, change func(*client.Config)) *client.Client {
+	config := p.config(number)
+	change(&config)
+	c, err := client.New(config)
+	if err != nil {
+		panic(err) // the program's first client has the same endpoints
+	}
+	return c
+}
+
+func (a Applications) connect(number int, attemptTimeout time.Duration) (*client.Client, error) {
+	config := a.config(number)
+	config.AttemptTimeout = attemptTimeout
+	cl, err := client.New(config)
 	if err != nil {
 		return nil, fmt.Errorf("workload: %w", err)
 	}
@@ -176,114 +201,35 @@ func (p *application) sleep(d time.Duration) bool {
 
 // leastLife is how long a key with a time to live is certainly there, by the clock of a program.
 func (p *application) leastLife(ttl time.Duration) time.Duration {
-	return time.Duration(float64(ttl)/(1+p.ClockError)) - 20*time.Millisecond // clocks can be coarse
+	return leastLife(ttl, p.ClockError)
+}
+
+func leastLife(ttl time.Duration, clockError float64) time.Duration {
+	return time.Duration(float64(ttl)/(1+clockError)) - 20*time.Millisecond // clocks can be coarse
+}
+
+// report passes on a broken promise, unless it is nil.
+func (p *application) report(broken error) {
+	if broken != nil {
+		p.Broken(broken)
+	}
+}
+
+// eventually calls unfinished until it returns nil. It reports the last error if that takes until
+// long after the last fault.
+func (p *application) eventually(unfinished func() error) {
+	err := unfinished()
+	for ; err != nil && p.due.Err() == nil; err = unfinished() {
+		time.Sleep(300 * time.Millisecond)
+	}
+	if p.CatchUp > 0 {
+		p.report(err)
+	}
 }
 
 // check reports errors that a correct client never gets.
 func (p *application) check(err error) {
 	if isUnexpected(err) {
 		p.Broken(ValidRequest.errorf("an application's request was refused: %v", err))
-	}
-}
-
-// accounts are in different slots. Money moves between them, and never appears or disappears.
-func accounts() []string {
-	return []string{applicationPrefix + "account-a", applicationPrefix + "account-b", applicationPrefix + "account-c", applicationPrefix + "account-d"}
-}
-
-// transfer also counts its transfers, to see that each is executed once.
-func (p *application) transfer() {
-	done := counter{key: fmt.Sprintf("%stransfers-%c", applicationPrefix, 'g'+p.number)}
-	for p.next() {
-		all := accounts()
-		from := p.random.IntN(len(all))
-		to := (from + 1 + p.random.IntN(len(all)-1)) % len(all)
-		reply, err := p.client.Transact(context.Background(), wire.TransactionRequest{Then: []wire.BatchOperation{
-			{Op: "increment", Key: []byte(all[from]), By: -1}, {Op: "increment", Key: []byte(all[to]), By: 1}, {Op: "increment", Key: []byte(done.key), By: 1},
-		}})
-		p.check(err)
-		if outcome := outcomeOfTransaction(reply, err); outcome != wire.Applied {
-			done.missed(outcome)
-			continue
-		}
-		p.succeeded(Transferred)
-		if err := done.shows(reply.Results[2].Value); err != nil {
-			p.Broken(ExactlyOnce.errorf("%v", err))
-		}
-	}
-}
-
-// audit reads all accounts at one moment: they begin at 0, so the sum must be 0.
-func (p *application) audit() {
-	for p.next() {
-		var reads wire.TransactionRequest
-		for _, key := range accounts() {
-			reads.Then = append(reads.Then, wire.BatchOperation{Op: "get", Key: []byte(key)})
-		}
-		reply, err := p.client.Transact(context.Background(), reads)
-		p.check(err)
-		if err != nil || reply.Replayed {
-			continue
-		}
-		p.succeeded(Audited)
-		sum := 0
-		for _, o := range reply.Results {
-			n, _ := strconv.Atoi(string(o.Value)) // an absent account has 0
-			sum += n
-		}
-		if sum != 0 {
-			p.Broken(TransactionAtomicity.errorf("the accounts have %d together after transfers among them, want 0: %v", sum, reply.Results))
-		}
-	}
-}
-
-// counter is a number that one program increments by 1. Each increment counts once. One of unknown
-// outcome may count once, also much later.
-type counter struct {
-	key     string
-	last    int
-	unknown int // increments since last that may have counted
-}
-
-// missed notes an increment whose number is not known.
-func (c *counter) missed(outcome wire.Outcome) {
-	if outcome != wire.NotApplied {
-		c.unknown++
-	}
-}
-
-// shows notes the number after an increment. It returns an error if it can't be right.
-func (c *counter) shows(value []byte) error {
-	n, err := strconv.Atoi(string(value))
-	if err != nil || n <= c.last || n > c.last+1+c.unknown {
-		err = fmt.Errorf("%s shows %q after %d, one increment, and %d that may have counted since", c.key, value, c.last, c.unknown)
-	}
-	c.unknown -= n - c.last - 1
-	c.last = n
-	return err
-}
-
-// expire stores keys with a time to live, and reads them until they are gone: not too early.
-func (p *application) expire() {
-	for n := 0; p.next(); n++ {
-		key, ttl := fmt.Sprintf("%sexpires%d-%c", applicationPrefix, n, 'a'+n%26), time.Duration(200+p.random.IntN(2000))*time.Millisecond
-		start := time.Now()
-		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "put", Key: []byte(key), Value: []byte("x"), TTL: uint64(ttl.Milliseconds()), IdempotencyKey: client.NewIdempotencyKey()}}, client.OnlyThisCall())
-		p.check(err)
-		if results[0].Outcome != wire.Applied {
-			continue
-		}
-		for p.next() {
-			_, err := p.client.Get(context.Background(), key)
-			p.check(err)
-			if !errors.Is(err, client.ErrNotFound) {
-				continue
-			}
-			p.succeeded(Expired)
-			if lived := time.Since(start); lived < p.leastLife(ttl) {
-				p.Broken(ExpiryNotEarly.errorf("%s was to live %s and was gone after %s", key, ttl, lived))
-			}
-			break
-		}
 	}
 }

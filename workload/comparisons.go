@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -18,11 +17,14 @@ import (
 func (p *application) compare() {
 	value, generation := "", 0 // of both keys; "": they are absent
 	for n := 1; p.next(); n++ {
+		if n%8 == 0 { // a lock on an absent key is a case of its own
+			value, generation = "", generation+1
+		}
 		wrong := p.random.IntN(4) // this comparison; 2 and 3: none
 		next := strconv.Itoa(n)
 		var request wire.TransactionRequest
 		for i := range 2 {
-			key := fmt.Appendf(nil, "%scompare%d-%c", applicationPrefix, generation, 'h'+i)
+			key := fmt.Appendf(nil, "%scompare%d-%c", applicationPrefix, generation, 'h'+i+generation%4)
 			c := wire.Comparison{Key: key, HasValue: value != "", Value: []byte(value), Absent: value == ""}
 			if i == wrong {
 				c = wire.Comparison{Key: key, HasValue: true, Value: []byte("never written")}
@@ -33,7 +35,7 @@ func (p *application) compare() {
 		}
 		var reading sync.WaitGroup
 		running, ended := context.WithCancel(context.Background())
-		if wrong > 1 {
+		if wrong > 1 { // only this goroutine uses p.random meanwhile
 			reading.Go(func() { p.readInTurn(running, request.Else) })
 		}
 		reply, err := p.client.Transact(context.Background(), request)
@@ -68,9 +70,8 @@ func (p *application) readInTurn(running context.Context, gets []wire.BatchOpera
 	highest := 0
 	for i := 0; i < mostReadsInTurn && running.Err() == nil; i++ {
 		key := string(gets[i%len(gets)].Key)
-		item, err := p.client.Get(context.Background(), key)
-		p.check(err)
-		if err != nil && !errors.Is(err, client.ErrNotFound) {
+		item := p.readInSomeWay(key)
+		if !item.isAnswer() {
 			return
 		}
 		n, _ := strconv.Atoi(string(item.Value)) // an absent key has 0
@@ -79,6 +80,20 @@ func (p *application) readInTurn(running context.Context, gets []wire.BatchOpera
 		}
 		highest = max(highest, n)
 	}
+}
+
+// readInSomeWay reads a key by a get, a batch or a listing.
+func (p *application) readInSomeWay(key string) result {
+	switch p.random.IntN(4) {
+	case 0:
+		return sendAsBatch(p.client, []wire.BatchOperation{{Op: "get", Key: []byte(key)}})[0]
+	case 1:
+		for item, err := range p.client.List(context.Background(), client.ListOptions{Prefix: key}) {
+			return result{Item: item, outcome: client.OutcomeOf(err)}
+		}
+		return result{outcome: wire.Applied, code: wire.CodeNotFound}
+	}
+	return get(p.client, key)
 }
 
 // outcomeOfTransaction is Unknown also for a transaction that an earlier attempt has executed: its

@@ -107,3 +107,28 @@ func (p *application) isPresent(key string) (bool, error) {
 	}
 	return true, err
 }
+
+// expire stores keys with a time to live, and reads them until they are gone: not too early.
+func (p *application) expire() {
+	for n := 0; p.next(); n++ {
+		key, ttl := fmt.Sprintf("%sexpires%d-%c", applicationPrefix, n, 'a'+n%26), time.Duration(200+p.random.IntN(2000))*time.Millisecond
+		start := time.Now()
+		results, err := p.client.Batch(context.Background(), []wire.BatchOperation{{Op: "put", Key: []byte(key), Value: []byte("x"), TTL: uint64(ttl.Milliseconds()), IdempotencyKey: client.NewIdempotencyKey()}}, client.OnlyThisCall())
+		p.check(err)
+		if results[0].Outcome != wire.Applied {
+			continue
+		}
+		for p.next() {
+			_, err := p.client.Get(context.Background(), key)
+			p.check(err)
+			if !errors.Is(err, client.ErrNotFound) {
+				continue
+			}
+			p.succeeded(Expired)
+			if lived := time.Since(start); lived < p.leastLife(ttl) {
+				p.Broken(ExpiryNotEarly.errorf("%s was to live %s and was gone after %s", key, ttl, lived))
+			}
+			break
+		}
+	}
+}

@@ -28,27 +28,57 @@ const (
 	FeatureBackups = "backups"
 )
 
+// Features that need certain settings of the nodes.
+const (
+	FeatureTokens = "tokens" // a secret
+	FeatureBulk   = "bulk"   // log entries with many operations, or it is slow
+	FeatureExpiry = "expiry" // wall clocks that are about right, or it checks little
+)
+
 // Features returns all features.
-func Features() []Feature {
+func Features() []Feature { return append(defaultFeatures(), exactFeatures()...) }
+
+// exactFeatures need endpoints that are nodes of this release, and clients that are never delayed.
+func exactFeatures() []Feature {
+	return []Feature{
+		{Name: "writes", Weight: 4, Needs: []Success{Modeled}, programs: owners(1, (*owner).writeOne, (*owner).readWeakly, (*owner).callTogether)},
+		{Name: "batches", Weight: 4, Needs: []Success{Modeled}, programs: owners(0, (*owner).sendBatch, (*owner).sendBatch, (*owner).sendNumbered, (*owner).callTogether)},
+		{Name: "repeats", Weight: 6, Needs: []Success{Repeated}, programs: owners(0, (*owner).repeatOne, (*owner).repeatOne, (*owner).repeatOne, (*owner).repeatOne,
+			(*owner).repeatOne, (*owner).sendNumbered, (*owner).transact, (*owner).transact)},
+		{Name: "listings", Weight: 5, Needs: []Success{Listed}, programs: owners(0, (*owner).list, (*owner).list, (*owner).listByHTTP, (*owner).readWeakly,
+			(*owner).deletePrefix, (*owner).backUp, (*owner).sendBatch)},
+		{Name: "races", Weight: 6, Needs: []Success{TransactionModeled, Raced}, programs: owners(1, (*owner).transact, (*owner).race)},
+		{Name: "events", Weight: 7, Needs: []Success{ChangeModeled}, programs: owners(3, (*owner).writeOne, (*owner).writeOne, (*owner).writeOne, (*owner).sendBatch,
+			(*owner).transact, (*owner).deletePrefix)},
+		{Name: "http", Weight: 3, Needs: []Success{ReadByHTTP}, programs: owners(0, (*owner).readByHTTP, (*owner).readByHTTP, (*owner).writeByHTTP, (*owner).sendInvalid)},
+		{Name: "atomic-backups", Weight: 3, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).auditBackups)},
+		{Name: "handovers", Weight: 4, Needs: []Success{HandedOver}, programs: always((*application).handOver, (*application).handOver, (*application).lineUp)},
+		{Name: FeatureBulk, Weight: 2, Needs: []Success{BulkChecked}, programs: always((*application).storeInBulk)},
+		{Name: FeatureTokens, Weight: 5, Needs: []Success{CallAllowed, CallForbidden}, programs: always((*application).useTokens, (*application).useTokens)},
+	}
+}
+
+// defaultFeatures work with any cluster, also behind a proxy.
+func defaultFeatures() []Feature {
 	return []Feature{
 		{Name: FeatureRestore, Weight: 3},
-		{Name: FeatureBackups, Weight: 3},
-		{Name: "transfers", Weight: 4, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).audit)},
-		{Name: "transactions", Weight: 5, Needs: []Success{Serialized, Compared}, programs: func(s *sharedState) []program {
+		{Name: FeatureBackups, Weight: 2},
+		{Name: "transfers", Weight: 3, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).audit)},
+		{Name: "transactions", Weight: 4, Needs: []Success{Serialized, Compared}, programs: func(s *sharedState) []program {
 			return []program{s.registers.run, s.registers.run, s.registers.run, (*application).compare}
 		}},
 		{Name: "counters", Weight: 1, Needs: []Success{Incremented}, programs: always((*application).count)},
-		{Name: "expiry", Weight: 3, Needs: []Success{Expired, DeadlinePassed}, programs: func(s *sharedState) []program {
+		{Name: FeatureExpiry, Weight: 3, Needs: []Success{Expired, DeadlinePassed}, programs: func(s *sharedState) []program {
 			return []program{(*application).expire, s.deadlines.run}
 		}},
 		{Name: "prefix-deletes", Weight: 1, Needs: []Success{PrefixDeleted}, programs: always((*application).deleteByPrefix)},
-		{Name: "watches", Weight: 3, Needs: []Success{Watched}, programs: func(s *sharedState) []program {
+		{Name: "watches", Weight: 1, Needs: []Success{Watched}, programs: func(s *sharedState) []program {
 			return []program{s.watched.write, s.watched.watchPatiently, s.watched.watchPatiently, s.watched.watch}
 		}},
-		{Name: "locks", Weight: 3, Needs: []Success{Locked}, programs: func(s *sharedState) []program {
+		{Name: "locks", Weight: 2, Needs: []Success{Locked}, programs: func(s *sharedState) []program {
 			return []program{s.lock.run, s.lock.run, (*application).waitInQueue}
 		}},
-		{Name: "leases", Weight: 2, Needs: []Success{Leased}, programs: always((*application).holdLeases)},
+		{Name: "leases", Weight: 3, Needs: []Success{Leased}, programs: always((*application).holdLeases)},
 		{Name: "queues", Weight: 2, Needs: []Success{JobTaken}, programs: func(s *sharedState) []program { return []program{s.jobs.work, s.jobs.work} }},
 		{Name: "elections", Weight: 2, Needs: []Success{Elected}, programs: func(s *sharedState) []program {
 			return []program{s.election.campaign, s.election.campaign}
@@ -80,9 +110,6 @@ func FeaturesNamed(names []string) (selected []Feature, err error) {
 	}
 	return selected, nil
 }
-
-// defaultFeatures work with any cluster.
-func defaultFeatures() []Feature { return Features() }
 
 func neededBy(features []Feature) (needed []Success) {
 	for _, f := range features {

@@ -60,3 +60,29 @@ func (p *application) incrementAlone(key, idempotencyKey string) (sum []byte, ou
 	}
 	return strconv.AppendInt(nil, n, 10), wire.Applied
 }
+
+// counter is a number that one program increments by 1. Each increment counts once. One of unknown
+// outcome may count once, also much later.
+type counter struct {
+	key     string
+	last    int
+	unknown int // increments since last that may have counted
+}
+
+// missed notes an increment whose number is not known.
+func (c *counter) missed(outcome wire.Outcome) {
+	if outcome != wire.NotApplied {
+		c.unknown++
+	}
+}
+
+// shows notes the number after an increment. It returns an error if it can't be right.
+func (c *counter) shows(value []byte) error {
+	n, err := strconv.Atoi(string(value))
+	if err != nil || n <= c.last || n > c.last+1+c.unknown {
+		err = fmt.Errorf("%s shows %q after %d, one increment, and %d that may have counted since", c.key, value, c.last, c.unknown)
+	}
+	c.unknown -= n - c.last - 1
+	c.last = n
+	return err
+}

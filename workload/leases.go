@@ -20,6 +20,8 @@ type heldLease struct {
 	ttl   time.Duration
 	keys  []string
 	until time.Time // before which no key may expire
+
+	hasLostKeys bool // KeepAlive has reported some
 }
 
 // holdLeases takes one lease after the other. It ends most of them, and lets the others expire.
@@ -32,6 +34,11 @@ func (p *application) holdLeases() {
 		p.succeeded(Leased)
 		for p.next() && p.random.IntN(8) > 0 && l.keepAlive() {
 			l.checkPresent()
+		}
+		l.checkExpires()
+		if p.random.IntN(3) == 0 {
+			l.loseKey()
+			continue
 		}
 		if p.random.IntN(4) > 0 {
 			l.end()
@@ -62,6 +69,7 @@ func (l *heldLease) keepAlive() bool {
 	err := l.lease.KeepAlive(context.Background())
 	var lost *lease.LostError
 	if errors.As(err, &lost) {
+		l.hasLostKeys = true
 		l.checkInTime(lost)
 		return false
 	}
@@ -87,6 +95,30 @@ func (l *heldLease) end() {
 	l.checkError(err)
 	if n, isKnown := l.present(); err == nil && isKnown && n > 0 {
 		l.Broken(LeaseKeys.errorf("the lease of %q has ended, and %d of its keys are there", l.keys, n))
+	}
+}
+
+// checkExpires checks that a key would not outlive a lease whose owner dies.
+func (l *heldLease) checkExpires() {
+	item := get(l.client, oneOf(l.random, l.keys...))
+	if item.isAnswer() && item.found() != nil && (item.ExpiresIn == 0 || item.ExpiresIn > l.ttl+ttlSlack) {
+		l.Broken(LeaseKeys.errorf("%s is %s, and its lease lives for %s", item.Key, describe(&item.Item), l.ttl))
+	}
+}
+
+// loseKey writes a key as somebody else. The lease must neither renew nor delete it afterwards.
+func (l *heldLease) loseKey() {
+	ctx, key := context.Background(), oneOf(l.random, l.keys...)
+	written, err := l.client.Put(ctx, key, []byte("x"))
+	if l.check(err); err != nil {
+		return
+	}
+	if l.random.IntN(2) == 0 && l.lease.KeepAlive(ctx) == nil && !l.hasLostKeys {
+		l.Broken(LeaseKeys.errorf("somebody else has written %s, and its lease does not report that", key))
+	}
+	l.check(l.lease.End(ctx))
+	if item := get(l.client, key); item.isAnswer() && item.Revision != written.Revision {
+		l.Broken(LeaseKeys.errorf("somebody else has written revision %d of %s, and its former lease has made it %s", written.Revision, key, describe(item.found())))
 	}
 }
 

@@ -26,6 +26,24 @@ const (
 	LeaseKeys             Promise = "lease-keys"
 	QueueDelivery         Promise = "queue-delivery"
 	ElectionLeader        Promise = "election-leader"
+	InvalidRequest        Promise = "invalid-request"
+	HTTPReply             Promise = "http-reply"
+	WriteResult           Promise = "write-result"
+	ReadResult            Promise = "read-result"
+	WeakRead              Promise = "weak-read"
+	PackResult            Promise = "pack-result"
+	ListingExact          Promise = "listing"
+	TransactionIsolation  Promise = "transaction-isolation"
+	IdempotencyReuse      Promise = "idempotency-reuse"
+	OperationLookup       Promise = "operation-lookup"
+	ExpiryKept            Promise = "expiry-kept"
+	ExpiryProgress        Promise = "expiry-progress"
+	WatchState            Promise = "watch-state"
+	WatchEvent            Promise = "watch-event"
+	LockExclusion         Promise = "lock-exclusion"
+	LockProgress          Promise = "lock-progress"
+	AccessRights          Promise = "access-rights"
+	TokenChange           Promise = "token-change"
 )
 
 // Promises returns the text of each promise.
@@ -33,7 +51,7 @@ func Promises() map[Promise]string {
 	return map[Promise]string{
 		ValidRequest:          "no node refuses a valid request as invalid, or with an internal error",
 		ConditionalRead:       "a read with a condition or a range returns what these select",
-		BatchOrder:            "the operations of a batch on one key take effect in their order",
+		BatchOrder:            "the operations of a batch on one key take effect in their order, each with its own result",
 		BackupContents:        "a backup is intact, and has each key with its value, revision and expiry",
 		RestoreOnce:           "an empty cluster accepts a restore, and a late copy of it brings no key back",
 		TransactionAtomicity:  "no read sees only a part of a transaction",
@@ -50,6 +68,24 @@ func Promises() map[Promise]string {
 		LeaseKeys:             "the keys of a lease stay while it is renewed, and go together when it ends",
 		QueueDelivery:         "a job stays until it is done, never comes back, and has one worker at a time",
 		ElectionLeader:        "a later leader has a higher token, and observers see each leader once",
+		InvalidRequest:        "a request that is malformed, beyond a limit, or from a foreign cluster or page is refused",
+		HTTPReply:             "each reply has its outcome and the id of its request, and each error a matching body",
+		WriteResult:           "a write is executed exactly if its condition holds, and its reply has the right status, revision, sum and expiry",
+		ReadResult:            "a linearizable read returns the value and revision of the last write",
+		WeakRead:              "a stale or bounded read or listing shows versions that the keys had; with a session, none before its own writes",
+		PackResult:            "calls that share a request get the same results as alone",
+		ListingExact:          "a listing has exactly the present keys with its prefix, once and in order, over all pages and up to its limit",
+		TransactionIsolation:  "a write on the keys of a running transaction takes effect before or after it",
+		IdempotencyReuse:      "another request under a used idempotency key is refused",
+		OperationLookup:       "an answered write is found by its idempotency key, with its result",
+		ExpiryKept:            "each write sets, keeps or clears the expiry as documented, and each read shows it",
+		ExpiryProgress:        "after the last fault, keys whose time is over expire, also if nobody writes",
+		WatchState:            "a watch begins with exactly the present keys",
+		WatchEvent:            "an event is of a watched key, and has the kind, value, expiry and previous value of its change",
+		LockExclusion:         "a holder learns that it has lost a lock, a leadership or a job before another one gets it",
+		LockProgress:          "after the last fault, a waiter gets a lock, a leadership or a job that is free",
+		AccessRights:          "each node allows exactly the calls that the rights of a token cover, and none with a forged token",
+		TokenChange:           "after the last fault, each node accepts new tokens, refuses revoked ones, and has ended their watches",
 	}
 }
 

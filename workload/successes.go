@@ -12,25 +12,38 @@ type Success string
 
 // Each program has one of these. If it never had it, its check proves nothing.
 const (
-	Transferred    Success = "transfer applied"
-	Audited        Success = "accounts read together"
-	Incremented    Success = "counter incremented"
-	Expired        Success = "key expired"
-	DeadlinePassed Success = "deadline passed"
-	Watched        Success = "change seen by a watcher"
-	Serialized     Success = "transaction checked for serializability"
-	Locked         Success = "lock taken"
-	Compared       Success = "transaction with comparisons answered"
-	PrefixDeleted  Success = "prefix deleted"
-	Leased         Success = "lease granted"
-	JobTaken       Success = "job taken"
-	Elected        Success = "election won"
+	Transferred        Success = "transfer applied"
+	Audited            Success = "accounts read together"
+	Incremented        Success = "counter incremented"
+	Expired            Success = "key expired"
+	DeadlinePassed     Success = "deadline passed"
+	Watched            Success = "change seen by a watcher"
+	Serialized         Success = "transaction checked for serializability"
+	Locked             Success = "lock taken"
+	Compared           Success = "transaction with comparisons answered"
+	PrefixDeleted      Success = "prefix deleted"
+	Leased             Success = "lease granted"
+	JobTaken           Success = "job taken"
+	Elected            Success = "election won"
+	Modeled            Success = "result compared with the model"
+	TransactionModeled Success = "transaction compared with the model"
+	ChangeModeled      Success = "event compared with the model"
+	Raced              Success = "write raced a transaction"
+	Repeated           Success = "answered write repeated"
+	Listed             Success = "listing compared with the model"
+	ReadByHTTP         Success = "read with HTTP conditions"
+	BulkChecked        Success = "many keys at once"
+	HandedOver         Success = "waiter followed a holder"
+	CallAllowed        Success = "call allowed by a token"
+	CallForbidden      Success = "call forbidden by a token"
 )
 
 // These need faults or luck, so a single run may lack them.
 const (
 	WatchResumed  Success = "watch resumed after a break"
 	LockTakenOver Success = "lock taken over"
+	TokenRevoked  Success = "token revoked"
+	WatchGap      Success = "watch ended with a gap"
 )
 
 // NeededSuccesses returns the Needs of the default features.
@@ -90,3 +103,9 @@ func (s *successes) await(needed []Success, limit time.Duration) {
 }
 
 func (p *application) succeeded(what Success) { p.successes.add(what, 1) }
+
+func (p *application) succeededIf(holds bool, what Success) {
+	if holds {
+		p.succeeded(what)
+	}
+}

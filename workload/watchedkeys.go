@@ -148,11 +148,7 @@ func (w *watchedKeys) addWatcher() *watchedView {
 
 // watchPatiently stays on its connection as long as heartbeats come.
 func (w *watchedKeys) watchPatiently(p *application) {
-	cl, err := p.connect(p.number, patientSilence)
-	if err != nil {
-		p.Broken(err)
-		return
-	}
+	cl := p.newClient(p.number, func(c *client.Config) { c.AttemptTimeout = patientSilence })
 	defer cl.Close()
 	patient := *p
 	patient.client = cl

@@ -59,7 +59,7 @@ func importRules() map[string]importRule {
 		// network: to dial across a cut; sys: to do so in another namespace
 		"jepsen-lite/netns":     {[]string{"network"}, []string{"golang.org/x/sys"}},
 		"jepsen-lite/dockernet": {[]string{"jepsen-lite/netns"}, none},
-		"workload":              {[]string{"archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
+		"workload":              {[]string{"access", "network", "archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
 		"sim":                   {[]string{"access", "archive", "internal/atomicfile", "client", "film", "linearizability", "wire", "store", "workload", "nodedisk", "peer", "placement", "commitlog", "sim/model", "internal/cli", "internal/testrun", "internal/wasmbuild/wasm"}, nil},
 		"sim/model":             {[]string{"store"}, []string{"github.com/zeebo/xxh3"}},
 		"sim/protocol":          {none, none},

@@ -62,6 +62,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	if secured := rand.New(rand.NewPCG(seed, 0x715)); secured.IntN(securedIn) == 0 {
 		s.Flags = append(s.Flags, "--secret-file="+SecretFile)
 	}
+	s.suitFeatures()
 	if slices.Contains(d.Classes, newNode) {
 		s.Spares = 2
 	}
@@ -84,7 +85,8 @@ func useWAL(s *Schedule) {
 }
 
 // securedIn: in one seed in this many, all connections use TLS, and clients need a token.
-const securedIn = 4
+// Seeds with workload.FeatureTokens come in addition.
+const securedIn = 16
 
 // walIn: in one seed in this many, the nodes use the second log store.
 const walIn = 8

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"strings"
 	"cmp"
 	"math/rand/v2"
 	"slices"
@@ -62,6 +63,23 @@ func drawFeatures(draw *rand.Rand, n int) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// suitFeatures gives the nodes the settings that the features need.
+func (s *Schedule) suitFeatures() {
+	if s.Workload.Has(workload.FeatureTokens) {
+		s.replaceFlag("--secret-file=", SecretFile)
+	}
+	if s.Workload.Has(workload.FeatureBulk) {
+		s.replaceFlag("--batch-operations=", "512")
+	}
+	if s.Workload.Has(workload.FeatureExpiry) {
+		s.Skew, s.Drift = min(s.Skew, Duration(50*time.Millisecond)), 0
+	}
+}
+
+func (s *Schedule) replaceFlag(name, value string) {
+	s.Flags = append(slices.DeleteFunc(s.Flags, func(f string) bool { return strings.HasPrefix(f, name) }), name+value)
 }
 
 // Has reports whether the workload has the feature with this name.

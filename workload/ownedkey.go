@@ -1,0 +1,258 @@
+package workload
+
+import (
+	"bytes"
+	"fmt"
+	"math/big"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Deadlines that no wrong clock of a node reaches.
+func pastDeadline() time.Time    { return time.UnixMilli(1) }
+func distantDeadline() time.Time { return time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC) }
+
+// expiry says when a key expires. With the zero value it does not.
+type expiry struct {
+	ttl      time.Duration
+	since    time.Time // when the write that gave the ttl was called
+	deadline time.Time
+}
+
+// version is one state of a key.
+type version struct {
+	kind     string // of the event that leads to it
+	value    []byte
+	revision uint64 // 0: not known
+	expiry
+	earliest time.Time // before which nobody can see it
+	certain  time.Time // after which no linearizable read shows an earlier one; zero: not yet
+}
+
+func (v version) isPresent() bool { return v.kind == wire.EventPut }
+
+func (v version) String() string {
+	if !v.isPresent() {
+		return fmt.Sprintf("%s (revision %d)", v.kind, v.revision)
+	}
+	return describe(&client.Item{Value: v.value, Revision: v.revision, ExpiresIn: v.ttl, ExpiresAt: v.deadline})
+}
+
+func describe(item *client.Item) string {
+	if item == nil {
+		return "absent"
+	}
+	text := fmt.Sprintf("%.30q (%d bytes, revision %d", item.Value, len(item.Value), item.Revision)
+	switch {
+	case !item.ExpiresAt.IsZero():
+		text += ", until " + item.ExpiresAt.Format(time.RFC3339Nano)
+	case item.ExpiresIn > 0:
+		text += ", for " + item.ExpiresIn.String()
+	}
+	return text + ")"
+}
+
+// hasContent compares value and revision. item is nil for an absent key.
+func (v version) hasContent(item *client.Item) bool {
+	if item == nil || !v.isPresent() {
+		return item == nil && !v.isPresent()
+	}
+	return bytes.Equal(item.Value, v.value) && item.Revision > 0 && (v.revision == 0 || v.revision == item.Revision)
+}
+
+// ownedKey is the exact model of a key that only one program writes. It follows docs/http-api.md,
+// and shares no code with the store.
+type ownedKey struct {
+	name       string
+	clockError float64 // see Applications
+	// versions begins with the absent key. An expiry that nobody has seen yet follows current.
+	versions  []version
+	current   int
+	inSession int // the newest version that the owner's session must show
+	// isUnknown: a write may or may not have changed the key. Nothing is checked any more.
+	isUnknown bool
+}
+
+func (k *ownedKey) now() version { return k.versions[k.current] }
+
+func (k *ownedKey) clone() ownedKey {
+	c := *k
+	c.versions = slices.Clone(k.versions)
+	return c
+}
+
+// mayExpireBy reports whether the key may be gone at a time, although nobody has seen that.
+func (k *ownedKey) mayExpireBy(t time.Time) bool {
+	return k.current+1 < len(k.versions) && !t.Before(k.versions[k.current+1].earliest)
+}
+
+// certainAt returns the oldest version that a linearizable read may show which begins at t.
+func (k *ownedKey) certainAt(t time.Time) int {
+	i := k.current
+	for i > 0 && !k.versions[i].certain.Before(t) {
+		i--
+	}
+	return i
+}
+
+// matching returns the versions from an index on that can be visible by now, and match.
+func (k *ownedKey) matching(from int, matches func(version) bool) (found []int) {
+	for i := from; i < len(k.versions); i++ {
+		if v := k.versions[i]; !time.Now().Before(v.earliest) && matches(v) {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// saw notes that somebody has seen one of these versions. That may be the expiry.
+func (k *ownedKey) saw(versions []int) {
+	if len(versions) > 0 && versions[0] > k.current {
+		k.current = versions[0]
+		k.versions[k.current].certain = time.Now()
+	}
+}
+
+// ttlSlack covers that a replica only estimates the time that a key has left.
+const ttlSlack = time.Second
+
+// hasExpiry compares the expiry of an item, which may be nil, with that of a version.
+func (k *ownedKey) hasExpiry(v version, item *client.Item) bool {
+	switch {
+	case item == nil:
+		return true
+	case !v.deadline.IsZero() || !item.ExpiresAt.IsZero():
+		return v.deadline.Equal(item.ExpiresAt)
+	case v.ttl == 0:
+		return item.ExpiresIn == 0
+	}
+	passed := time.Duration(float64(time.Since(v.since)) * (1 + k.clockError))
+	return item.ExpiresIn > max(0, v.ttl-passed-ttlSlack) && item.ExpiresIn <= v.ttl+ttlSlack
+}
+
+// shows checks the result of a read, which is nil for an absent key. The read may show the versions
+// from an index on. hasExpiry says whether reads of this kind tell the expiry.
+func (k *ownedKey) shows(promise Promise, item *client.Item, from int, hasExpiry bool) error {
+	if k.isUnknown {
+		return nil
+	}
+	found := k.matching(from, func(v version) bool { return v.hasContent(item) })
+	switch {
+	case len(found) == 0:
+	case hasExpiry && !slices.ContainsFunc(found, func(i int) bool { return k.hasExpiry(k.versions[i], item) }):
+		promise = ExpiryKept
+	default:
+		if k.saw(found); item != nil && from == k.current {
+			k.versions[from].revision = item.Revision
+		}
+		return nil
+	}
+	return promise.errorf("%.60q was read as %s; since %s ago it is %s", k.name, describe(item), time.Since(k.now().earliest), k.now())
+}
+
+// expect returns the version that a write makes which was called at a time, or why it is refused.
+func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version, refusal wire.Code) {
+	old := k.now()
+	if o.IfAbsent && old.isPresent() || o.IfPresent && !old.isPresent() || o.IfRevision != 0 && (!old.isPresent() || old.revision != o.IfRevision) {
+		return next, wire.CodePreconditionFailed
+	}
+	next = version{kind: wire.EventPut, value: o.Value, earliest: called, expiry: expiry{time.Duration(o.TTL) * time.Millisecond, called, o.ExpiresAt}}
+	switch {
+	case o.Op == "put":
+	case o.Op == "increment" && !old.isPresent():
+		next.value = strconv.AppendInt(nil, o.By, 10)
+	case !old.isPresent():
+		refusal = wire.CodeNotFound
+	case o.Op == "increment":
+		next.expiry = old.expiry
+		next.value, refusal = sum(old.value, o.By)
+	case o.Op == "expiry":
+		next.value = old.value
+	default:
+		next = version{kind: wire.EventDeleted, earliest: called}
+	}
+	return next, refusal
+}
+
+func sum(value []byte, by int64) ([]byte, wire.Code) {
+	n, isNumber := new(big.Int).SetString(string(value), 10)
+	if !isNumber || !n.IsInt64() {
+		return nil, wire.CodeNotANumber
+	}
+	if !n.Add(n, big.NewInt(by)).IsInt64() {
+		return nil, wire.CodeNumberRange
+	}
+	return []byte(n.String()), ""
+}
+
+// holds evaluates a comparison of a transaction.
+func (k *ownedKey) holds(c wire.Comparison) bool {
+	v := k.now()
+	if !v.isPresent() {
+		return c.Absent
+	}
+	return c.Present || c.HasValue && bytes.Equal(c.Value, v.value) || c.Revision != 0 && c.Revision == v.revision
+}
+
+// add makes a version the current one.
+func (k *ownedKey) add(v version) {
+	v.certain = time.Now()
+	k.current++
+	k.versions = append(k.versions[:k.current], v)
+	switch {
+	case v.ttl > 0:
+		k.versions = append(k.versions, version{kind: wire.EventExpired, earliest: v.since.Add(leastLife(v.ttl, k.clockError))})
+	case v.deadline.Equal(pastDeadline()):
+		k.add(version{kind: wire.EventExpired, earliest: v.earliest})
+	}
+}
+
+// apply checks the result of an operation that was called at a time, and changes the model.
+func (k *ownedKey) apply(promise Promise, o wire.BatchOperation, r result, called time.Time) error {
+	switch {
+	case k.isUnknown, !r.isAnswer() && (o.Op == "get" || r.outcome == wire.NotApplied):
+		return nil
+	case o.Op == "get":
+		return k.shows(promise, r.found(), k.current, r.hasExpiry)
+	case !r.isAnswer() || k.mayExpireBy(time.Now()):
+		k.isUnknown = true
+		return nil
+	}
+	next, refusal := k.expect(o, called)
+	if why := k.contradiction(o, r, next, refusal); why != "" {
+		return promise.errorf("%s got %s, but the key was %s: %s", describeOperation(o), r, k.now(), why)
+	}
+	if refusal == "" {
+		next.revision = r.Revision
+		k.add(next)
+	}
+	return nil
+}
+
+// contradiction compares the result of a write with those of expect. It returns "" if they agree.
+func (k *ownedKey) contradiction(o wire.BatchOperation, r result, next version, refusal wire.Code) string {
+	old := k.now()
+	switch {
+	case r.code != refusal:
+		return fmt.Sprintf("want the error code %q", refusal)
+	case refusal == wire.CodePreconditionFailed && ((r.Revision > 0) != old.isPresent() || r.Revision > 0 && old.revision > 0 && r.Revision != old.revision):
+		return "the refusal must name the present revision"
+	case refusal != "":
+	case r.Revision == 0 && next.isPresent() && !r.mayLackRevision:
+		return "the revision is missing"
+	case r.Revision > 0 && slices.ContainsFunc(k.versions, func(v version) bool { return v.revision >= r.Revision }):
+		return "the revision must grow"
+	case o.Op == "put" && (r.status == http.StatusCreated) == old.isPresent():
+		return "only a put of an absent key creates it"
+	case o.Op == "increment" && !bytes.Equal(r.Value, next.value):
+		return fmt.Sprintf("want the sum %s", next.value)
+	case r.hasExpiry && !next.deadline.Equal(pastDeadline()) && !k.hasExpiry(next, &r.Item):
+		return fmt.Sprintf("want the expiry of %s", next)
+	}
+	return ""
+}

@@ -1,0 +1,136 @@
+package workload
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// owner is a program that alone writes the keys with a prefix. So it knows the state of each key,
+// and can check every field of every reply. It takes random steps, with all calls and options.
+type owner struct {
+	*application
+	style  ownerStyle
+	prefix string
+	// own has the modes of the style. application.client begins at another node.
+	own *client.Client
+
+	// busy is full during a step, or while a watcher checks an event. It protects all that follows.
+	// It is no mutex, because it is held while time passes, which testing/synctest does not allow.
+	busy    chan struct{}
+	keys    map[string]*ownedKey
+	active  []*ownedKey // those that steps write
+	deleted []string    // prefixes, which a late copy of the request may delete again
+	repeats []repeat
+	stream  string // idempotency key of the numbered writes
+	counter uint64 // makes names and values unique, and numbers the writes
+
+	raceTime time.Duration // about how long a transaction holds its keys
+}
+
+// step is one thing that an owner does and checks.
+type step = func(*owner)
+
+func allSteps() []step {
+	return []step{
+		(*owner).writeOne, (*owner).readOne, (*owner).callTogether, (*owner).sendBatch, (*owner).sendNumbered, (*owner).transact, (*owner).race,
+		(*owner).repeatOne, (*owner).deletePrefix, (*owner).list, (*owner).readWeakly, (*owner).backUp, (*owner).readByHTTP, (*owner).writeByHTTP,
+	}
+}
+
+// owners returns two owners with so many watchers each. They mostly take the given steps.
+func owners(watchers int, focus ...step) func(*sharedState) []program {
+	run := func(p *application) {
+		o := &owner{application: p, style: drawStyle(p.random), prefix: fmt.Sprintf("%sown%d/", applicationPrefix, p.number), busy: make(chan struct{}, 1), keys: map[string]*ownedKey{}}
+		o.own = p.newClient(p.number+1, o.style.configure)
+		defer o.own.Close()
+		steps := append(slices.Repeat(focus, 8/len(focus)), (*owner).writeOne, (*owner).writeOne, (*owner).readOne)
+		for range 4 {
+			steps = append(steps, oneOf(p.random, allSteps()...))
+		}
+		o.run(steps, watchers)
+	}
+	return always(run, run)
+}
+
+func (o *owner) run(steps []step, watcherCount int) {
+	o.replaceKeys()
+	o.readOne() // concurrent first calls would wait for the slot table at a mutex: see busy
+	var watchers []*ownerWatcher
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	for i := range watcherCount {
+		w := newOwnerWatcher(o, i)
+		defer w.stop()
+		watchers = append(watchers, w)
+		watching.Go(w.run)
+	}
+	for o.next() {
+		o.exclusively(func() {
+			oneOf(o.random, steps...)(o)
+			o.replaceKeys()
+		})
+	}
+	// Nothing is written any more, so only the leader's own entries can make keys expire.
+	o.eventually(func() (err error) {
+		o.exclusively(func() { err = o.unfinished(watchers) })
+		return err
+	})
+}
+
+func (o *owner) exclusively(do func()) {
+	o.busy <- struct{}{}
+	defer func() { <-o.busy }()
+	do()
+}
+
+// unfinished reads all keys, and returns what is due and has not happened.
+func (o *owner) unfinished(watchers []*ownerWatcher) error {
+	if err := o.checkListing(client.ListOptions{Prefix: o.prefix, Consistency: wire.Linearizable}); err != nil {
+		return ListingExact.errorf("no listing succeeds: %v", err)
+	}
+	for _, k := range o.keysWith(o.prefix) {
+		if v := k.now(); !k.isUnknown && v.ttl > 0 && v.ttl <= longestShortTTL {
+			return ExpiryProgress.errorf("%.60q is still there %s after it became %s", k.name, time.Since(v.certain), v)
+		}
+	}
+	for _, w := range watchers {
+		if err := w.behind(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keysWith returns the keys with a prefix, in order.
+func (o *owner) keysWith(prefix string) (keys []*ownedKey) {
+	for _, name := range slices.Sorted(maps.Keys(o.keys)) {
+		if strings.HasPrefix(name, prefix) {
+			keys = append(keys, o.keys[name])
+		}
+	}
+	return keys
+}
+
+// replaceKeys takes new keys for those that a late request may still change. Sometimes it also
+// leaves a key alone for good: a wrong state shows only if no later write repairs it.
+func (o *owner) replaceKeys() {
+	isDeleted := func(name string) bool {
+		return slices.ContainsFunc(o.deleted, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	}
+	o.active = slices.DeleteFunc(o.active, func(k *ownedKey) bool {
+		return k.isUnknown || isDeleted(k.name) || o.random.IntN(10*o.style.keys) == 0
+	})
+	for len(o.active) < o.style.keys {
+		if name := o.drawName(); o.keys[name] == nil && !isDeleted(name) && len(name) <= wire.MaxKeyBytes {
+			o.keys[name] = &ownedKey{name: name, clockError: o.ClockError, versions: []version{{kind: wire.EventDeleted}}}
+			o.active = append(o.active, o.keys[name])
+		}
+	}
+}

@@ -1,0 +1,212 @@
+package workload
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+func oneOf[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
+
+// ownerStyle is what an owner selects once, so that owners differ.
+type ownerStyle struct {
+	keys       int    // that it writes at a time
+	lastBytes  []byte // of its keys, which select their slots
+	valueBytes int    // of its largest values
+	expiresIn  int    // one write in so many gives an expiry
+	onceIn     int    // one write in so many has an idempotency key
+
+	session, direct, unpacked, autoIdempotency, staleByDefault bool
+	attemptTimeout                                             time.Duration
+}
+
+func drawStyle(random *rand.Rand) ownerStyle {
+	s := ownerStyle{
+		keys: oneOf(random, 4, 6, 10, 16), valueBytes: oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxPackedValueBytes+1, 70_000),
+		expiresIn: oneOf(random, 2, 2, 4, 10), onceIn: oneOf(random, 1, 2, 3),
+		session: random.IntN(3) > 0, direct: random.IntN(4) == 0, unpacked: random.IntN(8) == 0, autoIdempotency: random.IntN(5) == 0, staleByDefault: random.IntN(4) == 0,
+		attemptTimeout: oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),
+	}
+	// Neighbors are in different shards, and a split separates more of them.
+	first := oneOf(random, 'a', '*', 253, random.IntN(256))
+	for i := range oneOf(random, 4, 6, 12) {
+		s.lastBytes = append(s.lastBytes, byte(first+i))
+	}
+	return s
+}
+
+func (s ownerStyle) configure(c *client.Config) {
+	c.Session, c.DirectRouting, c.DisablePacking, c.AutoIdempotency, c.AttemptTimeout = s.session, s.direct, s.unpacked, s.autoIdempotency, s.attemptTimeout
+	if s.staleByDefault {
+		c.Consistency = wire.Stale
+	}
+}
+
+func (o *owner) unique() uint64 {
+	o.counter++
+	return o.counter
+}
+
+// drawText returns bytes that paths, queries, JSON or event streams must treat with care.
+func (o *owner) drawText() string {
+	return oneOf(o.random, "", "", "x", "a b+c", "%2F%", "?a=b&c#", "/../", "//", "\"\\", "\n\r", "\x00", "\xff\xff", "ü€\u2028", "/increment", `"complete"`)
+}
+
+// drawName returns a key. Many are prefixes or neighbors of others.
+func (o *owner) drawName() string {
+	name := fmt.Sprintf("%s%d/%s", o.prefix, o.unique(), o.drawText())
+	switch draw := o.random.IntN(24); {
+	case draw == 0:
+		name += strings.Repeat("k", wire.MaxKeyBytes-1-len(name))
+	case draw < 3:
+		name += strings.Repeat("k", 64) // a shard remembers so many bytes of removed keys
+	case draw < 14 && len(o.active) > 0:
+		name = o.drawPrefix()
+	}
+	return name + string([]byte{oneOf(o.random, o.style.lastBytes...)})
+}
+
+// drawPrefix returns a key, with or without its last byte.
+func (o *owner) drawPrefix() string {
+	name := oneOf(o.random, o.active...).name
+	return name[:len(name)-o.random.IntN(2)]
+}
+
+// drawKeys returns up to n different keys. Those that are about to expire come last, because the
+// result of a write on them cannot be predicted.
+func (o *owner) drawKeys(n int) []*ownedKey {
+	var lasting, expiring []*ownedKey
+	for _, i := range o.random.Perm(len(o.active)) {
+		if k := o.active[i]; k.mayExpireBy(time.Now().Add(50 * time.Millisecond)) {
+			expiring = append(expiring, k)
+		} else {
+			lasting = append(lasting, k)
+		}
+	}
+	return slices.Concat(lasting, expiring)[:min(n, max(2, len(lasting)))]
+}
+
+func (o *owner) drawValue() []byte {
+	switch draw := o.random.IntN(16); {
+	case draw == 0:
+		return []byte{}
+	case draw == 1:
+		return []byte(oneOf(o.random, "9223372036854775807", "-9223372036854775808", "9223372036854775808", "1.5", "0"))
+	case draw == 2:
+		text := fmt.Sprint("v", o.unique(), o.drawText())
+		return []byte(strings.Repeat(text, 1+o.style.valueBytes/len(text)))
+	case draw < 10:
+		return strconv.AppendUint(nil, 1000*o.unique(), 10)
+	}
+	return fmt.Append(nil, "v", o.unique(), o.drawText())
+}
+
+// longestShortTTL limits the times to live that end during a run.
+const longestShortTTL = 2 * time.Second
+
+func (o *owner) drawExpiry() (ttl uint64, deadline time.Time) {
+	switch draw := o.random.IntN(12); {
+	case draw == 0:
+		return 0, pastDeadline()
+	case draw < 4:
+		return 0, distantDeadline().Add(time.Duration(o.unique()) * time.Millisecond)
+	case draw < 8:
+		return uint64(time.Hour.Milliseconds()) * (1 + o.random.Uint64N(2000)), time.Time{}
+	}
+	return 1 + o.random.Uint64N(uint64(longestShortTTL.Milliseconds())), time.Time{}
+}
+
+// drawOperation returns an operation without a condition, as in a transaction.
+func (o *owner) drawOperation(k *ownedKey, mayRead bool) wire.BatchOperation {
+	op := wire.BatchOperation{Key: []byte(k.name), Op: oneOf(o.random, "put", "put", "put", "increment", "increment", "expiry", "delete")}
+	if _, refusal := k.expect(op, time.Now()); refusal != "" && o.random.IntN(3) > 0 {
+		op.Op = "put"
+	}
+	if mayRead && o.random.IntN(4) == 0 {
+		op.Op = "get"
+	}
+	switch op.Op {
+	case "get", "delete":
+		return op
+	case "put":
+		op.Value = o.drawValue()
+	case "increment":
+		op.By = oneOf[int64](o.random, 1, 1, 1, 1, 7, 7, -1, -1, -300, 0, math.MaxInt64, math.MinInt64)
+	}
+	if o.random.IntN(o.style.expiresIn) == 0 || op.Op == "expiry" && o.random.IntN(2) == 0 {
+		op.TTL, op.ExpiresAt = o.drawExpiry()
+	}
+	return op
+}
+
+// drawCall returns an operation that may have a condition and an idempotency key.
+func (o *owner) drawCall(k *ownedKey, mayRead bool) wire.BatchOperation {
+	op := o.drawOperation(k, mayRead)
+	if op.Op == "get" {
+		return op
+	}
+	switch o.random.IntN(8) {
+	case 0:
+		op.IfAbsent = op.Op == "put" || op.Op == "increment"
+	case 1:
+		op.IfPresent = true
+	case 2, 3:
+		op.IfRevision = o.drawRevision(k)
+	}
+	op.IdempotencyKey = o.drawIdempotencyKey()
+	return op
+}
+
+// drawIdempotencyKey returns "" or a new key. The keys of an owner differ only at their end.
+func (o *owner) drawIdempotencyKey() string {
+	if o.random.IntN(o.style.onceIn) > 0 {
+		return ""
+	}
+	return fmt.Sprint(o.prefix, oneOf(o.random, "", "", "a,b%", strings.Repeat("i", 200)), o.unique())
+}
+
+// unusedRevision is one that no key has.
+const unusedRevision = wire.MaxSlotRevision
+
+// drawRevision returns the present revision of a key, an earlier one, or a higher one.
+func (o *owner) drawRevision(k *ownedKey) uint64 {
+	present := k.now().revision
+	return cmp.Or(oneOf(o.random, present, present, present, k.versions[max(0, k.current-1)].revision, 0), unusedRevision)
+}
+
+// drawComparison mostly returns one that holds.
+func (o *owner) drawComparison(k *ownedKey) wire.Comparison {
+	for {
+		value := k.now().value
+		c := oneOf(o.random, wire.Comparison{Absent: true}, wire.Comparison{Present: true}, wire.Comparison{Revision: o.drawRevision(k)},
+			wire.Comparison{HasValue: true, Value: oneOf(o.random, value, value, value[:len(value)/2], nil)})
+		if c.Key = []byte(k.name); k.holds(c) || o.random.IntN(6) == 0 {
+			return c
+		}
+	}
+}
+
+// drawTransaction returns one whose Then writes one of the keys at least.
+func (o *owner) drawTransaction(keys []*ownedKey) (t wire.TransactionRequest) {
+	written := o.random.IntN(len(keys))
+	for i, k := range keys {
+		if o.random.IntN(2) == 0 {
+			t.Compare = append(t.Compare, o.drawComparison(k))
+		}
+		if i == written || o.random.IntN(5) > 0 {
+			t.Then = append(t.Then, o.drawOperation(k, i != written))
+		}
+		if o.random.IntN(2) == 0 {
+			t.Else = append(t.Else, o.drawOperation(k, true))
+		}
+	}
+	return t
+}

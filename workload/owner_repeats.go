@@ -1,0 +1,110 @@
+package workload
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// repeat sends an answered write again under its idempotency key, and checks the reply. The model
+// does not change, so later reads and watchers also notice a second execution.
+type repeat struct {
+	called time.Time
+	send   func()
+}
+
+// repeatTime is well below the two minutes for which a shard keeps each idempotency key.
+const repeatTime = time.Minute
+
+func (o *owner) repeatOne() {
+	o.repeats = slices.DeleteFunc(o.repeats, func(r repeat) bool { return time.Since(r.called) > repeatTime })
+	if len(o.repeats) > 0 {
+		oneOf(o.random, o.repeats...).send()
+	}
+}
+
+func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
+	send, c := oneOf[sender](o.random, sendAsCalls, sendAsBatch), oneOf(o.random, o.own, o.client)
+	switch draw := o.random.IntN(5); {
+	case op.IdempotencyNumber > 0:
+		send = sendAsBatch
+	case draw == 0:
+		o.lookUp(op.IdempotencyKey, func(found wire.IdempotencyResult) bool {
+			return found.Outcome == first.outcome && (first.code != "" || first.Revision == 0 || found.Revision == first.Revision)
+		})
+		return
+	case draw == 1:
+		other := o.drawVariant(op)
+		if r := send(c, []wire.BatchOperation{other})[0]; r.isAnswer() {
+			o.Broken(IdempotencyReuse.errorf("%s got %s after %s", describeOperation(other), r, describeOperation(op)))
+		}
+		return
+	}
+	r := send(c, []wire.BatchOperation{op})[0]
+	o.succeededIf(r.isAnswer(), Repeated)
+	isSame := !r.isFirst && r.code == first.code && bytes.Equal(r.Value, first.Value) && (r.Revision == first.Revision || op.Op == "delete") &&
+		(op.Op != "put" || (r.status == http.StatusCreated) == (first.status == http.StatusCreated))
+	if r.isAnswer() && !isSame || isUnexpectedCode(r.code) {
+		o.Broken(ExactlyOnce.errorf("%s got %s, and its repeat got %s", describeOperation(op), first, r))
+	}
+}
+
+// drawVariant returns a write that differs in one respect. Its key is in the same slot.
+func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
+	switch draw := o.random.IntN(3); {
+	case draw == 0 && op.Op == "put":
+		op.Value = append(slices.Clone(op.Value), 'x')
+	case draw == 0 && op.Op == "increment":
+		op.By ^= 2
+	case draw == 1 && !op.ExpiresAt.IsZero():
+		op.ExpiresAt = op.ExpiresAt.Add(time.Second)
+	case draw == 1 && op.Op != "delete":
+		op.TTL += 1000
+	case op.IfRevision > 0:
+		op.IfRevision = unusedRevision - 1
+	default:
+		op.IfAbsent, op.IfPresent = false, !op.IfPresent
+	}
+	return op
+}
+
+// lookUp asks what became of a write that was answered.
+func (o *owner) lookUp(idempotencyKey string, isRight func(wire.IdempotencyResult) bool) {
+	found, err := o.own.Operation(context.Background(), idempotencyKey)
+	o.check(err)
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrConflict) || err == nil && !isRight(found) {
+		o.Broken(OperationLookup.errorf("the answered write under %q was looked up as %+v, %v", idempotencyKey, found, err))
+	}
+}
+
+func (t *sentTransaction) repeat() {
+	c := oneOf(t.random, t.own, t.client)
+	switch t.random.IntN(5) {
+	case 0:
+		t.lookUp(t.idempotencyKey, func(found wire.IdempotencyResult) bool {
+			return found.Succeeded != nil && *found.Succeeded == t.reply.Succeeded
+		})
+	case 1:
+		other := t.request
+		other.Then = slices.Clone(other.Then)
+		last := &other.Then[len(other.Then)-1]
+		*last = wire.BatchOperation{Op: "put", Key: last.Key, Value: []byte("never stored")}
+		if _, err := t.attempt(c, other); err == nil {
+			t.Broken(IdempotencyReuse.errorf("another transaction was accepted under %q", t.idempotencyKey))
+		}
+	default:
+		reply, err := t.attempt(c, t.request)
+		t.check(err)
+		t.succeededIf(err == nil, Repeated)
+		if err == nil && (!reply.Replayed || reply.Succeeded != t.reply.Succeeded) || resultOfError(err).isAnswer() {
+			t.Broken(ExactlyOnce.errorf("the transaction under %q got succeeded=%t; its repeat got succeeded=%t, replayed=%t, %v",
+				t.idempotencyKey, t.reply.Succeeded, reply.Succeeded, reply.Replayed, err))
+		}
+	}
+}

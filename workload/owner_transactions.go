@@ -1,0 +1,209 @@
+package workload
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// sentTransaction is a transaction of an owner with its reply.
+type sentTransaction struct {
+	*owner
+	request        wire.TransactionRequest
+	idempotencyKey string
+	called         time.Time
+	reply          wire.TransactionReply
+	err            error
+}
+
+func (o *owner) newTransaction(keys []*ownedKey) *sentTransaction {
+	return &sentTransaction{owner: o, request: o.drawTransaction(keys), idempotencyKey: o.drawIdempotencyKey()}
+}
+
+func (o *owner) transact() {
+	keys := o.drawKeys(1 + o.random.IntN(5))
+	t := o.newTransaction(keys)
+	o.report(t.send(o.own)())
+	if t.err != nil {
+		return
+	}
+	o.succeeded(TransactionModeled)
+	if t.idempotencyKey != "" {
+		o.repeats = append(o.repeats, repeat{t.called, t.repeat})
+	}
+	for _, k := range keys {
+		if !t.reply.Replayed && k.now().earliest.Equal(t.called) {
+			k.inSession = k.current
+		}
+	}
+	if o.random.IntN(3) > 0 { // its keys may still be locked
+		oneOf(o.random, o.read, o.readInSession)(oneOf(o.random, keys...))
+	}
+}
+
+// send repeats the transaction once if its outcome is unknown and it has an idempotency key.
+func (t *sentTransaction) send(c *client.Client) judgment {
+	t.called = time.Now()
+	t.reply, t.err = t.attempt(c, t.request)
+	t.check(t.err)
+	if errors.Is(t.err, client.ErrUnknownOutcome) && t.idempotencyKey != "" {
+		if reply, err := t.attempt(c, t.request); err == nil {
+			t.reply, t.err = reply, nil
+		}
+	}
+	return t.judge
+}
+
+func (t *sentTransaction) attempt(c *client.Client, request wire.TransactionRequest) (wire.TransactionReply, error) {
+	return c.Transact(context.Background(), request, client.IdempotencyKey(t.idempotencyKey), client.OnlyThisCall())
+}
+
+func (t *sentTransaction) key(name []byte) *ownedKey { return t.keys[string(name)] }
+
+// isPredictable reports whether the model knows the state of all its keys.
+func (t *sentTransaction) isPredictable() bool {
+	isOpen := func(name []byte) bool { return t.key(name).isUnknown || t.key(name).mayExpireBy(time.Now()) }
+	return !slices.ContainsFunc(t.request.Compare, func(c wire.Comparison) bool { return isOpen(c.Key) }) &&
+		!slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(o wire.BatchOperation) bool { return isOpen(o.Key) })
+}
+
+// expect returns which operations the comparisons select, and the reasons to refuse them all.
+func (t *sentTransaction) expect() (holds bool, operations []wire.BatchOperation, refusals []wire.Code) {
+	holds, operations = true, t.request.Then
+	if slices.ContainsFunc(t.request.Compare, func(c wire.Comparison) bool { return !t.key(c.Key).holds(c) }) {
+		holds, operations = false, t.request.Else
+	}
+	for _, op := range operations {
+		if _, refusal := t.key(op.Key).expect(op, t.called); op.Op == "increment" && refusal != "" {
+			refusals = append(refusals, refusal)
+		}
+	}
+	return holds, operations, refusals
+}
+
+func (t *sentTransaction) judge() error {
+	holds, operations, refusals := t.expect()
+	switch outcome := client.OutcomeOf(t.err); {
+	case outcome == wire.NotApplied:
+		if r := resultOfError(t.err); r.isAnswer() && t.isPredictable() && !slices.Contains(refusals, r.code) {
+			return TransactionResult.errorf("a transaction was refused without a reason: %v", t.err)
+		}
+		return nil
+	case outcome == wire.Unknown || !t.isPredictable():
+		for _, op := range slices.Concat(t.request.Then, t.request.Else) {
+			t.key(op.Key).isUnknown = t.key(op.Key).isUnknown || op.Op != "get"
+		}
+		return nil
+	case t.reply.Succeeded != holds || len(refusals) > 0 || !t.reply.Replayed && len(t.reply.Results) != len(operations):
+		return TransactionResult.errorf("a transaction ended with succeeded=%t and %d results; want %t and %d, or the refusals %q",
+			t.reply.Succeeded, len(t.reply.Results), holds, len(operations), refusals)
+	}
+	return t.apply(operations)
+}
+
+func (t *sentTransaction) apply(operations []wire.BatchOperation) error {
+	for i, op := range operations {
+		k := t.key(op.Key)
+		if t.reply.Replayed {
+			if next, refusal := k.expect(op, t.called); op.Op != "get" && refusal == "" {
+				k.add(next)
+			}
+			continue
+		}
+		r := resultOfLine(t.reply.Results[i])
+		r.mayLackRevision = true
+		if r.status == http.StatusNotFound {
+			r.code = wire.CodeNotFound
+		}
+		if !r.isAnswer() {
+			return TransactionResult.errorf("in a transaction that was executed, %s got %s", describeOperation(op), r)
+		}
+		if err := k.apply(TransactionResult, op, r, t.called); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// race sends a transaction, and at another node a second request for its keys, which may find them
+// locked. One of the two orders must explain both replies.
+func (o *owner) race() {
+	keys := o.drawKeys(2 + o.random.IntN(2))
+	t, rival := o.newTransaction(keys), o.drawRival(keys)
+	delay := time.Duration(o.random.Int64N(int64(o.raceTime) + 1))
+	var second judgment
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		time.Sleep(delay)
+		second = rival()
+	})
+	first := t.send(o.own)
+	o.raceTime = min(time.Since(t.called)*2/3, 50*time.Millisecond)
+	sending.Wait()
+	o.report(judgeInAnyOrder(keys, first, second))
+	o.succeededIf(t.err == nil && t.isPredictable(), Raced)
+	var reads []wire.BatchOperation
+	for _, k := range keys {
+		reads = append(reads, wire.BatchOperation{Op: "get", Key: []byte(k.name)})
+	}
+	o.execute(TransactionIsolation, sendAsBatch, reads...)
+}
+
+// drawRival returns a request that takes effect at one moment, and only on these keys.
+func (o *owner) drawRival(keys []*ownedKey) func() judgment {
+	k, called := oneOf(o.random, keys...), time.Now()
+	switch draw := o.random.IntN(8); {
+	case draw < 3:
+		reversed := slices.Clone(keys[o.random.IntN(2):]) // for another home key
+		slices.Reverse(reversed)
+		t := o.newTransaction(reversed)
+		return func() judgment { return t.send(o.client) }
+	case draw == 3 && len(o.keysWith(k.name)) == 1:
+		o.deleted = append(o.deleted, k.name)
+		return func() judgment { return o.deleteAsPrefix(k) }
+	}
+	op, send := o.drawCall(k, false), oneOf[sender](o.random, sendAsCalls, sendAsCalls, sendAsBatch)
+	return func() judgment {
+		r := send(o.client, []wire.BatchOperation{op})[0]
+		return func() error { return k.apply(WriteResult, op, r, called) }
+	}
+}
+
+// judgeInAnyOrder leaves the keys as they are after the order that explains both replies. If both
+// orders do, the keys in which they differ become unknown.
+func judgeInAnyOrder(keys []*ownedKey, a, b judgment) error {
+	try := func(first, second judgment) (after []ownedKey, err error) {
+		for _, k := range keys {
+			after = append(after, k.clone())
+		}
+		err = errors.Join(first(), second())
+		for i, k := range keys {
+			after[i], *k = *k, after[i]
+		}
+		return after, err
+	}
+	one, errOne := try(a, b)
+	other, errOther := try(b, a)
+	switch {
+	case errOne != nil && errOther != nil:
+		return TransactionIsolation.errorf("no order explains two concurrent requests: %v; or else: %v", errOne, errOther)
+	case errOne != nil:
+		one = other
+	case errOther != nil:
+		other = one
+	}
+	for i, k := range keys {
+		*k = one[i]
+		k.isUnknown = k.isUnknown || other[i].isUnknown || !slices.EqualFunc(k.versions, other[i].versions, func(a, b version) bool {
+			return a.kind == b.kind && a.revision == b.revision && a.expiry == b.expiry && bytes.Equal(a.value, b.value)
+		})
+	}
+	return nil
+}

@@ -1,0 +1,219 @@
+package workload
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// ownerWatcher watches keys of an owner, and must get exactly their versions. From time to time it
+// leaves its connection. Then it goes on at another node, returns to an old position, or begins
+// anew with other options.
+type ownerWatcher struct {
+	owner    *owner
+	random   *rand.Rand
+	ctx      context.Context
+	stop     context.CancelFunc
+	leavesIn int // after one of so many events
+
+	// owner.busy protects these.
+	options       client.WatchOptions
+	began         time.Time
+	state         map[string]*client.Item // the keys before the first EventReady
+	early         []client.Event          // the changes before it
+	position, old watchPosition
+}
+
+// watchPosition is how far a watcher has come. Before the first EventReady it is zero.
+type watchPosition struct {
+	id string
+	// seen has, by key, the versions of which one is the last that the watcher knows. A key that is
+	// missing was named later, so it is at its first version.
+	seen map[string][]int
+}
+
+func (p watchPosition) clone() watchPosition { return watchPosition{p.id, maps.Clone(p.seen)} }
+
+func (p watchPosition) of(k *ownedKey) []int {
+	if seen, ok := p.seen[k.name]; ok {
+		return seen
+	}
+	return []int{0}
+}
+
+func newOwnerWatcher(o *owner, number int) *ownerWatcher {
+	w := &ownerWatcher{owner: o, random: rand.New(rand.NewPCG(o.random.Uint64(), uint64(number)))}
+	w.ctx, w.stop = context.WithCancel(context.Background())
+	w.leavesIn = oneOf(w.random, 8, 25, 1000)
+	return w
+}
+
+func (w *ownerWatcher) run() {
+	for w.ctx.Err() == nil {
+		if w.position.id == "" {
+			w.owner.exclusively(w.begin)
+		}
+		err := w.follow()
+		w.owner.check(err)
+		w.owner.succeededIf(errors.Is(err, client.ErrWatchGap), WatchGap)
+		w.owner.exclusively(func() {
+			switch draw := w.random.IntN(5); {
+			case draw == 0 || errors.Is(err, client.ErrWatchGap):
+				w.position = watchPosition{}
+			case draw == 1 && w.old.id != "":
+				w.position, w.old = w.old, w.position
+			}
+		})
+		if !w.owner.sleep(oneOf(w.random, time.Millisecond, 100*time.Millisecond, 400*time.Millisecond, 2*time.Second)) {
+			time.Sleep(20 * time.Millisecond) // the owner waits for this watcher now
+		}
+	}
+}
+
+func (w *ownerWatcher) begin() {
+	o := w.owner
+	w.options = client.WatchOptions{FromNow: w.random.IntN(4) == 0, Previous: w.random.IntN(2) == 0}
+	switch name := oneOf(w.random, o.active...).name; w.random.IntN(12) {
+	case 0, 1:
+		w.options.Key = name
+	case 2:
+		w.options.Prefix = name[:len(name)-w.random.IntN(2)]
+	case 3:
+		w.options.AllKeys = true
+	default:
+		w.options.Prefix = o.prefix
+	}
+	w.began, w.state, w.early, w.old = time.Now(), map[string]*client.Item{}, nil, watchPosition{}
+}
+
+// follow returns when the watch fails, or nil when the watcher leaves it.
+func (w *ownerWatcher) follow() error {
+	o, options := w.owner, w.options
+	c := o.newClient(w.random.IntN(len(o.Endpoints)), func(c *client.Config) { c.AttemptTimeout = patientSilence })
+	defer c.Close()
+	options.After = w.position.id
+	for event, err := range c.Watch(w.ctx, options) {
+		if err != nil {
+			return err
+		}
+		if options.AllKeys && event.Kind != wire.EventReady && !strings.HasPrefix(event.Item.Key, o.prefix) {
+			continue
+		}
+		o.exclusively(func() { o.report(w.see(event)) })
+		if w.position.id != "" && o.ctx.Err() == nil && w.random.IntN(w.leavesIn) == 0 {
+			break
+		}
+	}
+	return nil
+}
+
+func (w *ownerWatcher) watches(key string) bool {
+	return strings.HasPrefix(key, w.options.Prefix) && (w.options.Key == "" || key == w.options.Key)
+}
+
+func (w *ownerWatcher) knownKeys() []*ownedKey {
+	return slices.DeleteFunc(w.owner.keysWith(""), func(k *ownedKey) bool { return k.isUnknown || !w.watches(k.name) })
+}
+
+func (w *ownerWatcher) see(e client.Event) error {
+	k, isReady := w.owner.keys[e.Item.Key], w.position.id != ""
+	switch {
+	case e.Kind == wire.EventReady && !isReady:
+		return w.seeReady(e.ID)
+	case e.Kind == wire.EventReady:
+		w.owner.succeeded(WatchResumed)
+		w.position.id = e.ID
+	case k == nil || !w.watches(k.name):
+		return WatchEvent.errorf("a watch of %.60q got an event of %.60q", w.options.Key+w.options.Prefix, e.Item.Key)
+	case isReady:
+		w.position.id = e.ID
+		return w.seeChange(k, e)
+	case w.options.FromNow || e.ID != "":
+		w.early = append(w.early, e)
+	case e.Kind != wire.EventPut || w.state[k.name] != nil:
+		return WatchState.errorf("%q of %.60q came before the watch was ready, and is no part of its first state", e.Kind, k.name)
+	default:
+		w.state[k.name] = &e.Item
+	}
+	return nil
+}
+
+// seeReady finds the versions at which the watch begins.
+func (w *ownerWatcher) seeReady(id string) error {
+	w.position = watchPosition{id, map[string][]int{}}
+	for _, k := range w.knownKeys() {
+		item, from := w.state[k.name], k.certainAt(w.began)
+		found := k.matching(from, func(v version) bool { return w.options.FromNow || v.hasContent(item) && k.hasExpiry(v, item) })
+		if len(found) == 0 {
+			return WatchState.errorf("a watch began with %.60q as %s, which was %v", k.name, describe(item), k.versions[from:k.current+1])
+		}
+		w.position.seen[k.name] = found
+	}
+	for _, e := range w.early {
+		if err := w.seeChange(w.owner.keys[e.Item.Key], e); err != nil {
+			return err
+		}
+	}
+	w.old = w.position.clone()
+	return nil
+}
+
+func (w *ownerWatcher) seeChange(k *ownedKey, e client.Event) error {
+	if k.isUnknown {
+		return nil
+	}
+	var found []int
+	promise, last := WatchOrder, w.position.of(k)
+	for _, i := range last {
+		if i+1 == len(k.versions) {
+			continue
+		}
+		switch v := k.versions[i+1]; {
+		case v.revision != 0 && v.revision != e.Item.Revision || e.Item.Revision <= k.versions[i].revision:
+		case !w.describes(e, k, i+1):
+			promise = WatchEvent
+		case time.Now().Before(v.earliest):
+			promise = ExpiryNotEarly
+		default:
+			found = append(found, i+1)
+		}
+	}
+	if len(found) == 0 {
+		return promise.errorf("a watcher of %.60q got %q, %s, previously %s; from the last version that it knows, the key had %v",
+			k.name, e.Kind, describe(&e.Item), describe(e.Previous), k.versions[last[0]:min(last[0]+3, len(k.versions))])
+	}
+	k.saw(found)
+	w.position.seen[k.name] = found
+	w.owner.succeeded(ChangeModeled)
+	return nil
+}
+
+// describes reports whether the fields of an event are those of a version.
+func (w *ownerWatcher) describes(e client.Event, k *ownedKey, index int) bool {
+	v, previous := k.versions[index], version{}
+	if w.options.Previous {
+		previous = k.versions[index-1]
+	}
+	return e.Kind == v.kind && bytes.Equal(e.Item.Value, v.value) && k.hasExpiry(v, &e.Item) && previous.hasContent(e.Previous)
+}
+
+// behind returns an error unless the watcher has seen the present version of each key.
+func (w *ownerWatcher) behind() error {
+	if w.position.id == "" {
+		return WatchProgress.errorf("a watch does not get ready")
+	}
+	for _, k := range w.knownKeys() {
+		if last := slices.Max(w.position.of(k)); last < k.current {
+			return WatchProgress.errorf("a watcher of %.60q has seen %s, but not %s", k.name, k.versions[last], k.versions[last+1])
+		}
+	}
+	return nil
+}

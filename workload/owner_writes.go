@@ -1,0 +1,126 @@
+package workload
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// judgment checks the reply to a request against the model, and changes the model. It is separate
+// from sending, so that concurrent requests can be judged in both orders.
+type judgment = func() error
+
+func (o *owner) writeOne() {
+	o.execute(WriteResult, sendAsCalls, o.drawCall(o.drawKeys(1)[0], false))
+}
+
+// callTogether makes so many calls at once that some share a pack.
+func (o *owner) callTogether() {
+	var operations []wire.BatchOperation
+	reads := o.random.IntN(3) == 0
+	for _, k := range o.drawKeys(10) {
+		op := o.drawCall(k, false)
+		if reads {
+			op = wire.BatchOperation{Op: "get", Key: op.Key}
+		}
+		operations = append(operations, op)
+	}
+	o.execute(PackResult, sendAsCalls, operations...)
+}
+
+// sendBatch sends a batch in which keys may occur several times.
+func (o *owner) sendBatch() {
+	keys := o.drawKeys(1 + o.random.IntN(6))
+	for range oneOf(o.random, 0, 0, 2, 5) {
+		keys = append(keys, oneOf(o.random, keys...))
+	}
+	var operations []wire.BatchOperation
+	for _, k := range keys {
+		operations = append(operations, o.drawCall(k, true))
+	}
+	o.execute(BatchOrder, sendAsBatch, operations...)
+}
+
+// sendNumbered continues a stream of numbered writes, or begins a new one after a failure.
+func (o *owner) sendNumbered() {
+	if o.stream == "" {
+		o.stream = client.NewIdempotencyKey()
+	}
+	var operations []wire.BatchOperation
+	for _, k := range o.drawKeys(1 + o.random.IntN(6)) {
+		op := o.drawCall(k, false)
+		op.IdempotencyKey, op.IdempotencyNumber = o.stream, o.unique()
+		operations = append(operations, op)
+	}
+	if !o.execute(BatchOrder, sendAsBatch, operations...) {
+		o.stream = ""
+	}
+}
+
+// execute sends operations and checks their results. It reports whether all were answered.
+func (o *owner) execute(promise Promise, send sender, operations ...wire.BatchOperation) (isComplete bool) {
+	called := time.Now()
+	results := send(o.own, operations)
+	o.resolve(send, operations, results)
+	isComplete = true
+	for i, op := range operations {
+		k, r := o.keys[string(op.Key)], results[i]
+		if isUnexpectedCode(r.code) {
+			o.Broken(ValidRequest.errorf("%s got %s", describeOperation(op), r))
+		}
+		o.report(k.apply(promise, op, r, called))
+		if !r.isAnswer() {
+			isComplete = false
+			continue
+		}
+		o.succeededIf(!k.isUnknown, Modeled)
+		if r.code == "" && !k.isUnknown && op.Op != "get" {
+			k.inSession = k.current
+		}
+		if op.IdempotencyKey != "" {
+			o.repeats = append(o.repeats, repeat{called, func() { o.repeatWrite(op, r) }})
+		}
+	}
+	return isComplete
+}
+
+// resolve repeats the writes of unknown outcome that have idempotency keys, and enters the answers.
+// If a key occurs twice, that could change their order.
+func (o *owner) resolve(send sender, operations []wire.BatchOperation, results []result) {
+	count := map[string]int{}
+	for _, op := range operations {
+		count[string(op.Key)]++
+	}
+	for i, op := range operations {
+		if results[i].outcome != wire.Unknown || op.IdempotencyKey == "" || op.IdempotencyNumber > 0 || count[string(op.Key)] > 1 {
+			continue
+		}
+		r := send(o.own, operations[i:i+1])[0]
+		if !r.isAnswer() {
+			return
+		}
+		results[i] = r
+	}
+}
+
+func (o *owner) deletePrefix() {
+	prefix, called := o.drawPrefix(), time.Now()
+	count, err := o.own.DeletePrefix(context.Background(), prefix, nil)
+	if o.check(err); client.OutcomeOf(err) == wire.NotApplied {
+		return
+	}
+	o.deleted = append(o.deleted, prefix)
+	most := uint64(0)
+	for _, k := range o.keysWith(prefix) {
+		if k.isUnknown = k.isUnknown || err != nil || k.mayExpireBy(time.Now()); k.isUnknown || k.now().isPresent() {
+			k.add(version{kind: wire.EventDeleted, earliest: called})
+			most++
+		}
+	}
+	if count > most { // it is lower if a reply was lost
+		o.Broken(PrefixDelete.errorf("a delete of the prefix %.60q counted %d of %d keys", prefix, count, most))
+	}
+	o.check(o.checkListing(client.ListOptions{Prefix: o.prefix, Consistency: wire.Linearizable}))
+}

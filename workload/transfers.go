@@ -1,0 +1,76 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// accounts are in different slots. Money moves between them, and never appears or disappears.
+func accounts() []string {
+	return []string{applicationPrefix + "account-a", applicationPrefix + "account-b", applicationPrefix + "account-c", applicationPrefix + "account-d"}
+}
+
+// transfer also counts its transfers, to see that each is executed once.
+func (p *application) transfer() {
+	done := counter{key: fmt.Sprintf("%stransfers-%d", applicationPrefix, p.number)}
+	for p.next() {
+		all := accounts()
+		from := p.random.IntN(len(all))
+		to := (from + 1 + p.random.IntN(len(all)-1)) % len(all)
+		reply, err := p.client.Transact(context.Background(), wire.TransactionRequest{Then: []wire.BatchOperation{
+			{Op: "increment", Key: []byte(all[from]), By: -1}, {Op: "increment", Key: []byte(all[to]), By: 1}, {Op: "increment", Key: []byte(done.key), By: 1},
+		}})
+		p.check(err)
+		if outcome := outcomeOfTransaction(reply, err); outcome != wire.Applied {
+			done.missed(outcome)
+			continue
+		}
+		p.succeeded(Transferred)
+		if err := done.shows(reply.Results[2].Value); err != nil {
+			p.Broken(ExactlyOnce.errorf("%v", err))
+		}
+	}
+}
+
+// audit reads all accounts at one moment: they begin at 0, so the sum must be 0.
+func (p *application) audit() {
+	for p.next() {
+		var reads wire.TransactionRequest
+		for _, key := range accounts() {
+			reads.Then = append(reads.Then, wire.BatchOperation{Op: "get", Key: []byte(key)})
+		}
+		reply, err := p.client.Transact(context.Background(), reads)
+		p.check(err)
+		if err != nil || reply.Replayed {
+			continue
+		}
+		p.succeeded(Audited)
+		sum := 0
+		for _, o := range reply.Results {
+			n, _ := strconv.Atoi(string(o.Value)) // an absent account has 0
+			sum += n
+		}
+		if sum != 0 {
+			p.Broken(TransactionAtomicity.errorf("the accounts have %d together after transfers among them, want 0: %v", sum, reply.Results))
+		}
+	}
+}
+
+// auditBackups checks that no backup has a part of a transfer without the rest.
+func (p *application) auditBackups() {
+	for p.sleep(2*p.Pause) && p.next() {
+		_, items, ok := p.takeBackup(applicationPrefix + "account-")
+		sum := 0
+		for _, item := range items {
+			n, _ := strconv.Atoi(string(item.Value)) // only increments write them
+			sum += n
+		}
+		if ok && sum != 0 {
+			p.Broken(BackupContents.errorf("the accounts have %d together in a backup, want 0", sum))
+		}
+		p.succeededIf(ok, Audited)
+	}
+}
