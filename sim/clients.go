@@ -37,6 +37,9 @@ func (w *Simulation) endHistoryClients(clients *client) {
 	clients.machine.Kill()
 }
 
+// catchUpTime is for the cluster to recover, and for clients to leave connections that are silent.
+const catchUpTime = convergenceTime + 15*time.Second
+
 // startApplications starts the programs of the features. It returns nil if there are none. A
 // restore needs an empty cluster, so the simulation first runs until that has ended.
 func (w *Simulation) startApplications(end timeline.Time) *client {
@@ -48,16 +51,16 @@ func (w *Simulation) startApplications(end timeline.Time) *client {
 		w.advance(end, func() bool { return len(w.history.ops) > 0 && w.history.ops[0].Return != lin.NoReturn })
 	}
 	return w.startClient(w.clientHost, w.endpoints(w.entrances()), "-action", "applications "+strings.Join(c.Features, ","), "-seed", fmt.Sprint(w.Seed),
-		"-pause", time.Duration(c.FeaturePause).String(), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.timeline.Now()).String(), "-catch-up", convergenceTime.String())
+		"-pause", time.Duration(c.FeaturePause).String(), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.timeline.Now()).String(), "-catch-up", catchUpTime.String())
 }
 
-// endApplications waits for the applications. They get convergenceTime for each of these: missing
+// endApplications waits for the applications. They get catchUpTime for each of these: missing
 // successes, their last writes, and the last events of their watches.
 func (w *Simulation) endApplications(a *client) {
 	if a == nil {
 		return
 	}
-	w.awaitClient(a, 3*(convergenceTime+maxOperationTime))
+	w.awaitClient(a, 3*(catchUpTime+maxOperationTime))
 	w.takeApplicationsReport(a.replies)
 	a.machine.Kill()
 }
@@ -80,20 +83,14 @@ const (
 	minWritesWithFaults = 5
 )
 
-// whyVacuous says why the run proves too little, or returns "".
+// whyVacuous says why the run proves too little, or returns "". A feature that achieves too little
+// is a failure: see workload.FeatureProgress.
 func (w *Simulation) whyVacuous() string {
 	if n := w.history.writes(); n < MinWrites {
 		return fmt.Sprintf("%d writes were acknowledged, fewer than %d", n, MinWrites)
 	}
 	if n := w.writesWithFaults; n < minWritesWithFaults {
 		return fmt.Sprintf("%d writes were acknowledged before the faults ended, fewer than %d", n, minWritesWithFaults)
-	}
-	for _, f := range w.Workload.ApplicationFeatures() {
-		for _, success := range f.Needs {
-			if n := w.reached[string(success)]; n < workload.MinSuccesses {
-				return fmt.Sprintf("the feature %s had %q %d times, fewer than %d", f.Name, success, n, workload.MinSuccesses)
-			}
-		}
 	}
 	return ""
 }

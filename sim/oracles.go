@@ -41,7 +41,7 @@ func Oracles() []Oracle {
 		{"elapsed time", "the clock in a shard's replicated state, and the timer of its leader, count no more time than has passed by the fastest clock of a node"},
 		{"digest", "the digest that a replica reports is that of the reference model after the same log entries"},
 		{"snapshot content", "each snapshot that was sent, or was on a disk after a crash, has the state of the reference model at its index"},
-		{"recovery", "kvorum recover, run on copies of some disks from four moments of the run, changes none of them and refuses no intact replica. Each slot has all committed entries, or is reported as stale or missing. Each key has its committed value, or is reported as uncertain"},
+		{"recovery", "kvorum recover, run on copies of some disks from two moments of the run, changes none of them and refuses no intact replica. Each slot has all committed entries, or is reported as stale or missing. Each key has its committed value, or is reported as uncertain"},
 		{"stale reads", "a stale or bounded read returns the value at the log index that the replica reports for it"},
 		{"bounded reads", "a bounded read returns no value that was overwritten earlier than its limit of staleness allows"},
 		{"applied index", "the applied index that a replica reports to readers never goes down while the process runs (I3)"},

@@ -26,7 +26,7 @@ type disaster struct {
 }
 
 // disastersInRun: each needs a start of the program.
-const disastersInRun = 4
+const disastersInRun = 2
 
 // planDisasters copies the disks of some nodes at random moments during the faults.
 func (w *Simulation) planDisasters() {

@@ -37,8 +37,8 @@ type Applications struct {
 	// they compete.
 	Tick time.Duration
 	// CatchUp is how long the cluster may take for what is due after the context has ended, such as
-	// the last events of a watch. The programs also go on for so long while a feature has fewer
-	// than MinSuccesses. Set it only if all faults end with the context. 0: neither is done.
+	// the last events of a watch. The programs also go on for so long while a feature lacks
+	// its Needs. Set it only if all faults end with the context. 0: neither is done.
 	CatchUp time.Duration
 }
 
@@ -114,9 +114,11 @@ func (a Applications) Run(ctx context.Context) (ApplicationsReport, error) {
 		})
 	}
 	<-ctx.Done()
-	counted.await(neededBy(a.Features), a.CatchUp)
+	if missing := counted.await(neededBy(a.Features), a.CatchUp); len(missing) > 0 {
+		a.Broken(FeatureProgress.errorf("%s after the last fault, these have occurred fewer than %d times: %q", a.CatchUp, minSuccesses, missing))
+	}
 	stop()
-	defer time.AfterFunc(2*a.CatchUp, giveUp).Stop() // once for the cluster, once for the clients
+	defer time.AfterFunc(a.CatchUp, giveUp).Stop()
 	running.Wait()
 	shared.lock.check(a.Broken)
 	_, undecided := shared.registers.check(a.Broken)

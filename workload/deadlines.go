@@ -49,6 +49,9 @@ func (d *deadlines) run(p *application) {
 	for n := 0; p.next(); n++ {
 		r := DeadlineRead{Key: fmt.Sprintf("%sdeadline%d-%c", applicationPrefix, n, 'a'+n%26), Written: time.Now()}
 		r.Deadline = r.Written.Add(time.Duration(200+p.random.IntN(1000)) * time.Millisecond).Truncate(time.Millisecond)
+		if n%4 == 3 { // it has passed also by a clock that is far behind
+			r.Deadline = r.Deadline.Add(-24 * time.Hour)
+		}
 		_, err := p.client.Put(context.Background(), r.Key, []byte("x"), client.ExpiresAt(r.Deadline), client.Once())
 		if p.check(err); err == nil {
 			d.follow(p, r)

@@ -52,7 +52,7 @@ func exactFeatures() []Feature {
 			(*owner).transact, (*owner).deletePrefix)},
 		{Name: "http", Weight: 3, Needs: []Success{ReadByHTTP}, programs: owners(0, (*owner).readByHTTP, (*owner).readByHTTP, (*owner).writeByHTTP, (*owner).sendInvalid)},
 		{Name: "atomic-backups", Weight: 3, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).auditBackups)},
-		{Name: "handovers", Weight: 4, Needs: []Success{HandedOver}, programs: always((*application).handOver, (*application).handOver, (*application).lineUp)},
+		{Name: "handovers", Weight: 4, Needs: []Success{HandedOver}, programs: always((*application).handOver, (*application).handOver, (*application).lineUp, (*application).handOverInTime)},
 		{Name: FeatureBulk, Weight: 2, Needs: []Success{BulkChecked}, programs: always((*application).storeInBulk)},
 		{Name: FeatureTokens, Weight: 5, Needs: []Success{CallAllowed, CallForbidden}, programs: always((*application).useTokens, (*application).useTokens)},
 	}

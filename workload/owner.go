@@ -48,6 +48,7 @@ func allSteps() []step {
 func owners(watchers int, focus ...step) func(*sharedState) []program {
 	run := func(p *application) {
 		o := &owner{application: p, style: drawStyle(p.random), prefix: fmt.Sprintf("%sown%d/", applicationPrefix, p.number), busy: make(chan struct{}, 1), keys: map[string]*ownedKey{}}
+		p.Pause, p.Tick = p.Pause/3, 0 // its steps are cheap, and compete with nobody
 		o.own = p.newClient(p.number+1, o.style.configure)
 		defer o.own.Close()
 		steps := append(slices.Repeat(focus, 8/len(focus)), (*owner).writeOne, (*owner).writeOne, (*owner).readOne)
@@ -55,6 +56,9 @@ func owners(watchers int, focus ...step) func(*sharedState) []program {
 			steps = append(steps, oneOf(p.random, allSteps()...))
 		}
 		o.run(steps, watchers)
+	}
+	if watchers > 0 {
+		return always(run, run, (*application).expireInTime)
 	}
 	return always(run, run)
 }
@@ -77,6 +81,7 @@ func (o *owner) run(steps []step, watcherCount int) {
 			o.replaceKeys()
 		})
 	}
+	o.exclusively(o.repeatSome)
 	// Nothing is written any more, so only the leader's own entries can make keys expire.
 	o.eventually(func() (err error) {
 		o.exclusively(func() { err = o.unfinished(watchers) })

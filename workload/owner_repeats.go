@@ -29,6 +29,13 @@ func (o *owner) repeatOne() {
 	}
 }
 
+// repeatSome is for the end of a run, when all its splits, snapshots and restarts lie in between.
+func (o *owner) repeatSome() {
+	for n, end := 0, time.Now().Add(time.Second); n < 10 && time.Now().Before(end); n++ {
+		o.repeatOne()
+	}
+}
+
 func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
 	send, c := oneOf[sender](o.random, sendAsCalls, sendAsBatch), oneOf(o.random, o.own, o.client)
 	switch draw := o.random.IntN(5); {

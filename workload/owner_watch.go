@@ -66,13 +66,13 @@ func (w *ownerWatcher) run() {
 		w.owner.succeededIf(errors.Is(err, client.ErrWatchGap), WatchGap)
 		w.owner.exclusively(func() {
 			switch draw := w.random.IntN(5); {
-			case draw == 0 || errors.Is(err, client.ErrWatchGap):
+			case draw == 0 || draw > 2 && w.isNarrow() || errors.Is(err, client.ErrWatchGap):
 				w.position = watchPosition{}
 			case draw == 1 && w.old.id != "":
 				w.position, w.old = w.old, w.position
 			}
 		})
-		if !w.owner.sleep(oneOf(w.random, time.Millisecond, 100*time.Millisecond, 400*time.Millisecond, 2*time.Second)) {
+		if !w.owner.sleep(oneOf(w.random, time.Millisecond, time.Millisecond, 100*time.Millisecond, 400*time.Millisecond, 2*time.Second)) {
 			time.Sleep(20 * time.Millisecond) // the owner waits for this watcher now
 		}
 	}
@@ -100,7 +100,16 @@ func (w *ownerWatcher) follow() error {
 	c := o.newClient(w.random.IntN(len(o.Endpoints)), func(c *client.Config) { c.AttemptTimeout = patientSilence })
 	defer c.Close()
 	options.After = w.position.id
-	for event, err := range c.Watch(w.ctx, options) {
+	ctx, leave := context.WithCancel(w.ctx)
+	defer leave()
+	if w.isNarrow() { // its keys may never change again
+		defer time.AfterFunc(1500*time.Millisecond, func() {
+			if o.ctx.Err() == nil {
+				leave()
+			}
+		}).Stop()
+	}
+	for event, err := range c.Watch(ctx, options) {
 		if err != nil {
 			return err
 		}
@@ -113,6 +122,10 @@ func (w *ownerWatcher) follow() error {
 		}
 	}
 	return nil
+}
+
+func (w *ownerWatcher) isNarrow() bool {
+	return !w.options.AllKeys && w.options.Prefix != w.owner.prefix
 }
 
 func (w *ownerWatcher) watches(key string) bool {

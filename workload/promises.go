@@ -8,6 +8,7 @@ type Promise string
 // Promises describes each of these.
 const (
 	ValidRequest          Promise = "valid-request"
+	FeatureProgress       Promise = "feature-progress"
 	ConditionalRead       Promise = "conditional-read"
 	BatchOrder            Promise = "batch-order"
 	BackupContents        Promise = "backup-contents"
@@ -50,6 +51,7 @@ const (
 func Promises() map[Promise]string {
 	return map[Promise]string{
 		ValidRequest:          "no node refuses a valid request as invalid, or with an internal error",
+		FeatureProgress:       "after the last fault, the programs of each feature succeed",
 		ConditionalRead:       "a read with a condition or a range returns what these select",
 		BatchOrder:            "the operations of a batch on one key take effect in their order, each with its own result",
 		BackupContents:        "a backup is intact, and has each key with its value, revision and expiry",

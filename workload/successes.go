@@ -49,8 +49,8 @@ const (
 // NeededSuccesses returns the Needs of the default features.
 func NeededSuccesses() []Success { return neededBy(defaultFeatures()) }
 
-// MinSuccesses is how often a simulated run must have each of the Needs of its features.
-const MinSuccesses = 3
+// minSuccesses is how often a simulated run must have each of the Needs of its features.
+const minSuccesses = 3
 
 // ApplicationsReport says how much a run of the Applications proves.
 type ApplicationsReport struct {
@@ -92,14 +92,16 @@ func (s *successes) all() map[Success]int {
 	return maps.Clone(s.counts)
 }
 
-// await returns when each of the successes has occurred MinSuccesses times, or after the limit.
-func (s *successes) await(needed []Success, limit time.Duration) {
+// await returns when each of the successes has occurred minSuccesses times. After the limit it
+// returns those that have not.
+func (s *successes) await(needed []Success, limit time.Duration) (missing []Success) {
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		counts := s.all()
-		if !slices.ContainsFunc(needed, func(n Success) bool { return counts[n] < MinSuccesses }) {
-			return
+		if missing = slices.DeleteFunc(slices.Clone(needed), func(n Success) bool { return counts[n] >= minSuccesses }); len(missing) == 0 {
+			break
 		}
 	}
+	return missing
 }
 
 func (p *application) succeeded(what Success) { p.successes.add(what, 1) }

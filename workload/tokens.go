@@ -115,7 +115,7 @@ func (u *tokenUser) try(endpoint string) bool {
 	case status == http.StatusUnauthorized || status == http.StatusTooManyRequests || status > http.StatusInternalServerError:
 	case (status == http.StatusForbidden) == isAllowed:
 		u.Broken(AccessRights.errorf("with the rights %+v, %s got %s", rights, request, got))
-	case strings.Contains(got.body, forbiddenValue), strings.Contains(got.body, `"hash"`) && request.target != "/v1/backup":
+	case strings.Contains(got.body, forbiddenValue), strings.Contains(got.body, `"hash":`) && request.target != "/v1/backup":
 		u.Broken(AccessRights.errorf("%s shows a write that was refused, or the hash of a token: %s", request, got))
 	default:
 		u.succeededIf(isAllowed, CallAllowed)

@@ -1,10 +1,10 @@
 package schedule
 
 import (
-	"strings"
 	"cmp"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/workload"
@@ -37,7 +37,7 @@ func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
 	// A lost, repeated or outdated write is noticed only when its key is read soon after, so few
 	// keys are best. Some seeds have more keys to test listings and slots.
 	w.Keys = max(s.Shards, oneOf(draw, 1, 2, 2, 3, 3, 4, 6, 15))
-	w.Clients, w.Rate, w.Bound = defaultClients, oneOf(draw, 40., 60, 80), oneOf(draw, 0, s.Nodes, s.Nodes)
+	w.Clients, w.Rate, w.Bound = defaultClients, oneOf(draw, 60., 90, 120), oneOf(draw, 0, s.Nodes, s.Nodes)
 	if n := len(w.ApplicationFeatures()); n > 0 {
 		w.Clients, w.Rate, w.Bound = 4, 14, oneOf(draw, 0, 0, s.Nodes)
 		w.FeaturePause = oneOf[Duration](draw, 30, 45, 70) * Duration(n+1) * Duration(time.Millisecond)
@@ -67,19 +67,15 @@ func drawFeatures(draw *rand.Rand, n int) (names []string) {
 
 // suitFeatures gives the nodes the settings that the features need.
 func (s *Schedule) suitFeatures() {
-	if s.Workload.Has(workload.FeatureTokens) {
-		s.replaceFlag("--secret-file=", SecretFile)
+	if s.Workload.Has(workload.FeatureTokens) && s.Flag("secret-file") == "" {
+		s.Flags = append(s.Flags, "--secret-file="+SecretFile)
 	}
 	if s.Workload.Has(workload.FeatureBulk) {
-		s.replaceFlag("--batch-operations=", "512")
+		s.Flags = slices.DeleteFunc(s.Flags, func(f string) bool { return strings.HasPrefix(f, "--batch-") || strings.HasPrefix(f, "--queue-") })
 	}
 	if s.Workload.Has(workload.FeatureExpiry) {
 		s.Skew, s.Drift = min(s.Skew, Duration(50*time.Millisecond)), 0
 	}
-}
-
-func (s *Schedule) replaceFlag(name, value string) {
-	s.Flags = append(slices.DeleteFunc(s.Flags, func(f string) bool { return strings.HasPrefix(f, name) }), name+value)
 }
 
 // Has reports whether the workload has the feature with this name.
