@@ -108,7 +108,8 @@ func (c *mutantsCmd) selected(checkout results.Checkout, all []mutants.Mutant) (
 	return list, err
 }
 
-// tryAll calls done for each result, one call at a time. After an error no further mutant begins.
+// tryAll calls done for each result, one call at a time. A patch or test that does not build does
+// not end the others; an interrupt or an error of done does.
 func (c *mutantsCmd) tryAll(p *program, a *mutation.Analysis, list []mutants.Mutant, done func(results.Mutant) error) (failure error) {
 	progress, stop := p.progress(len(list), "mutants")
 	defer stop()
@@ -124,10 +125,13 @@ func (c *mutantsCmd) tryAll(p *program, a *mutation.Analysis, list []mutants.Mut
 				mu.Unlock()
 				r, err := a.Try(m)
 				mu.Lock()
-				if err == nil {
-					err = done(r)
+				if failure = cmp.Or(failure, p.ctx.Err()); failure != nil {
+					return
 				}
-				failure = cmp.Or(failure, err)
+				if r.Name = m.Name; err != nil {
+					p.say("%s: %v", m.Name, err)
+				}
+				failure = done(r)
 				progress.Add(1)
 			}
 		})

@@ -101,7 +101,7 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &sim.Result{Film: &film.Run{}, Verdict: sim.Vacuous, Writes: 3, Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []sim.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
+	r := &sim.Result{Film: &film.Run{}, Verdict: sim.Vacuous, Vacuous: "3 writes acknowledged", Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []sim.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
 	if err := folder.Finish(&schedule.Schedule{Seed: 4711}, NewRecord(r, nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -123,12 +123,13 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 }
 
 func results(n int, change func(i int, r *sim.Result)) (list []*sim.Result) {
+	classes, probes := sim.Classes(), sim.Probes()
 	for i := range n {
 		r := &sim.Result{Seed: uint64(i + 1), Verdict: sim.Good, Virtual: 60, Fired: map[string]int{}, Reached: map[string]int{sim.ProbeLeader: 4, sim.ProbeInstall: 1, sim.ProbeLoss: 1}}
-		for _, c := range sim.Classes() {
+		for _, c := range classes {
 			r.Fired[c.ID] = 1
 		}
-		for _, p := range sim.Probes() {
+		for _, p := range probes {
 			if r.Reached[p.ID] == 0 {
 				r.Reached[p.ID] = 1
 			}

@@ -182,11 +182,11 @@ const (
 )
 
 // rareEvery: one seed in this many has a fault that must be detected, see package schedule.
-const rareEvery = 8
+const rareEvery = 11
 
 // dead lists what occurred too rarely. A fault that must be tolerated, or a situation, must occur
 // in 1 % of the seeds. Faults that must be detected are rarer, because they end most of a run: only
-// every eighth seed has one, of all classes. Each class must reach half of its expected share, or 1
+// few seeds have one, of all classes. Each class must reach half of its expected share, or 1
 // % if that is less, and only in a large campaign. Faults beyond Raft are not drawn at all.
 func (s *Summary) dead() {
 	detectable := len(sim.ClassesOf(sim.Detectable))

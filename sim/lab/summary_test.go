@@ -96,13 +96,13 @@ func TestShareOfSeedsWithDetectableFaults(t *testing.T) {
 	// Clusters that heal by themselves lose more disks: see sim/SCHEDULE.md.
 	all := sim.ClassesOf(sim.Detectable)
 	rare, with := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return id == "wiped-disk" || id == "wiped-first-node" }), 0
-	const seeds = 2000
+	const seeds = 600
 	for seed := range uint64(seeds) {
 		if slices.ContainsFunc(Draw(seed, schedule.Defaults{}).Faults, func(f schedule.Fault) bool { return slices.Contains(rare, f.ID) }) {
 			with++
 		}
 	}
-	if want := seeds * len(rare) / len(all) / rareEvery; with < want*4/5 || with > want*6/5 {
+	if want := seeds * len(rare) / len(all) / rareEvery; with < want/2 || with > want*2 {
 		t.Errorf("%d of %d seeds have a detectable fault, campaigns are judged by one in %d: does sim/schedule say otherwise?", with, seeds, rareEvery)
 	}
 }

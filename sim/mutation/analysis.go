@@ -93,6 +93,7 @@ func (a *Analysis) Close() (err error) {
 }
 
 // Try tries seeds, and for a survivor the test or schedule of its header. The result has no Origin.
+// After an error, it has what was known before.
 func (a *Analysis) Try(m mutants.Mutant) (results.Mutant, error) {
 	result, err := a.config.search(a.journal, m.Name)
 	if err != nil || result.Status() != results.Survived || m.KilledBy == "" {
@@ -116,7 +117,7 @@ func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 	l := a.combined
 	if open := a.separate[t.Mutant]; open != nil {
 		if l, err = open(); err != nil {
-			return r, fmt.Errorf("%s: %w", t.Mutant, err)
+			return r, err
 		}
 	}
 	switch {
