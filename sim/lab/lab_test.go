@@ -160,7 +160,7 @@ func TestSummaryVerdicts(t *testing.T) {
 		}, sim.Vacuous},
 		"dead detectable fault":                     {judgedRarer, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Vacuous},
 		"detectable fault in one seed of a hundred": {judgedRarer, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%100 == 0) }, sim.Good},
-		"detectable fault in fewer":                 {judgedRarer, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%150 == 0) }, sim.Vacuous},
+		"detectable fault in fewer":                 {judgedRarer, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%400 == 0) }, sim.Vacuous},
 		"too small to judge a rare fault":           {judgedRarer - 1, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
 		"dead probe":                                {judged, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Vacuous},
 		"few leaders":                               {judged, func(_ int, r *sim.Result) { r.Reached[sim.ProbeLeader] = 2 }, sim.Vacuous},

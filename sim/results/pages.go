@@ -87,7 +87,7 @@ You want to know how much was simulated. [How to run new seeds](../docs/simulato
 
 kvsim generates this page from [its data](results).
 
-All %d campaigns together: %s. The latest:
+The %d recorded campaigns together: %s. The latest:
 
 | date | commit | seeds | result | first failed check |
 |---|---|---|---|---|
