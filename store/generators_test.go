@@ -16,6 +16,7 @@ func pick[T any](t *rapid.T, label string, values ...T) T {
 
 // topics are kinds of commands that belong together.
 var topics = [][]CommandKind{
+	{CommandPrepare, CommandPut, CommandFinish, CommandCommit, CommandDelete, CommandIncrement, CommandSetExpiry, CommandDeletePrefix},
 	{CommandCommit, CommandTransact, CommandPrepare, CommandPrepare, CommandDecide, CommandDecide, CommandFinish, CommandFinish, CommandForget},
 	{CommandPut, CommandIncrement, CommandPut, CommandDelete, CommandIncrement, CommandSetExpiry},
 	{CommandPrepareRestore, CommandRestore, CommandRestore, CommandRestore, CommandDelete},

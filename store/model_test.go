@@ -67,7 +67,7 @@ func (r *modelTest) use(t *rapid.T, m *store.Machine) {
 }
 
 func (r *modelTest) apply(t *rapid.T) {
-	r.applyCommands(t, rapid.SliceOfN(r.commands, 0, 40).Draw(t, "commands")...)
+	r.applyCommands(t, rapid.SliceOfN(r.commands, 8, 40).Draw(t, "commands")...)
 }
 
 // retry sends earlier commands again, as clients do.
