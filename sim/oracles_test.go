@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/sim/machine"
@@ -58,7 +59,7 @@ func TestProbesAreListed(t *testing.T) {
 		found[p.ID] = true
 	}
 	for id := range listed {
-		if !found[id] {
+		if !found[id] && !strings.HasPrefix(id, faultAt("")) { // counted by the name of the step
 			t.Errorf("nothing counts %q", id)
 		}
 	}
