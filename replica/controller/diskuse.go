@@ -52,6 +52,11 @@ func scaleByData(distance, dataBytes uint64) uint64 {
 // scaleSnapshotThreshold tells raft after how many entries a snapshot is due.
 func (c *Controller) scaleSnapshotThreshold() {
 	r, entries := c.raft(), c.scaled(c.cfg.Tuning.SnapshotThreshold)
+	// Guard G23: raft subtracts the index of the snapshot from the last one of the log, without a
+	// sign. After a snapshot was installed the difference is huge, until the next entry comes.
+	if c.stores.Log.Stored() < c.use.snapshot.Load() {
+		entries = math.MaxUint64
+	}
 	if r != nil && r.ReloadableConfig().SnapshotThreshold != entries {
 		c.reload(r, "change the snapshot threshold", func(config *raft.ReloadableConfig) { config.SnapshotThreshold = entries })
 	}
