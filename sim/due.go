@@ -12,7 +12,14 @@ import (
 const expiresSoon = 1500
 
 // checkExpiry must come before the final writes, because each log entry removes expired keys.
+// Few workloads leave a key that is about to expire, so every second seed then writes one.
 func (w *Simulation) checkExpiry() {
+	if w.awaitExpiry(); w.Seed%2 == 0 && !w.stopped && w.ask("put-expiring", new(any)) == "" {
+		w.awaitExpiry()
+	}
+}
+
+func (w *Simulation) awaitExpiry() {
 	limits := map[int]uint64{} // by shard, in the time of its state machine
 	w.eventually("expiry is due", convergenceTime, func() string {
 		why := ""

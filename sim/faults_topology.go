@@ -19,7 +19,7 @@ func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 	}
 	s.Router = d.IntN(5) == 0
 	if s.Nodes == mostReplicas && s.Flag("secret-file") == "" && d.IntN(8) == 0 {
-		return append(drawFiveVoters(d), drawHandovers(d)...)
+		return drawFiveVoters(d)
 	}
 	for _, kind := range []struct {
 		percent int
@@ -102,9 +102,13 @@ func drawHandovers(d *schedule.Drawer) (list []schedule.Fault) {
 }
 
 // drawFiveVoters also separates the leader and one follower from the rest: with three voters these
-// two would be a majority.
+// two would be a majority. After a handover there is a new leader before the old one steps down.
 func drawFiveVoters(d *schedule.Drawer) []schedule.Fault {
 	shard := d.ShardName()
-	return append(drawNewNodes(d, 2, 0.06), schedule.Fault{ID: allVote, Mode: shard, For: d.Schedule.Duration},
-		schedule.Fault{ID: d.Of("partition", "partition", byPower), At: d.Share(0.4, 0.7), For: d.Share(0.15, 0.3), Nodes: []string{"leader:" + shard, "follower:" + shard}})
+	list := append(drawNewNodes(d, 2, 0.06), schedule.Fault{ID: allVote, Mode: shard, For: d.Schedule.Duration})
+	for _, at := range []float64{0.4, 0.6, 0.8} {
+		list = append(list, schedule.Fault{ID: d.Of("transfer-cut", "transfer-cut", "transfer-cut", "partition", byPower), At: d.Share(at, at+0.05), For: d.Share(0.08, 0.14),
+			Nodes: []string{"leader:" + shard, "follower:" + shard}, Mode: shard, Amount: 0.002})
+	}
+	return list
 }

@@ -41,7 +41,7 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&life, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, transfer SHARD [NODE], add-voters SHARD NODES, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], add-voters SHARD NODES, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -119,6 +119,9 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	switch name {
 	case "status":
 		return cl.ClusterStatus(ctx)
+	case "put-expiring": // with the prefix of the applications, so it is not part of the history
+		_, err := cl.Put(ctx, "~expiring", nil, client.TTL(300*time.Millisecond))
+		return struct{}{}, err
 	case "plan":
 		return cl.Plan(ctx)
 	case "drain", "undrain":
