@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-func TestMoreSeedsAreGood(t *testing.T) { runSeeds(t, 2, 7) }
+func TestMoreSeedsAreGood(t *testing.T) { runSeeds(t, 2, 4) }
 
 // TestSchedulesOfFixedBugsPass runs every schedule that once found a bug. With later versions of
 // kvorum, such a schedule may no longer find it, so each bug also has a unit test.

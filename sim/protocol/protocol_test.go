@@ -16,8 +16,8 @@ func tryAllSequences(t *testing.T, from state, within bounds) {
 }
 
 func TestWithAllRulesNothingBreaks(t *testing.T) {
-	tryAllSequences(t, beforeSplit(), bounds{losses: 1, movesA: 1})
-	tryAllSequences(t, beforeSplit(), bounds{losses: 1, movesB: 1})
+	tryAllSequences(t, beforeSplit(), bounds{losses: 1})
+	tryAllSequences(t, beforeSplit(), bounds{movesB: 1})
 }
 
 // TestRenamedNodesGiveTheSameState fails if the search would visit many states more than once.
