@@ -54,7 +54,9 @@ func (w *Simulation) checkCompaction() {
 			}
 			// After a crash or a disk error, old entries stay until the next snapshot.
 			undisturbed := r.node.startCount == 1 && r.node.disturbedUntil == 0 && r.node.disk.Refused == 0
-			if at := image.SnapshotIndex(); image.Last > at+threshold || undisturbed && image.First > 0 && image.First+trailing < min(at, image.Last) {
+			// Entries are counted, because a log has a hole where it has received a snapshot.
+			at, tooMany := image.SnapshotIndex(), trailing+1
+			if image.Last > at+threshold || undisturbed && tooMany < uint64(len(image.Entries)) && image.Entries[tooMany].Index <= at {
 				return fmt.Sprintf("%s has the entries %d to %d, and a snapshot of entry %d", r, image.First, image.Last, at)
 			}
 		}
