@@ -41,7 +41,7 @@ func Features() []Feature { return append(defaultFeatures(), exactFeatures()...)
 // exactFeatures need endpoints that are nodes of this release, and clients that are never delayed.
 func exactFeatures() []Feature {
 	return []Feature{
-		{Name: "writes", Weight: 4, Needs: []Success{Modeled}, programs: owners(1, (*owner).writeOne, (*owner).readWeakly, (*owner).callTogether)},
+		{Name: "writes", Weight: 4, Needs: []Success{Modeled}, programs: owners(1, (*owner).writeOne, (*owner).readWeakly, (*owner).callTogether, (*owner).transact)},
 		{Name: "batches", Weight: 4, Needs: []Success{Modeled}, programs: owners(0, (*owner).sendBatch, (*owner).sendBatch, (*owner).sendNumbered, (*owner).callTogether)},
 		{Name: "repeats", Weight: 6, Needs: []Success{Repeated}, programs: owners(0, (*owner).repeatOne, (*owner).repeatOne, (*owner).repeatOne, (*owner).repeatOne,
 			(*owner).repeatOne, (*owner).sendNumbered, (*owner).transact, (*owner).transact)},

@@ -84,11 +84,12 @@ func (p *application) handOver() {
 	defer holder.Close()
 	for n := 0; p.next(); n++ {
 		name, take := fmt.Sprintf("handover%d-%d", p.number, n), oneOf[claimer](p.random, claimLock, claimLock, claimLeadership, claimJob)
+		isCut.Store(false) // the timer of the last round may have fired late
 		first, err := take(p.ctx, holder, name, true)
 		if p.check(err); err != nil {
 			continue
 		}
-		end := oneOf(p.random, func() { isCut.Store(true) }, func() { p.check(first.release(context.Background())) })
+		end := oneOf(p.random, func() { p.cutOff(name, first, &isCut) }, func() { p.check(first.release(context.Background())) })
 		ending := time.AfterFunc(oneOf(p.random, 0, handoverTTL/50, handoverTTL/2, handoverTTL*3/2), end)
 		second, err := take(p.due, p.client, name, false)
 		ending.Stop()
@@ -102,6 +103,16 @@ func (p *application) handOver() {
 			p.checkStillHeld(name, second, take)
 			p.check(second.release(context.Background()))
 		}
+	}
+}
+
+// cutOff ends the renewals of a holder. It must give up before its time to live is over.
+func (p *application) cutOff(name string, held claim, isCut *atomic.Bool) {
+	isCut.Store(true)
+	select {
+	case <-held.holder.Lost():
+	case <-time.After(handoverTTL * 92 / 100):
+		p.Broken(LockExclusion.errorf("the holder of %s cannot renew it, and does not give up after nine tenths of its time to live", name))
 	}
 }
 

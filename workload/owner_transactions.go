@@ -43,8 +43,9 @@ func (o *owner) transact() {
 			k.inSession = k.current
 		}
 	}
-	if o.random.IntN(3) > 0 { // its keys may still be locked
-		oneOf(o.random, o.read, o.readInSession)(oneOf(o.random, keys...))
+	read := oneOf(o.random, o.read, o.readInSession)
+	for _, k := range keys[max(0, len(keys)-2):] { // they may still be locked
+		read(k)
 	}
 }
 

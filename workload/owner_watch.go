@@ -83,7 +83,7 @@ func (w *ownerWatcher) begin() {
 	w.options = client.WatchOptions{FromNow: w.random.IntN(4) == 0, Previous: w.random.IntN(2) == 0}
 	switch name := oneOf(w.random, o.active...).name; w.random.IntN(12) {
 	case 0, 1:
-		w.options.Key = name
+		w.options.Key = name[:len(name)-w.random.IntN(3)/2] // it may be only the prefix of a key
 	case 2:
 		w.options.Prefix = name[:len(name)-w.random.IntN(2)]
 	case 3:
