@@ -54,8 +54,8 @@ test-sim-wasmtime: ## all tests of the package sim; Wasmtime runs their clusters
 campaign: kvsim ## run and record many seeds, by default 200 new ones: make campaign SEEDS=1-200
 	bin/kvsim campaign --seeds $(SEEDS) --record --out kvsim-failing
 
-mutants: kvsim ## try to kill each mutant, and record the results (about half an hour); ONLY=name for some
-	bin/kvsim mutants --only "$(ONLY)" --record
+mutants: kvsim ## try to kill each mutant, and record the results (hours); fails if a recorded kill is lost; ONLY=name for some
+	bin/kvsim mutants --only "$(ONLY)" --budget 5m --record
 
 jepsen: ## break real processes and judge what clients saw: make jepsen TIME=2m SEED=7 JEPSEN="--nemesis kill"
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite

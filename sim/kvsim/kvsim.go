@@ -42,7 +42,7 @@ The same seed gives the same run.
 Most commands end with one line of JSON on standard output; sim/README.md describes it.
 
 Exit codes:
-  0  all good; for hunt and mutants: each mutant was killed
+  0  all good; for hunt and mutants: each mutant was killed (with --record: no recorded kill was lost)
   1  a check failed; for hunt and mutants: a mutant survived; for twice and replay:
      the same program gave a different run
   2  wrong usage, or the patch does not apply, does not build, or changes nothing that the nodes run

@@ -35,8 +35,12 @@ type mutantsResult struct {
 	Mutants []results.Mutant       `json:"mutants"`
 	Counts  map[results.Status]int `json:"counts"` // without harmless patches
 	// FalseAlarms names the harmless patches that were killed.
-	FalseAlarms []string    `json:"false_alarms"`
-	Verdict     sim.Verdict `json:"verdict"`
+	FalseAlarms []string `json:"false_alarms"`
+	// Regressions names the mutants whose recorded kill was not repeated; only with --record.
+	Regressions []string `json:"regressions"`
+	// FailedBaselines names the seeds, tests and schedules that fail without a mutant.
+	FailedBaselines []string    `json:"failed_baselines"`
+	Verdict         sim.Verdict `json:"verdict"`
 }
 
 // Run tries to kill each mutant.
@@ -46,7 +50,11 @@ func (c *mutantsCmd) Run(p *program) error {
 		return err
 	}
 	checkout := results.Checkout(config.Lab.Build.Root)
-	list, err := c.selected(checkout, config.Mutants)
+	known, err := checkout.Mutants()
+	if err != nil {
+		return err
+	}
+	list, err := c.selected(known, config.Mutants)
 	if err != nil {
 		return err
 	}
@@ -70,7 +78,7 @@ func (c *mutantsCmd) Run(p *program) error {
 	if err != nil && p.ctx.Err() == nil {
 		return err
 	}
-	return p.finishMutants(list, found)
+	return c.finish(p, list, known, found, analysis.FailedBaselines())
 }
 
 func (c *mutantsCmd) config(p *program) (config mutation.Config, err error) {
@@ -92,12 +100,11 @@ func readMutants(root string, further []string) ([]mutants.Mutant, error) {
 }
 
 // selected returns the mutants to try. All are built, so that a result does not depend on --only.
-func (c *mutantsCmd) selected(checkout results.Checkout, all []mutants.Mutant) ([]mutants.Mutant, error) {
+func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mutant) ([]mutants.Mutant, error) {
 	only, err := regexp.Compile(c.Only)
 	if err != nil {
 		return nil, cli.Usagef("--only: %v", err)
 	}
-	known, err := checkout.Mutants()
 	list := slices.DeleteFunc(slices.Clone(all), func(m mutants.Mutant) bool {
 		matches := only.MatchString(m.Name) || only.MatchString(filepath.Base(filepath.Dir(m.Path))+"/"+m.Name)
 		return !matches || c.Survivors && (m.Harmless || known[m.Name].Status() == results.Killed)
@@ -105,7 +112,7 @@ func (c *mutantsCmd) selected(checkout results.Checkout, all []mutants.Mutant) (
 	if len(list) == 0 {
 		return nil, cli.Usagef("no such mutant")
 	}
-	return list, err
+	return list, nil
 }
 
 // tryAll calls done for each result, one call at a time. A patch or test that does not build does
@@ -140,9 +147,10 @@ func (c *mutantsCmd) tryAll(p *program, a *mutation.Analysis, list []mutants.Mut
 	return failure
 }
 
-// finishMutants prints the sums. found lacks the mutants that an interruption has left out.
-func (p *program) finishMutants(list []mutants.Mutant, found map[string]results.Mutant) error {
-	last := mutantsResult{Counts: map[results.Status]int{}, FalseAlarms: []string{}, Verdict: p.goodUnlessInterrupted()}
+// finish prints the sums. found lacks the mutants that an interruption has left out. With --record,
+// a survivor fails the command only if it is a regression from the known results.
+func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, known, found map[string]results.Mutant, failedBaselines []string) error {
+	last := mutantsResult{Counts: map[results.Status]int{}, FalseAlarms: []string{}, Regressions: []string{}, FailedBaselines: failedBaselines, Verdict: p.goodUnlessInterrupted()}
 	for _, m := range list {
 		r := found[m.Name]
 		r.Name = m.Name
@@ -153,14 +161,21 @@ func (p *program) finishMutants(list []mutants.Mutant, found map[string]results.
 			last.FalseAlarms = append(last.FalseAlarms, m.Name)
 			p.say("%s is harmless, but failed with %s", m.Name, r.Evidence())
 		}
+		if c.Record && !m.Harmless && r.IsRegression(known[m.Name]) {
+			last.Regressions = append(last.Regressions, m.Name)
+			p.say("%s is no longer killed as recorded (%s)", m.Name, known[m.Name].Evidence())
+		}
+	}
+	for _, name := range failedBaselines {
+		p.say("%s fails without a mutant", name)
 	}
 	for _, status := range results.Statuses() {
 		p.say("%4d %s", last.Counts[status], status)
 	}
 	switch {
-	case len(last.FalseAlarms) > 0:
+	case len(last.FalseAlarms) > 0 || len(failedBaselines) > 0:
 		last.Verdict = sim.Failed
-	case last.Counts[results.Survived] > 0:
+	case len(last.Regressions) > 0 || !c.Record && last.Counts[results.Survived] > 0:
 		last.Verdict = lab.Survived
 	case last.Counts[results.NotRun] > 0:
 		last.Verdict = sim.Undecided

@@ -80,8 +80,18 @@ func TestExitCodeFollowsThePrintedVerdict(t *testing.T) {
 	}
 	expect(p.finish(lab.HuntResult{Verdict: lab.Killed}), "killed", exitGood)
 	expect(p.finish(lab.HuntResult{Verdict: lab.Survived}), "survived", exitFailed)
-	expect(p.finishMutants(list, found{"bug": {Oracle: "exit"}, "fine": {Tried: 1}}), "good", exitGood)
-	expect(p.finishMutants(list, found{"bug": {Oracle: "exit"}, "fine": {Oracle: "exit"}}), "failed", exitFailed)
-	expect(p.finishMutants(list, found{"bug": {Tried: 1}}), "survived", exitFailed)
-	expect(p.finishMutants(list, nil), "undecided", exitUndecided)
+	killed, tested, survived := found{"bug": {Oracle: "exit"}}, found{"bug": {KilledBy: "TestIt"}}, found{"bug": {Tried: 1}}
+	var c mutantsCmd
+	expect(c.finish(p, list, nil, found{"bug": {Oracle: "exit"}, "fine": {Tried: 1}}, nil), "good", exitGood)
+	expect(c.finish(p, list, nil, found{"bug": {Oracle: "exit"}, "fine": {Oracle: "exit"}}, nil), "failed", exitFailed)
+	expect(c.finish(p, list, nil, killed, []string{"seed 1"}), "failed", exitFailed)
+	expect(c.finish(p, list, survived, survived, nil), "survived", exitFailed)
+	c.Record = true
+	directed := found{"bug": {Oracle: "exit", Origin: results.Origin{Flags: "--grow"}}}
+	expect(c.finish(p, list, survived, survived, nil), "good", exitGood)
+	expect(c.finish(p, list, directed, survived, nil), "good", exitGood)
+	expect(c.finish(p, list, killed, killed, nil), "good", exitGood)
+	expect(c.finish(p, list, killed, tested, nil), "survived", exitFailed)
+	expect(c.finish(p, list, tested, survived, nil), "survived", exitFailed)
+	expect(c.finish(p, list, killed, nil, nil), "undecided", exitUndecided)
 }

@@ -112,6 +112,10 @@ func (a *Analysis) Try(m mutants.Mutant) (results.Mutant, error) {
 	return result, err
 }
 
+// FailedBaselines names the seeds, tests and schedules that have failed without a mutant, which
+// shows a real bug. It includes the seeds of earlier analyses of the same build, and is never nil.
+func (a *Analysis) FailedBaselines() []string { return a.journal.failedBaselines() }
+
 // execute returns an error for an interrupted run, which says nothing.
 func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 	l := a.combined
@@ -124,7 +128,7 @@ func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 	case t.KilledBy == "":
 		r, err = a.simulate(ctx, l, t, lab.Draw(t.Seed, a.config.Defaults))
 	case a.tests[t.KilledBy] != nil:
-		r, err = a.test(ctx, l, t)
+		r, err = confirmFailure(func() (run, error) { return a.test(ctx, l, t) })
 	default:
 		var s *schedule.Schedule
 		if s, err = lab.ReadSchedule(filepath.Join(a.config.Lab.Build.Root, t.KilledBy)); err == nil {
@@ -132,7 +136,7 @@ func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
 		}
 	}
 	if err = cmp.Or(ctx.Err(), err); err == nil && t.Mutant == "" && r.Verdict != sim.Good {
-		a.config.Lab.Build.Say("%s is %s without a mutant: %s %.300s", cmp.Or(t.KilledBy, fmt.Sprint("seed ", t.Seed)), r.Verdict, r.Oracle, r.Detail)
+		a.config.Lab.Build.Say("%s is %s without a mutant: %s %.300s", t.input(), r.Verdict, r.Oracle, r.Detail)
 	}
 	return r, err
 }
@@ -164,8 +168,11 @@ func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedul
 		return r, err
 	}
 	plain, err := a.plain()
-	if err == nil && !lab.Passes(plain.Run(ctx, s, sim.Options{})) {
-		r.Verdict = sim.Undecided
+	if err != nil {
+		return r, err
 	}
-	return r, err
+	if without := plain.Run(ctx, s, sim.Options{}); !lab.Passes(without) {
+		r.Verdict, r.PlainFails = sim.Undecided, without.Verdict == sim.Failed
+	}
+	return r, nil
 }

@@ -15,6 +15,14 @@ import (
 // testTimeout ends a test that waits for ever because of a mutant, which counts as its failure.
 const testTimeout = "90s"
 
+// confirmFailure repeats a failed test once, because a test in real time can fail by chance.
+func confirmFailure(test func() (run, error)) (run, error) {
+	if r, err := test(); err != nil || r.Verdict != sim.Failed {
+		return r, err
+	}
+	return test()
+}
+
 // test runs a Go test in each package that has one of this name, until it fails.
 func (a *Analysis) test(ctx context.Context, l *lab.Lab, t trial) (run, error) {
 	r := run{Verdict: sim.Good}

@@ -1,6 +1,9 @@
 package mutation
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +19,9 @@ type trial struct {
 	KilledBy string `json:"killed_by,omitempty"`
 }
 
+// input names the seed, test or schedule.
+func (t trial) input() string { return cmp.Or(t.KilledBy, fmt.Sprint("seed ", t.Seed)) }
+
 // run is a trial and its result.
 type run struct {
 	trial
@@ -24,9 +30,13 @@ type run struct {
 	Detail  string        `json:"detail,omitempty"` // why the verdict is not good
 	CPU     time.Duration `json:"cpu_nanoseconds"`
 	Reached []string      `json:"reached,omitempty"` // names of mutants; only of a baseline
+	// PlainFails is set if a mutant has its own build, and the build without patches fails too.
+	PlainFails bool `json:"plain_fails,omitempty"`
 }
 
-// journal runs each trial only once, and keeps the runs in a file. It is safe for concurrent use.
+// journal runs each trial only once, and keeps the runs in a file. It reads back only those of
+// seeds, because tests and schedules can change while the build stays the same. It is safe for
+// concurrent use.
 type journal struct {
 	file    string
 	execute func(trial) (run, error)
@@ -40,7 +50,9 @@ func openJournal(file string, execute func(trial) (run, error)) (*journal, error
 	j := &journal{file: file, execute: execute, begun: map[trial]func() (run, error){}, ended: map[trial]run{}}
 	runs, err := results.ReadLines[run](file)
 	for _, r := range runs {
-		j.ended[r.trial] = r
+		if r.KilledBy == "" {
+			j.ended[r.trial] = r
+		}
 	}
 	return j, err
 }
@@ -77,4 +89,18 @@ func (j *journal) add(t trial) (run, error) {
 	r.trial = t
 	j.ended[t] = r
 	return r, results.AppendLine(j.file, r)
+}
+
+// failedBaselines is sorted and never nil.
+func (j *journal) failedBaselines() []string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	list := []string{}
+	for t, r := range j.ended {
+		if t.Mutant == "" && r.Verdict == sim.Failed || r.PlainFails {
+			list = append(list, t.input())
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
 }

@@ -71,3 +71,34 @@ func TestInterruptedRunIsNotSaved(t *testing.T) {
 		t.Errorf("%v, saved %v", err, saved)
 	}
 }
+
+func TestJournalRemembersFailedSeedsButNotTests(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "journal")
+	for _, step := range []struct {
+		verdict sim.Verdict
+		want    []string
+	}{{sim.Failed, []string{"TestIt", "seed 1"}}, {sim.Good, []string{"seed 1"}}} {
+		j, _ := openJournal(file, func(trial) (run, error) { return run{Verdict: step.verdict}, nil })
+		for _, next := range []trial{{Seed: 1}, {Mutant: "bug", Seed: 2}, {KilledBy: "TestIt"}} {
+			if _, err := j.get(next); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := j.failedBaselines(); !slices.Equal(got, step.want) {
+			t.Errorf("%q have failed, want %q", got, step.want)
+		}
+	}
+}
+
+func TestOnlyARepeatedFailureCounts(t *testing.T) {
+	for _, verdicts := range [][]sim.Verdict{{sim.Good}, {sim.Failed, sim.Good}, {sim.Failed, sim.Failed}} {
+		calls := 0
+		r, _ := confirmFailure(func() (run, error) {
+			calls++
+			return run{Verdict: verdicts[calls-1]}, nil
+		})
+		if calls != len(verdicts) || r.Verdict != verdicts[calls-1] {
+			t.Errorf("%v: %s after %d runs", verdicts, r.Verdict, calls)
+		}
+	}
+}

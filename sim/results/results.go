@@ -90,6 +90,15 @@ func (m Mutant) Status() Status {
 	return NotRun
 }
 
+// IsRegression reports whether what killed the mutant before has failed to kill it now: seeds with
+// the same flags, or the test or schedule of its header.
+func (m Mutant) IsRegression(before Mutant) bool {
+	if before.Oracle != "" {
+		return m.Flags == before.Flags && m.Oracle == "" && m.Status() != NotRun
+	}
+	return before.KilledBy != "" && m.Status() == Survived
+}
+
 // Evidence says in a few words what has killed the mutant, or why nothing could. It may be "".
 func (m Mutant) Evidence() string {
 	switch {
