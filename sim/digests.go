@@ -15,23 +15,21 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// digestsEvery is how often the nodes report the hashes of their states during the run. A state can
-// be wrong for a while until a snapshot repairs it, and clients may not notice it. Each report
+// digestsEvery is how often the nodes report the hashes of their states during a long run. A state
+// can be wrong for a while until a snapshot repairs it, and clients may not notice it. Each report
 // needs a new client machine, which takes time.
 const digestsEvery = 10 * time.Second
 
 // watchDigests asks the nodes for their applied index and the hash of their state until the faults
-// end.
+// end. In a short run it asks after each third.
 func (w *Simulation) watchDigests() {
-	w.nemesis.repeat(func() time.Duration { return digestsEvery }, func() {
+	w.nemesis.repeat(func() time.Duration { return min(digestsEvery, time.Duration(w.Duration)/3) }, func() {
 		if w.nemesis.over {
 			return
 		}
 		c := w.startClient(w.clientHost, w.endpoints(w.founders()), "-action", "status", "-for", "5s")
-		w.timeline.After(digestsEvery/2, func() {
-			c.machine.Kill()
-			w.readDigests(c)
-		})
+		c.onExit = func() { w.readDigests(c) }
+		w.timeline.After(5*time.Second, c.machine.Kill)
 	})
 }
 

@@ -14,7 +14,8 @@ const expiresSoon = 1500
 // checkExpiry must come before the final writes, because each log entry removes expired keys.
 // Few workloads leave a key that is about to expire, so every second seed then writes one.
 func (w *Simulation) checkExpiry() {
-	if w.awaitExpiry(); w.Seed%2 == 0 && !w.stopped && w.ask("put-expiring", new(any)) == "" {
+	if w.awaitExpiry(); w.Seed%2 == 0 {
+		w.eventually("final writes", convergenceTime, func() string { return w.ask("put-expiring", new(any)) })
 		w.awaitExpiry()
 	}
 }
