@@ -12,15 +12,15 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// TestClientsAddMissingWrites: if the faults left at least half of the writes that a run needs,
-// clients add the rest after the recovery. Otherwise the run stays vacuous.
+// TestClientsAddMissingWrites: both runs have fewer than sim.MinWrites writes when the faults end.
+// Clients add the rest after the recovery, but a run that had almost none stays vacuous.
 func TestClientsAddMissingWrites(t *testing.T) {
 	l := openLab(t)
-	for duration, want := range map[time.Duration]sim.Verdict{14 * time.Second: sim.Good, 5 * time.Second: sim.Vacuous} {
+	for duration, want := range map[time.Duration]sim.Verdict{45 * time.Second: sim.Good, 3 * time.Second: sim.Vacuous} {
 		t.Run(duration.String(), func(t *testing.T) {
 			t.Parallel()
 			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: schedule.Duration(duration),
-				Workload: schedule.Workload{Clients: 8, Keys: 4, Rate: 80, ValueBytes: 64}}, sim.Options{})
+				Workload: schedule.Workload{Clients: 1, Keys: 4, Pause: schedule.Duration(time.Second), ValueBytes: 64}}, sim.Options{})
 			if r.Verdict != want || len(r.Failures) > 0 {
 				t.Errorf("%s after %d writes, %v; want %s", r.Verdict, r.Writes, r.Failures, want)
 			}
