@@ -6,7 +6,8 @@
 //	# killed-by: a Go test or a schedule file, in case that no default seed kills it (optional)
 //
 // The patches in wild/ remove protection against known bugs of hashicorp/raft. The patches in
-// harmless/ break nothing: a tool that reports a bug in them is wrong.
+// harmless/ break nothing: a tool that reports a bug in them is wrong. The patches in blind/ were
+// written without knowledge of the simulator.
 //
 // Start reading at Read.
 package mutants
