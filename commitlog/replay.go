@@ -130,10 +130,24 @@ func (r *Replay) compare(e Entry, isLast bool) error {
 		}
 	}
 	r.compared = len(r.Steps)
+	replaced := r.machine
 	if err := r.continueFromSnapshot(); err != nil {
 		return fmt.Errorf("after a snapshot was written and read: %w", err)
 	}
+	if err := compareFuture(replaced, r.Final.Clone()); err != nil {
+		return fmt.Errorf("if the next entry came after all expiries: %w", err)
+	}
 	return nil
+}
+
+// compareFuture lets centuries pass for a machine and its model. No view shows whether a row is
+// scheduled for expiry, and most expiries lie beyond the end of a run.
+func compareFuture(machine *store.Machine, want *model.Shard) error {
+	const centuries = 1 << 43 // ms
+	step := Step{Index: want.Index + 1, Term: want.Term + 1}
+	step.Entry = store.Entry{Time: centuries, Stopwatch: store.Reading{Term: step.Term, Elapsed: centuries}}
+	step.Effects = want.Apply(step.Index, step.Term, step.Entry)
+	return CompareEntry(machine, store.AppendEntry(nil, step.Entry), &step, want)
 }
 
 // continueFromSnapshot does what a replica may do after any entry.
