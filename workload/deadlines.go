@@ -54,9 +54,26 @@ func (d *deadlines) run(p *application) {
 		}
 		_, err := p.client.Put(context.Background(), r.Key, []byte("x"), client.ExpiresAt(r.Deadline), client.Once())
 		if p.check(err); err == nil {
+			p.touch(r.Key)
 			d.follow(p, r)
 		}
 	}
+}
+
+// touch may read or compare a key in a transaction, mostly across shards. Its expiry must stay.
+func (p *application) touch(key string) {
+	t := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: fmt.Appendf(nil, "%stouched-%c", applicationPrefix, 'a'+p.random.IntN(4)), Value: []byte("x")}}}
+	switch p.random.IntN(4) {
+	case 0:
+		t.Then = append(t.Then, wire.BatchOperation{Op: "get", Key: []byte(key)})
+	case 1:
+		holds := p.random.IntN(2) == 0
+		t.Compare = []wire.Comparison{{Key: []byte(key), Present: holds, Absent: !holds}}
+	default:
+		return
+	}
+	_, err := p.client.Transact(context.Background(), t)
+	p.check(err)
 }
 
 // follow looks for a key before its deadline, just after it, and later.
@@ -121,6 +138,7 @@ func (p *application) expire() {
 		if results[0].Outcome != wire.Applied {
 			continue
 		}
+		p.touch(key)
 		for p.next() {
 			_, err := p.client.Get(context.Background(), key)
 			p.check(err)

@@ -32,6 +32,7 @@ const (
 const (
 	FeatureTokens = "tokens" // a secret
 	FeatureBulk   = "bulk"   // log entries with many operations, or it is slow
+	FeatureEvents = "events" // often a short history of changes, or no watch resumes beyond it
 	FeatureExpiry = "expiry" // wall clocks that are about right, or it checks little
 )
 
@@ -48,11 +49,14 @@ func exactFeatures() []Feature {
 		{Name: "listings", Weight: 5, Needs: []Success{Listed}, programs: owners(0, (*owner).list, (*owner).list, (*owner).listByHTTP, (*owner).readWeakly,
 			(*owner).deletePrefix, (*owner).backUp, (*owner).sendBatch)},
 		{Name: "races", Weight: 6, Needs: []Success{TransactionModeled, Raced}, programs: owners(1, (*owner).transact, (*owner).race)},
-		{Name: "events", Weight: 7, Needs: []Success{ChangeModeled}, programs: owners(3, (*owner).writeOne, (*owner).writeOne, (*owner).writeOne, (*owner).sendBatch,
-			(*owner).transact, (*owner).deletePrefix)},
+		{Name: FeatureEvents, Weight: 7, Needs: []Success{ChangeModeled}, programs: owners(3, (*owner).writeOne, (*owner).writeOne, (*owner).writeOne, (*owner).sendBatch,
+			(*owner).transact, (*owner).deletePrefix, (*owner).pauseWatch, (*owner).pauseWatch)},
 		{Name: "http", Weight: 3, Needs: []Success{ReadByHTTP}, programs: owners(0, (*owner).readByHTTP, (*owner).readByHTTP, (*owner).writeByHTTP, (*owner).sendInvalid)},
 		{Name: "atomic-backups", Weight: 3, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).auditBackups)},
 		{Name: "handovers", Weight: 4, Needs: []Success{HandedOver}, programs: always((*application).handOver, (*application).handOver, (*application).lineUp, (*application).handOverInTime)},
+		{Name: "lost-replies", Weight: 5, Needs: []Success{Leased}, programs: func(s *sharedState) []program {
+			return losingReplies((*application).holdLeases, (*application).holdLeases, s.lock.run, s.jobs.work, s.election.campaign)
+		}},
 		{Name: FeatureBulk, Weight: 2, Needs: []Success{BulkChecked}, programs: always((*application).storeInBulk)},
 		{Name: FeatureTokens, Weight: 5, Needs: []Success{CallAllowed, CallForbidden}, programs: always((*application).useTokens, (*application).useTokens)},
 	}

@@ -56,7 +56,7 @@ func (l *heldLease) grant(n int) bool {
 	l.until = time.Now().Add(l.leastLife(l.ttl))
 	l.lease, err = lease.Grant(context.Background(), l.client, l.ttl)
 	for i := 0; i < 3 && err == nil; i++ {
-		l.keys = append(l.keys, fmt.Sprintf("%sleased%d-%c", applicationPrefix, n, 'a'+(n+i)%26))
+		l.keys = append(l.keys, fmt.Sprintf("%sleased%d-%d-%c", applicationPrefix, l.number, n, 'a'+(n+i)%26))
 		err = l.lease.Put(context.Background(), l.keys[i], []byte("x"))
 	}
 	l.checkError(err)

@@ -32,6 +32,9 @@ type version struct {
 	expiry
 	earliest time.Time // before which nobody can see it
 	certain  time.Time // after which no linearizable read shows an earlier one; zero: not yet
+	// hasEvent: its event exists since certain. That of a deadline, or of a transaction whose reply
+	// lacks the revision, may come later.
+	hasEvent bool
 }
 
 func (v version) isPresent() bool { return v.kind == wire.EventPut }
@@ -228,7 +231,7 @@ func (k *ownedKey) apply(promise Promise, o wire.BatchOperation, r result, calle
 		return promise.errorf("%s got %s, but the key was %s: %s", describeOperation(o), r, k.now(), why)
 	}
 	if refusal == "" {
-		next.revision = r.Revision
+		next.revision, next.hasEvent = r.Revision, r.Revision > 0 || !r.mayLackRevision
 		k.add(next)
 	}
 	return nil

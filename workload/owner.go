@@ -28,6 +28,7 @@ type owner struct {
 	active  []*ownedKey // those that steps write
 	deleted []string    // prefixes, which a late copy of the request may delete again
 	repeats []repeat
+	paused  []*ownerWatcher
 	stream  string // idempotency key of the numbered writes
 	counter uint64 // makes names and values unique, and numbers the writes
 
@@ -40,7 +41,7 @@ type step = func(*owner)
 func allSteps() []step {
 	return []step{
 		(*owner).writeOne, (*owner).readOne, (*owner).callTogether, (*owner).sendBatch, (*owner).sendNumbered, (*owner).transact, (*owner).race,
-		(*owner).repeatOne, (*owner).deletePrefix, (*owner).list, (*owner).readWeakly, (*owner).backUp, (*owner).readByHTTP, (*owner).writeByHTTP,
+		(*owner).repeatOne, (*owner).deletePrefix, (*owner).list, (*owner).readWeakly, (*owner).backUp, (*owner).readByHTTP, (*owner).writeByHTTP, (*owner).pauseWatch,
 	}
 }
 

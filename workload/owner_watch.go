@@ -25,11 +25,11 @@ type ownerWatcher struct {
 	leavesIn int // after one of so many events
 
 	// owner.busy protects these.
-	options       client.WatchOptions
-	began         time.Time
-	state         map[string]*client.Item // the keys before the first EventReady
-	early         []client.Event          // the changes before it
-	position, old watchPosition
+	options        client.WatchOptions
+	began, resumed time.Time
+	state          map[string]*client.Item // the keys before the first EventReady
+	early          []client.Event          // the changes before it
+	position, old  watchPosition
 }
 
 // watchPosition is how far a watcher has come. Before the first EventReady it is zero.
@@ -99,7 +99,7 @@ func (w *ownerWatcher) follow() error {
 	o, options := w.owner, w.options
 	c := o.newClient(w.random.IntN(len(o.Endpoints)), func(c *client.Config) { c.AttemptTimeout = patientSilence })
 	defer c.Close()
-	options.After = w.position.id
+	options.After, w.resumed = w.position.id, time.Now()
 	ctx, leave := context.WithCancel(w.ctx)
 	defer leave()
 	if w.isNarrow() { // its keys may never change again
@@ -144,6 +144,7 @@ func (w *ownerWatcher) see(e client.Event) error {
 	case e.Kind == wire.EventReady:
 		w.owner.succeeded(WatchResumed)
 		w.position.id = e.ID
+		return w.checkCaughtUp()
 	case k == nil || !w.watches(k.name):
 		return WatchEvent.errorf("a watch of %.60q got an event of %.60q", w.options.Key+w.options.Prefix, e.Item.Key)
 	case isReady:
@@ -216,6 +217,18 @@ func (w *ownerWatcher) describes(e client.Event, k *ownedKey, index int) bool {
 		previous = k.versions[index-1]
 	}
 	return e.Kind == v.kind && bytes.Equal(e.Item.Value, v.value) && k.hasExpiry(v, &e.Item) && previous.hasContent(e.Previous)
+}
+
+// checkCaughtUp is called when a resumed watch is ready: no earlier change may be missing then.
+func (w *ownerWatcher) checkCaughtUp() error {
+	for _, k := range w.knownKeys() {
+		for _, v := range k.versions[slices.Max(w.position.of(k))+1:] {
+			if v.hasEvent && v.certain.Before(w.resumed) {
+				return WatchOrder.errorf("a resumed watch is ready, and has not told that %.60q became %s", k.name, v)
+			}
+		}
+	}
+	return nil
 }
 
 // behind returns an error unless the watcher has seen the present version of each key.

@@ -76,27 +76,47 @@ func (u *tokenUser) drawGuardedCall(r wire.Rights) (httpRequest, bool) {
 	return u.drawGuardedOperations(r, key, value)
 }
 
-// drawGuardedOperations returns a batch or a transaction whose last part is about the key. The
-// parts before it are allowed.
-func (u *tokenUser) drawGuardedOperations(r wire.Rights, key, value string) (httpRequest, bool) {
-	kind := oneOf(u.random, `"get"`, `"get"`, `"put","value":"`+value+`"`, `"delete"`, `"increment"`, `"expiry","ttl_ms":3600000`)
-	op, isAllowed := fmt.Sprintf(`{"key":%q,"op":%s}`, key, kind), allows(r, key, kind != `"get"`)
-	readable := cmp.Or(append(slices.Clone(r.Read), guardedPrefix)...) + "first" + key[len(key)-1:]
-	first := fmt.Sprintf(`{"op":"get","key":%q}`, readable)
-	request := httpRequest{method: "POST", target: "/v1/txn"}
-	switch u.random.IntN(5) {
-	case 0:
-		request.body, isAllowed = fmt.Sprintf(`{"compare":[{"key":%q,"absent":true},{"key":%q,"absent":true}],"then":[%s]}`, readable, key, first), allows(r, key, false)
-	case 1:
-		request.body = fmt.Sprintf(`{"then":[%s,%s]}`, first, op)
-	case 2:
-		request.body = fmt.Sprintf(`{"compare":[{"key":%q,"present":true}],"then":[%s],"else":[%s]}`, readable, first, op)
-	case 3:
-		request.target, request.body = "/v1/batch", first+"\n"+op
-	default:
-		request.target, request.body = "/v1/batch?"+wire.PackQuery, op
+// guardedOperation returns an operation of a batch or a transaction, as JSON.
+func (u *tokenUser) guardedOperation(key, value string, writes bool) string {
+	kind := `"get"`
+	if writes {
+		kind = oneOf(u.random, `"put","value":"`+value+`"`, `"delete"`, `"increment"`, `"expiry","ttl_ms":3600000`)
 	}
-	return request, isAllowed
+	return fmt.Sprintf(`{"key":%q,"op":%s}`, key, kind)
+}
+
+// drawGuardedOperations returns a batch or a transaction of which one part, about the key, may be
+// forbidden. All others are allowed, and often have the same key: no right may follow from them.
+func (u *tokenUser) drawGuardedOperations(r wire.Rights, key, value string) (httpRequest, bool) {
+	const compare, then, otherwise = 0, 1, 2
+	part := func(list int, key string, writes bool) string {
+		if list == compare {
+			return fmt.Sprintf(`{"key":%q,%q:true}`, key, oneOf(u.random, "absent", "present"))
+		}
+		return u.guardedOperation(key, value, writes)
+	}
+	other := cmp.Or(oneOf(u.random, slices.Concat(r.Read, r.Write, []string{""})...), cmp.Or(r.Read...), guardedPrefix) + "other" + key[len(key)-1:]
+	tested := oneOf(u.random, compare, then, then, otherwise, otherwise)
+	writes := tested != compare && u.random.IntN(4) > 0
+	isAllowed := allows(r, key, writes)
+	if isAllowed {
+		value = "1"
+	}
+	if tested != compare && u.random.IntN(3) == 0 {
+		last := part(then, key, writes)
+		first := oneOf(u.random, u.guardedOperation(other, "1", allows(r, other, true)), part(then, key, false))
+		return oneOf(u.random, httpRequest{method: "POST", target: "/v1/batch", body: first + "\n" + last},
+			httpRequest{method: "POST", target: "/v1/batch?" + wire.PackQuery, body: last}), isAllowed
+	}
+	var lists []any
+	for list := range otherwise + 1 {
+		parts := []string{part(list, other, allows(r, other, true) && u.random.IntN(2) == 0)}
+		if list == tested || allows(r, key, false) && u.random.IntN(3) > 0 {
+			parts = slices.Insert(parts, u.random.IntN(2), part(list, key, writes && list == tested))
+		}
+		lists = append(lists, strings.Join(parts, ","))
+	}
+	return httpRequest{method: "POST", target: "/v1/txn", body: fmt.Sprintf(`{"compare":[%s],"then":[%s],"else":[%s]}`, lists...)}, isAllowed
 }
 
 // statusOfLastOperation is the status of the reply, except for a batch that was read.

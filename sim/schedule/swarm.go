@@ -62,7 +62,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	if secured := rand.New(rand.NewPCG(seed, 0x715)); secured.IntN(securedIn) == 0 {
 		s.Flags = append(s.Flags, "--secret-file="+SecretFile)
 	}
-	s.suitFeatures()
+	s.suitFeatures(draw)
 	if slices.Contains(d.Classes, newNode) {
 		s.Spares = 2
 	}

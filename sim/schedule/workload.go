@@ -66,12 +66,15 @@ func drawFeatures(draw *rand.Rand, n int) (names []string) {
 }
 
 // suitFeatures gives the nodes the settings that the features need.
-func (s *Schedule) suitFeatures() {
+func (s *Schedule) suitFeatures(draw *rand.Rand) {
 	if s.Workload.Has(workload.FeatureTokens) && s.Flag("secret-file") == "" {
 		s.Flags = append(s.Flags, "--secret-file="+SecretFile)
 	}
 	if s.Workload.Has(workload.FeatureBulk) {
 		s.Flags = slices.DeleteFunc(s.Flags, func(f string) bool { return strings.HasPrefix(f, "--batch-") || strings.HasPrefix(f, "--queue-") })
+	}
+	if s.Workload.Has(workload.FeatureEvents) && s.Flag("watch-history-bytes") == "" && draw.IntN(2) == 0 {
+		s.Flags = append(s.Flags, "--watch-history-bytes=2048")
 	}
 	if s.Workload.Has(workload.FeatureExpiry) {
 		s.Skew, s.Drift = min(s.Skew, Duration(50*time.Millisecond)), 0
