@@ -39,7 +39,7 @@ note_failure() {
 # start_background NAME... starts steps at low priority.
 start_background() {
 	set -m # for a process group of their own
-	(renice -n 10 -p "$BASHPID" >/dev/null; run_steps "$@") </dev/null >"$results/background" 2>&1 &
+	(renice -n 19 -p "$BASHPID" >/dev/null; run_steps "$@") </dev/null >"$results/background" 2>&1 &
 	background=$!
 	set +m
 }

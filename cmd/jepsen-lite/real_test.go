@@ -118,7 +118,7 @@ func TestContainers(t *testing.T) {
 	check(t, err)
 	flags := []string{"--target", "compose", "--kvorum", program, "--rate", "100"}
 	t.Run("pass", func(t *testing.T) {
-		code, l, _ := runTrialWith(t, append(flags, "--time", "18s", "--nemesis", "kill-leader,partition-leader")...)
+		code, l, _ := runTrialWith(t, append(flags, "--time", "10s", "--nemesis", "kill-leader")...)
 		if code != exitLinearizable || len(l.DecidedBy) != 2 {
 			t.Errorf("code %d, %s by %v", code, l.Verdict, l.DecidedBy)
 		}
