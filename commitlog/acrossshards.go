@@ -140,6 +140,35 @@ func (t *transaction) checkWrites() error {
 	return nil
 }
 
+// CheckForgetting checks that a decision stays until all its writes are in the logs. Otherwise a
+// write is lost if its shard asks for the decision. The shards are in the order of their numbers.
+// proposed tells when an entry was first sent, on a clock that all shards share.
+func CheckForgetting(shards []*Replay, proposed func(shard uint32, index uint64) int64) error {
+	decided, forgotten := map[store.TransactionID]bool{}, map[store.TransactionID]int64{}
+	for _, r := range shards {
+		for _, step := range r.Steps {
+			for i, c := range step.Commands {
+				if c.Kind == store.CommandForget && step.Results[i].Code == store.OK && decided[c.Transaction.ID] {
+					forgotten[c.Transaction.ID], decided[c.Transaction.ID] = proposed(r.Shard, step.Index), false
+				}
+			}
+			for _, d := range step.Decided {
+				decided[d.ID] = d.Decision != store.Abort
+			}
+		}
+	}
+	for _, r := range shards {
+		for _, step := range r.Steps {
+			for _, u := range step.Unlocked {
+				if at, is := forgotten[u.ID]; is && u.Writes[u.Decision] != nil && at < proposed(r.Shard, step.Index) {
+					return fmt.Errorf("transaction %x: its decision was removed before shard %d wrote key %q in entry %d", u.ID, r.Shard, u.Key, step.Index)
+				}
+			}
+		}
+	}
+	return nil
+}
+
 func decisionName(d store.Decision) string {
 	return map[store.Decision]string{store.Undecided: "none", store.ExecuteThen: `"then"`, store.ExecuteElse: `"else"`, store.Abort: `"abort"`}[d]
 }

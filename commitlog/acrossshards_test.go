@@ -53,6 +53,11 @@ func TestTransactionsMustFollowOneDecision(t *testing.T) {
 	} {
 		wantError(t, CheckTransactions(twoShards(t, logs...)), want)
 	}
+	shards := twoShards(t, []store.Command{commit}, []store.Command{prepare, finish})
+	wantError(t, shards[0].Append([]Entry{{Index: 3, Term: 1, Data: store.AppendEntry(nil, store.Entry{Commands: []store.Command{forget}})}}), "")
+	for want, times := range map[string][]int64{"": {2, 1}, "removed before shard 1": {1, 2}} {
+		wantError(t, CheckForgetting(shards, func(shard uint32, _ uint64) int64 { return times[shard] }), want)
+	}
 }
 
 func TestSplitsMustFollowTheirPlan(t *testing.T) {

@@ -54,8 +54,8 @@ func checkFault(s *schedule.Schedule, f *schedule.Fault) error {
 	if slices.Contains([]string{"clock-drift", "clock-wobble"}, f.ID) && f.Amount <= 0 {
 		return fmt.Errorf("amount %v: this is the speed of the clocks and must be above 0", f.Amount)
 	}
-	if step, _ := steps.Named(f.Mode); (f.ID == lateMessage || f.ID == lostMessage) && !step.IsMessage {
-		return fmt.Errorf("mode %q is no step with a message: kvsim probes lists the steps", f.Mode)
+	if (f.ID == lateMessage || f.ID == lostMessage) && len(steps.Messages(f.Mode)) == 0 {
+		return fmt.Errorf("mode %q is no protocol and no step with a message: kvsim probes lists the steps", f.Mode)
 	}
 	if f.ID == lostMessage && (f.Amount < 0 || f.Amount > 1) {
 		return fmt.Errorf("amount %v: this is a share, from 0 to 1", f.Amount)
@@ -122,11 +122,13 @@ func checkEvent(e *schedule.Event) error {
 	for _, k := range disk.Kinds() {
 		kinds = append(kinds, k.String())
 	}
-	switch _, isStep := steps.Named(e.Match); {
+	switch step, isStep := steps.Named(e.Match); {
 	case e.Kind == onStep && !isStep:
 		return fmt.Errorf("there is no step %q: kvsim probes lists them", e.Match)
 	case !slices.Contains(kinds, e.Kind) && !machine.IsFunction(e.Kind):
 		return fmt.Errorf("there is no event %q: use one of %s, or a system call such as fd_write", e.Kind, strings.Join(kinds, ", "))
+	case e.Hold < 0 || e.Hold > 0 && (e.Kind != onStep || !step.IsMessage):
+		return fmt.Errorf("hold %s: it must be positive, and needs a step with a message", time.Duration(e.Hold))
 	case e.Count < 0:
 		return fmt.Errorf("count %d: events are counted from 1", e.Count)
 	case e.Kind == onWire && !slices.ContainsFunc(tap.MessageEvents(), func(deed string) bool { return strings.Contains(deed, e.Match) }):

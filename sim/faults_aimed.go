@@ -30,9 +30,40 @@ func drawProtocol(d *schedule.Drawer) steps.Protocol {
 	return oneOf(d, weighted...)
 }
 
-// DrawAimed draws one or two faults at a step of a protocol that the schedule uses.
-func DrawAimed(d *schedule.Drawer) (list []schedule.Fault) {
+// DrawAimed draws one or two faults for a protocol that the schedule uses.
+func DrawAimed(d *schedule.Drawer) []schedule.Fault {
 	p := drawProtocol(d)
+	switch draw := d.IntN(12); {
+	case draw == 0:
+		return drawLaggingReplicas(d)
+	case draw < 5 && p.Frequent:
+		return drawUnreliableProtocol(d, p)
+	case draw > 9:
+		if on := drawHeldRequest(d); on != nil { // its sender fails, so others must complete its work
+			return []schedule.Fault{{ID: "crash-on-event", Mode: byKill, On: on, At: d.Share(0.15, 0.6), For: d.Share(0.02, 0.1), Again: 1}}
+		}
+	}
+	return drawAtStep(d, p)
+}
+
+// drawHeldRequest returns an event that holds back a request between nodes for one of the seed's
+// features, or nil if these have none.
+func drawHeldRequest(d *schedule.Drawer) *schedule.Event {
+	var names []string
+	for _, p := range steps.Protocols() {
+		for _, step := range p.Steps {
+			if step.IsPeerRequest() && p.Name != "restore" && slices.ContainsFunc(p.UsedBy, d.Schedule.Workload.Has) {
+				names = append(names, step.Name)
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return &schedule.Event{Kind: onStep, Match: d.Of(names...), Count: 1, Hold: d.Between(150*time.Millisecond, 600*time.Millisecond)}
+}
+
+func drawAtStep(d *schedule.Drawer, p steps.Protocol) (list []schedule.Fault) {
 	step := oneOf(d, p.Steps...)
 	on, at := schedule.Event{Kind: onStep, Match: step.Name, Count: oneOf(d, 1, 1, 2)}, d.Share(0.1, 0.2)
 	if p.Frequent {

@@ -66,15 +66,31 @@ func drawMessageFault(d *schedule.Drawer, id string, p steps.Protocol, step step
 	return f
 }
 
-// disturbMessages gives one in Bytes messages of a step this fate. If the fault has nodes, only
-// messages from and to these count.
-func (x *nemesis) disturbMessages(inj *injection, step string, fate vnet.Fate) (end func()) {
+// drawUnreliableProtocol delays and loses a few of all messages of a protocol. So one run takes the
+// error paths of many steps, also in combination.
+func drawUnreliableProtocol(d *schedule.Drawer, p steps.Protocol) []schedule.Fault {
+	late := schedule.Fault{ID: lateMessage, Mode: p.Name, At: d.Share(0.15, 0.3), For: d.Share(0.4, 0.7), Bytes: oneOf[int64](d, 6, 16), Amount: oneOf(d, 0.2, 0.5, 1.3)}
+	lost := late
+	lost.ID, lost.Bytes, lost.Amount = lostMessage, oneOf[int64](d, 4, 8, 16), oneOf(d, 0, 0, 0.5, 1)
+	return []schedule.Fault{late, lost}
+}
+
+// drawLaggingReplicas lets the log reach one node late, while its other messages are on time.
+func drawLaggingReplicas(d *schedule.Drawer) []schedule.Fault {
+	return []schedule.Fault{{ID: lateMessage, Mode: "replication: entries", Nodes: []string{"follower:" + busyShard},
+		At: d.Share(0.2, 0.6), For: d.Share(0.25, 0.4), Bytes: 2, Amount: oneOf(d, 0.1, 0.2)}}
+}
+
+// disturbMessages gives one in Bytes messages of a step or protocol this fate. If the fault has
+// nodes, only messages from and to these count.
+func (x *nemesis) disturbMessages(inj *injection, name string, fate vnet.Fate) (end func()) {
+	hit := steps.Messages(name)
 	rule := messageRule(func(sent string, from, to *Node) {
 		involved := len(inj.nodes) == 0 || slices.Contains(inj.nodes, from) || slices.Contains(inj.nodes, to)
-		if sent == step && involved && inj.draw.Int64N(max(1, inj.fault.Bytes)) == 0 {
+		if slices.Contains(hit, sent) && involved && inj.draw.Int64N(max(1, inj.fault.Bytes)) == 0 {
 			x.fate = fate
 			x.countEffect(inj)
-			x.simulation.reach(faultAt(step))
+			x.simulation.reach(faultAt(sent))
 		}
 	})
 	return addRule(&x.messages, &rule, func() {})

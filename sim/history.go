@@ -108,7 +108,10 @@ func (h *history) event(c *client, line []byte) {
 	k := openKey{c.machine.Number, e.Number}
 	switch e.Event {
 	case "broken":
-		h.simulation.fail(string(e.Broken.Promise), e.Broken.Detail)
+		// A node that was frozen does not know the age of its data.
+		if e.Broken.Promise != workload.BoundedRead || len(h.simulation.clockStops) == 0 {
+			h.simulation.fail(string(e.Broken.Promise), e.Broken.Detail)
+		}
 	case "call":
 		o := e.Operation
 		o.Call, o.Return, o.Outcome = now, lin.NoReturn, lin.Unknown

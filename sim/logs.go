@@ -39,6 +39,11 @@ func (logs committedLogs) of(shard uint32) (log committedLog, exists bool) {
 	return logs[i], true
 }
 
+func (logs committedLogs) proposed(shard uint32, index uint64) int64 {
+	log, _ := logs.of(shard)
+	return int64(log.entry(index).Sent)
+}
+
 // replayLogs executes the entries that were committed since its last call, with the reference model
 // and with store.
 func (w *Simulation) replayLogs() (logs committedLogs) {
@@ -99,7 +104,7 @@ func (w *Simulation) checkLogs(logs committedLogs) (all []lin.Commit) {
 	if err := commitlog.CheckSplits(replays); err != nil {
 		w.fail("slot-one-owner", err.Error())
 	}
-	if err := commitlog.CheckTransactions(replays); err != nil {
+	if err := cmp.Or(commitlog.CheckTransactions(replays), commitlog.CheckForgetting(replays, logs.proposed)); err != nil {
 		w.fail("one decision", err.Error())
 	}
 	w.checkOwnership(logs)

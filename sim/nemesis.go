@@ -342,6 +342,7 @@ func (x *nemesis) event(n *Node, kind string, shard int, text string) {
 			continue
 		}
 		x.waiting = without(x.waiting, q)
+		x.fate.Delay += time.Duration(q.event.Hold)
 		// later, because a machine cannot be crashed during its own system call
 		x.simulation.timeline.After(0, func() {
 			if !x.over {

@@ -35,7 +35,7 @@ func Oracles() []Oracle {
 		{"methods agree", "the two methods of checking linearizability have the same result"},
 		{"commit log", "each committed entry can be decoded, and each shard is one of the first or was made by a split"},
 		{"model", "the store executes each committed log as the reference model does: the same results, the same changes for watchers and the same state, also after a snapshot and in the new shard of a split"},
-		{"one decision", "a transaction across shards is executed only by its first decision, with all keys prepared and as its comparisons say, and each shard writes what this decision says, once"},
+		{"one decision", "a transaction across shards is executed only by its first decision, with all keys prepared and as its comparisons say, and each shard writes what this decision says, once and before it is removed"},
 		{"slot-one-owner", "each split that a shard executes is one that shard 0 has planned, and the slot table names a new owner only if the split was executed"},
 		{"slot-owned", "each reply to a client is about a key whose slot the shard owned at that log index"},
 		{"elapsed time", "the clock in a shard's replicated state, and the timer of its leader, count no more time than has passed by the fastest clock of a node"},

@@ -15,6 +15,8 @@ type Feature struct {
 	Weight int
 	// Needs are the successes without which its programs have checked nothing.
 	Needs []Success
+	// SpansShards says that it is about transactions across shards.
+	SpansShards bool
 
 	programs func(*sharedState) []program // nil: the clients of Run have this feature
 }
@@ -48,7 +50,7 @@ func exactFeatures() []Feature {
 			(*owner).repeatOne, (*owner).sendNumbered, (*owner).transact, (*owner).transact)},
 		{Name: "listings", Weight: 5, Needs: []Success{Listed}, programs: owners(0, (*owner).list, (*owner).list, (*owner).listByHTTP, (*owner).readWeakly,
 			(*owner).deletePrefix, (*owner).backUp, (*owner).sendBatch)},
-		{Name: "races", Weight: 6, Needs: []Success{TransactionModeled, Raced}, programs: owners(1, (*owner).transact, (*owner).race)},
+		{Name: "races", Weight: 6, SpansShards: true, Needs: []Success{TransactionModeled, Raced}, programs: owners(1, (*owner).transact, (*owner).race)},
 		{Name: FeatureEvents, Weight: 7, Needs: []Success{ChangeModeled}, programs: owners(3, (*owner).writeOne, (*owner).writeOne, (*owner).writeOne, (*owner).sendBatch,
 			(*owner).transact, (*owner).deletePrefix, (*owner).pauseWatch, (*owner).pauseWatch)},
 		{Name: "http", Weight: 3, Needs: []Success{ReadByHTTP}, programs: owners(0, (*owner).readByHTTP, (*owner).readByHTTP, (*owner).writeByHTTP, (*owner).sendInvalid)},
@@ -67,8 +69,8 @@ func defaultFeatures() []Feature {
 	return []Feature{
 		{Name: FeatureRestore, Weight: 3},
 		{Name: FeatureBackups, Weight: 2},
-		{Name: "transfers", Weight: 3, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).audit)},
-		{Name: "transactions", Weight: 4, Needs: []Success{Serialized, Compared}, programs: func(s *sharedState) []program {
+		{Name: "transfers", Weight: 3, SpansShards: true, Needs: []Success{Transferred, Audited}, programs: always((*application).transfer, (*application).transfer, (*application).audit)},
+		{Name: "transactions", Weight: 4, SpansShards: true, Needs: []Success{Serialized, Compared}, programs: func(s *sharedState) []program {
 			return []program{s.registers.run, s.registers.run, s.registers.run, (*application).compare}
 		}},
 		{Name: "counters", Weight: 1, Needs: []Success{Incremented}, programs: always((*application).count)},

@@ -52,7 +52,7 @@ func owners(watchers int, focus ...step) func(*sharedState) []program {
 		p.Pause, p.Tick = p.Pause/3, 0 // its steps are cheap, and compete with nobody
 		o.own = p.newClient(p.number+1, o.style.configure)
 		defer o.own.Close()
-		steps := append(slices.Repeat(focus, 8/len(focus)), (*owner).writeOne, (*owner).writeOne, (*owner).readOne)
+		steps := append(slices.Repeat(focus, 8/len(focus)), (*owner).writeOne, (*owner).readBounded, (*owner).readOne)
 		for range 4 {
 			steps = append(steps, oneOf(p.random, allSteps()...))
 		}

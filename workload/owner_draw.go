@@ -182,13 +182,13 @@ func (o *owner) drawRevision(k *ownedKey) uint64 {
 	return cmp.Or(oneOf(o.random, present, present, present, k.versions[max(0, k.current-1)].revision, 0), unusedRevision)
 }
 
-// drawComparison mostly returns one that holds.
-func (o *owner) drawComparison(k *ownedKey) wire.Comparison {
+// drawComparison returns one that holds, or one that does not.
+func (o *owner) drawComparison(k *ownedKey, holds bool) wire.Comparison {
 	for {
 		value := k.now().value
 		c := oneOf(o.random, wire.Comparison{Absent: true}, wire.Comparison{Present: true}, wire.Comparison{Revision: o.drawRevision(k)},
 			wire.Comparison{HasValue: true, Value: oneOf(o.random, value, value, value[:len(value)/2], nil)})
-		if c.Key = []byte(k.name); k.holds(c) || o.random.IntN(6) == 0 {
+		if c.Key = []byte(k.name); k.holds(c) == holds {
 			return c
 		}
 	}
@@ -197,9 +197,10 @@ func (o *owner) drawComparison(k *ownedKey) wire.Comparison {
 // drawTransaction returns one whose Then writes one of the keys at least.
 func (o *owner) drawTransaction(keys []*ownedKey) (t wire.TransactionRequest) {
 	written := o.random.IntN(len(keys))
+	failing := o.random.IntN(3 * len(keys)) // an ignored comparison shows only if it alone fails
 	for i, k := range keys {
-		if o.random.IntN(2) == 0 {
-			t.Compare = append(t.Compare, o.drawComparison(k))
+		if i == failing || o.random.IntN(2) == 0 {
+			t.Compare = append(t.Compare, o.drawComparison(k, i != failing && o.random.IntN(20) > 0))
 		}
 		if i == written || o.random.IntN(5) > 0 {
 			t.Then = append(t.Then, o.drawOperation(k, i != written))

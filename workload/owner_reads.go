@@ -48,6 +48,26 @@ func (o *owner) readInSession(k *ownedKey) {
 	}
 }
 
+// readBounded writes, and reads at another node with the largest bound that must show the write. A
+// slow reply suggests that the replica is behind, so further reads join the one that waits.
+func (o *owner) readBounded() {
+	const most, interval = 5, 25 * time.Millisecond
+	k := o.drawKeys(1)[0]
+	o.execute(WriteResult, sendAsCalls, o.drawCall(k, false))
+	written, from := time.Now(), k.current
+	results, sent := make(chan result, most), 0
+	for time.Sleep(interval); sent < most && len(results) == 0; sent++ {
+		bound := max(time.Nanosecond, o.leastLife(time.Since(written)))
+		go func() { results <- get(o.client, k.name, client.MaxStale(bound)) }()
+		time.Sleep(interval)
+	}
+	for range sent {
+		if r := <-results; r.isAnswer() {
+			o.report(k.shows(BoundedRead, r.found(), from, false))
+		}
+	}
+}
+
 // list mostly follows a write, so that a replica which is behind shows.
 func (o *owner) list() {
 	if o.random.IntN(2) == 0 {

@@ -32,6 +32,7 @@ const (
 	WriteResult           Promise = "write-result"
 	ReadResult            Promise = "read-result"
 	WeakRead              Promise = "weak-read"
+	BoundedRead           Promise = "bounded-read"
 	PackResult            Promise = "pack-result"
 	ListingExact          Promise = "listing"
 	TransactionIsolation  Promise = "transaction-isolation"
@@ -75,6 +76,7 @@ func Promises() map[Promise]string {
 		WriteResult:           "a write is executed exactly if its condition holds, and its reply has the right status, revision, sum and expiry",
 		ReadResult:            "a linearizable read returns the value and revision of the last write",
 		WeakRead:              "a stale or bounded read or listing shows versions that the keys had; with a session, none before its own writes",
+		BoundedRead:           "a bounded read shows a write that is just older than its bound, unless a clock has stood still",
 		PackResult:            "calls that share a request get the same results as alone",
 		ListingExact:          "a listing has exactly the present keys with its prefix, once and in order, over all pages and up to its limit",
 		TransactionIsolation:  "a write on the keys of a running transaction takes effect before or after it",

@@ -112,6 +112,8 @@ type Event struct {
 	// Shard whose replica the event must be about; nil: any event of the node
 	Shard *int `json:"shard,omitempty"`
 	Count int  `json:"count"`
+	// Hold delays the message of a step, so that the fault happens before it arrives.
+	Hold Duration `json:"hold,omitempty"`
 	// Then is a second event on the same node after the first. The fault begins at the second one.
 	Then *Event `json:"then,omitempty"`
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/kvorum/kvorum/workload"
 )
 
 // Defaults limit what Draw selects. For a field with the value 0, Draw selects a random or the
@@ -47,6 +49,10 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	s.Shards, s.Nodes = cmp.Or(s.Shards, shape.shards), cmp.Or(s.Nodes, shape.nodes)
 	s.Duration = cmp.Or(s.Duration, drawDuration(draw))
 	s.Workload = drawWorkload(draw, s, d)
+	if d.Shards == 0 && s.Shards == 2 && slices.ContainsFunc(s.Workload.ApplicationFeatures(), spansShards) {
+		s.Shards, s.Workload.Keys = manyShards, max(manyShards, s.Workload.Keys)
+		s.Duration = cmp.Or(Duration(d.Duration), max(s.Duration*2/3, Duration(8*time.Second))) // for the same CPU time
+	}
 	if draw.IntN(3) == 0 {
 		s.Skew = (&Drawer{draw, s}).Between(100*time.Millisecond, time.Hour)
 	} else if wall := rand.New(rand.NewPCG(seed, 0x3a11)); wall.IntN(2) == 0 {
@@ -72,6 +78,11 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	}
 	return s
 }
+
+// manyShards gives a transaction a home shard and two others, which can disagree.
+const manyShards = 3
+
+func spansShards(f workload.Feature) bool { return f.SpansShards }
 
 // useWAL selects the second log store. Faults that wait for the log now wait for its files.
 func useWAL(s *Schedule) {

@@ -55,7 +55,7 @@ func ofKeys() []Protocol {
 func ofFeatures() []Protocol {
 	const step = "POST /v1/shard/transaction "
 	return []Protocol{
-		Protocol{Name: "transaction", UsedBy: []string{"transfers", "transactions", "races", "atomic-backups", "leases", "queues"}, Frequent: true}.with(
+		Protocol{Name: "transaction", UsedBy: []string{"transfers", "transactions", "races", "atomic-backups", "leases", "queues", "writes", "repeats"}, Frequent: true}.with(
 			clientCall("POST /v1/txn", "coordinator"),
 			call("prepare", step+"prepare", "coordinator", "participant"), entry("prepare", "participant"),
 			call("commit", step+"commit", "coordinator", "home"), entry("commit", "home"),
@@ -75,7 +75,7 @@ func ofFeatures() []Protocol {
 			call("increment", "POST /v1/kv/", "forwarder", ""), entry("increment", ""),
 		),
 		Protocol{Name: "listing", UsedBy: []string{"listings"}, Frequent: true}.with(clientCall("GET /v1/kv ", "lister")),
-		Protocol{Name: "prefix delete", UsedBy: []string{"prefix-deletes", "bulk"}}.with(
+		Protocol{Name: "prefix delete", UsedBy: []string{"prefix-deletes", "bulk", "listings", "events"}}.with(
 			call("shard", "POST /v1/shard/delete-prefix", "forwarder", ""), entry("delete-prefix", ""),
 		),
 		Protocol{Name: "backup", UsedBy: []string{"backups", "atomic-backups"}}.with(

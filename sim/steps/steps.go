@@ -5,6 +5,7 @@ package steps
 
 import (
 	"slices"
+	"strings"
 )
 
 // Protocol is a sequence of steps that nodes take together.
@@ -56,6 +57,19 @@ func Named(name string) (s Step, ok bool) {
 	}
 	return Step{}, false
 }
+
+// Messages takes the name of a protocol or of one step, and names its steps that are messages.
+func Messages(name string) (names []string) {
+	for _, s := range All() {
+		if s.IsMessage && (s.Name == name || strings.HasPrefix(s.Name, name+": ")) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// IsPeerRequest reports whether the step is a request from one node to another.
+func (s Step) IsPeerRequest() bool { return strings.HasPrefix(s.Signal, "request ") }
 
 // IsRole reports whether any step has this role.
 func IsRole(name string) bool { return slices.Contains(Protocol{Steps: All()}.Roles(), name) }
