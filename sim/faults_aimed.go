@@ -49,18 +49,19 @@ func DrawAimed(d *schedule.Drawer) []schedule.Fault {
 // drawHeldRequest returns an event that holds back a request between nodes for one of the seed's
 // features, or nil if these have none.
 func drawHeldRequest(d *schedule.Drawer) *schedule.Event {
-	var names []string
+	var byProtocol [][]steps.Step
 	for _, p := range steps.Protocols() {
-		for _, step := range p.Steps {
-			if step.IsPeerRequest() && p.Name != "restore" && slices.ContainsFunc(p.UsedBy, d.Schedule.Workload.Has) {
-				names = append(names, step.Name)
-			}
+		requests := slices.DeleteFunc(p.Steps, func(s steps.Step) bool { return !s.IsPeerRequest() })
+		isIdle := p.Name == "restore" || p.Name == "transaction" && d.Schedule.Shards == 1
+		if len(requests) > 0 && !isIdle && slices.ContainsFunc(p.UsedBy, d.Schedule.Workload.Has) {
+			byProtocol = append(byProtocol, requests)
 		}
 	}
-	if len(names) == 0 {
+	if len(byProtocol) == 0 {
 		return nil
 	}
-	return &schedule.Event{Kind: onStep, Match: d.Of(names...), Count: 1, Hold: d.Between(150*time.Millisecond, 600*time.Millisecond)}
+	step := oneOf(d, oneOf(d, byProtocol...)...)
+	return &schedule.Event{Kind: onStep, Match: step.Name, Count: 1, Hold: d.Between(120*time.Millisecond, 500*time.Millisecond)}
 }
 
 func drawAtStep(d *schedule.Drawer, p steps.Protocol) (list []schedule.Fault) {

@@ -32,7 +32,8 @@ type owner struct {
 	stream  string // idempotency key of the numbered writes
 	counter uint64 // makes names and values unique, and numbers the writes
 
-	raceTime time.Duration // about how long a transaction holds its keys
+	writeTime time.Duration // about how long a write takes
+	raceTime  time.Duration // about how long a transaction holds its keys
 }
 
 // step is one thing that an owner does and checks.

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
@@ -13,7 +14,27 @@ import (
 type judgment = func() error
 
 func (o *owner) writeOne() {
-	o.execute(WriteResult, sendAsCalls, o.drawCall(o.drawKeys(1)[0], false))
+	k := o.drawKeys(1)[0]
+	if o.random.IntN(4) == 0 {
+		defer o.abandonWrite(k)()
+	}
+	called := time.Now()
+	o.execute(WriteResult, sendAsCalls, o.drawCall(k, false))
+	o.writeTime = min(time.Since(called), 50*time.Millisecond)
+}
+
+// abandonWrite begins a write to a neighbor of the key, whose caller gives up halfway. That must
+// not affect the requests that share queues and streams with it.
+func (o *owner) abandonWrite(k *ownedKey) (wait func()) {
+	ctx, giveUp := context.WithCancel(context.Background())
+	time.AfterFunc(time.Duration((0.2+0.6*o.random.Float64())*float64(o.writeTime)), giveUp)
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		_, err := o.own.Put(ctx, applicationPrefix+"abandoned-"+k.name[len(k.name)-1:], nil)
+		o.check(err)
+	})
+	time.Sleep(o.writeTime / 20) // so that it is first
+	return sending.Wait
 }
 
 // callTogether makes so many calls at once that some share a pack.
