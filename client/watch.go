@@ -37,7 +37,8 @@ type Event struct {
 	Kind     string
 	Item     Item  // without Receipt
 	Previous *Item // with WatchOptions.Previous, if the key was there before: Value and Revision
-	// ID is the position after this event, for WatchOptions.After; "" before the first EventReady.
+	// ID is the position after this event, for WatchOptions.After. It may be "" before the first
+	// EventReady.
 	ID string
 }
 

@@ -20,6 +20,8 @@ func Drain(c Cluster, node string) (Plan, error) {
 		return Plan{}, fmt.Errorf("drain %s: %w", node, ErrNoNode)
 	}
 	otherwise, _ := c.rebalance()
+	// A silent node stops other drains for a while, which hides what they need.
+	otherwiseLater, _ := withSilentNodesBack(otherwise).rebalance()
 	n.Draining = true
 	after, plan := c.rebalance()
 	if replicas, _ := after.held(node); replicas > 0 {
@@ -27,13 +29,25 @@ func Drain(c Cluster, node string) (Plan, error) {
 		why := strings.ReplaceAll(strings.Join(plan.Blocked, "; "), whyLeaves(n)+", but ", "")
 		return plan, fmt.Errorf("drain %s: %s cannot leave it: %s", node, count(replicas, "replica"), why)
 	}
+	later, _ := withSilentNodesBack(after).rebalance()
 	for _, other := range c.Nodes {
-		left, _ := after.held(other.Name)
-		if leftOtherwise, _ := otherwise.held(other.Name); other.Draining && left > leftOtherwise {
+		left, _ := later.held(other.Name)
+		if leftOtherwise, _ := otherwiseLater.held(other.Name); other.Draining && left > leftOtherwise {
 			return plan, fmt.Errorf("drain %s: the replicas of node %s, which is being drained, would have nowhere to go: add a node, or cancel that drain", node, other.Name)
 		}
 	}
 	return plan, nil
+}
+
+// withSilentNodesBack is the cluster after all nodes that do not count as lost yet have answered.
+func withSilentNodesBack(c Cluster) Cluster {
+	c.Nodes = slices.Clone(c.Nodes)
+	for i, n := range c.Nodes {
+		if n.SilentFor < c.ReplaceAfter {
+			c.Nodes[i].SilentFor = 0
+		}
+	}
+	return c
 }
 
 // MayStop reports whether all shards keep a majority while a node is stopped, for example to

@@ -51,6 +51,18 @@ func TestDrainAndStop(t *testing.T) {
 			stop:  "without node n%d there is no majority of shard 0: first add nodes",
 		},
 		{
+			name:  "it is silent, and another drain needs the only free node",
+			nodes: []string{"n1", "n2 drained", "n3 silent=1s", "n4"}, shards: three, node: "n3",
+			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
+			stop:  "0 GB",
+		},
+		{
+			name:  "another drain needs it when a silent node is back",
+			nodes: []string{"n1", "n2 drained", "n3 silent=1s", "n4"}, shards: three, node: "n4",
+			drain: "drain n4: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
+			stop:  "0 GB",
+		},
+		{
 			name:  "another drain needs it",
 			nodes: []string{"n1", "n2", "n3 drained", "n4"}, shards: three, node: "n4",
 			drain: "drain n4: the replicas of node n3, which is being drained, would have nowhere to go: add a node, or cancel that drain",
