@@ -31,8 +31,11 @@ func Drain(c Cluster, node string) (Plan, error) {
 	}
 	later, _ := withSilentNodesBack(after).rebalance()
 	for _, other := range c.Nodes {
-		left, _ := later.held(other.Name)
-		if leftOtherwise, _ := otherwiseLater.held(other.Name); other.Draining && left > leftOtherwise {
+		left := func(c Cluster) int {
+			replicas, _ := c.held(other.Name)
+			return replicas
+		}
+		if other.Draining && (left(after) > left(otherwise) || left(later) > left(otherwiseLater)) {
 			return plan, fmt.Errorf("drain %s: the replicas of node %s, which is being drained, would have nowhere to go: add a node, or cancel that drain", node, other.Name)
 		}
 	}

@@ -63,6 +63,12 @@ func TestDrainAndStop(t *testing.T) {
 			stop:  "0 GB",
 		},
 		{
+			name:  "another drain would depend on a silent node",
+			nodes: []string{"n1", "n2 drained", "n3", "n4", "n5 silent=4m"}, shards: three[:1], node: "n3",
+			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
+			stop:  "0 GB",
+		},
+		{
 			name:  "another drain needs it",
 			nodes: []string{"n1", "n2", "n3 drained", "n4"}, shards: three, node: "n4",
 			drain: "drain n4: the replicas of node n3, which is being drained, would have nowhere to go: add a node, or cancel that drain",

@@ -120,7 +120,7 @@ func LeftOut() []Class {
 		{"random priorities of goroutines (PCT)", "the simulator does not know which goroutine it picks. It often prefers the newest or the oldest for a while, as the class starve does, with a similar effect", Tolerated},
 		{"other seeds for memory allocation and hash maps", "not a fault: a node gets new ones at each start", Tolerated},
 		{"other settings of a node", "not a fault: every seed draws the nodes' flags", Tolerated},
-		{"nodes of different versions", "there is only one version so far", Tolerated},
+		{"nodes of different versions", "make upgrade tests them with real processes", Tolerated},
 		{"a wrong slot table", "not a fault of its own: splits make tables outdated, and every run has clients that send requests to the wrong node", Tolerated},
 		{"a client that dies", "for the cluster it is a connection that ends during a request, which reset and clients-cut cause. Clients also give up one operation in eight early", Tolerated},
 		{"a slow client", "ordinary tests check the time limits for connections and replies", Tolerated},

@@ -72,7 +72,7 @@ func OraclesLeftOut() []Oracle {
 		{"a node can start with whatever a crash leaves on its disk", "exit, convergence and the disk checks test it after each of the thousands of power losses in a campaign"},
 		{"an operation that reported a failure had no effect", "linearizability checks it"},
 		{"log compaction deletes only what a snapshot contains", "disk-hole checks that no entry is missing between the newest snapshot and the log"},
-		{"only one node has a lease", "kvorum has no leases: a majority confirms each linearizable read"},
+		{"only one node has a lease", "kvorum has no read leases: a majority confirms each linearizable read"},
 		{"limited memory for idempotency keys", "the tests of the store check it; a run is too short to reach the limit"},
 		{"a new leader is elected within a few election timeouts", "convergence allows 30 s; jepsen-lite measures the time"},
 		{"a single fault interrupts the service only for a short time", "a run has many faults at the same time; jepsen-lite measures it for single faults"},

@@ -68,6 +68,8 @@ const exitAfterSignal = 9500 * time.Millisecond
 
 // untilSignal returns a context that ends with SIGINT, SIGTERM or SIGHUP.
 func untilSignal() context.Context {
+	// Ctrl-C also ends a reader of the output, such as tee. The history must still be saved.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx := cli.UntilInterrupted()
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		var stop context.CancelFunc

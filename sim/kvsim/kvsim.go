@@ -47,7 +47,7 @@ Exit codes:
      the same program gave a different run
   2  wrong usage, or the patch does not apply, does not build, or changes nothing that the nodes run
   3  undecided, or the run proves nothing (too few writes, or a fault or situation never occurred)
-"go run" turns each exit code other than 0 into 1. To get the exit codes, use "go build ./cmd/kvsim".`
+"go run" turns each exit code other than 0 into 1. To get the exit codes, use bin/kvsim from "make build".`
 
 type commands struct {
 	Run      runCmd      `cmd:"" help:"Run one seed."`

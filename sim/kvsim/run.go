@@ -127,7 +127,7 @@ func counted(outcomes map[lin.Outcome]int) string {
 
 // printResult prints a summary of a run.
 func (p *program) printResult(r *lab.Record, out string) {
-	p.say("%s: %s, %d writes acknowledged, %.0f simulated seconds in %.1f", r.Verdict, counted(r.Outcomes), r.Writes, r.Virtual, r.Wall)
+	p.say("%s: %s, %d writes acknowledged, %.0f simulated seconds with recovery in %.1f s", r.Verdict, counted(r.Outcomes), r.Writes, r.Virtual, r.Wall)
 	p.printFailures(r.Failures)
 	if r.Verdict == sim.Vacuous {
 		p.say("  the run proves little: %s", r.Vacuous)
