@@ -11,7 +11,7 @@ const actionTime = schedule.Duration(3 * time.Second)
 
 // DrawTopology draws what administrators do in a seed. As with the features of a workload, a seed
 // has few kinds of this, and some seeds have much of one kind. With grow, shards split and replicas
-// move in every seed. It also sets the spare nodes and the router of the schedule.
+// move in every seed. It also sets the spare nodes, router and bound clients of the schedule.
 func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 	s := d.Schedule
 	if grow {
@@ -29,7 +29,7 @@ func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 			list = append(list, kind.draw(d)...)
 		}
 	}
-	return list
+	return append(list, drawSequences(s, list)...)
 }
 
 func drawSplits(d *schedule.Drawer) (list []schedule.Fault) {
