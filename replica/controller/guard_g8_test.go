@@ -138,6 +138,12 @@ func testSnapshotLivelock(t *testing.T, trailing uint64) {
 		must(t, err)
 		at = max(at, index)
 	}
+	// The leader repeats a message from before its snapshot, which would replace the wrong entries.
+	for i := range late {
+		s.stop(i)
+		s.start(i)
+	}
+	s.leader()
 	s.contradict(late, 60)
 	s.start(late)
 	node := s.nodes[late]
