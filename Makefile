@@ -103,7 +103,7 @@ outages: ## how long each single fault leaves a shard without service, at leader
 	done; bin/jepsen-lite sum jepsen-lite-outages/1 jepsen-lite-outages/2 jepsen-lite-outages/3 jepsen-lite-outages/4
 
 wasm: ## build and vet cmd/kvorum for GOOS=wasip1, as the simulator runs it
-	$(GO) run ./internal/wasmbuild -vet -o bin/kvorum.wasm
+	$(GO) run ./internal/testkit/wasmbuild -vet -o bin/kvorum.wasm
 
 bench: ## kvorum beside etcd, Redis and bare servers (some 21 minutes; QUICK=1: 4); ONLY=regexp for some scenarios, BENCHFLAGS= for flags
 	$(GO) build -C bench -o ../bin/bench .
@@ -113,17 +113,17 @@ bench-keys: ## latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and 
 	$(MAKE) --no-print-directory bench ONLY=^keys-
 
 bench-security: ## what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
-	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./node
+	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./internal/node
 
 bench-applications: ## transactions against puts, a million keys that expire at once, 10,000 watchers (3 minutes)
-	$(GO) test -run '^$$' -bench '^Benchmark(TransactionLatency|Watchers)$$' -benchtime 30x ./node
-	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./node
+	$(GO) test -run '^$$' -bench '^Benchmark(TransactionLatency|Watchers)$$' -benchtime 30x ./internal/node
+	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./internal/node
 	$(GO) test -tags integration -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
 
 microbench: ## the benchmarks of all packages; BENCH=regexp for some
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-fuzz: ## each fuzz target for FUZZTIME (10s); FUZZ=regexp or PACKAGES=./node for some
+fuzz: ## each fuzz target for FUZZTIME (10s); FUZZ=regexp or PACKAGES=./internal/node for some
 	@failed=; for package in $$($(GO) list $(PACKAGES)); do \
 		for target in $$($(GO) test -list '$(FUZZ)' $$package | grep '^Fuzz' || true); do \
 			echo "$$package $$target"; \

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/browsertest"
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/browsertest"
 	"github.com/kvorum/kvorum/wire"
 )
 

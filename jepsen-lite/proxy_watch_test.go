@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/browsertest"
+	"github.com/kvorum/kvorum/internal/testkit/browsertest"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/access"
+	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/wire"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -64,7 +64,7 @@ func (r *Replica) Backup(ctx context.Context, acceptLocks bool) (*Rows, ShardSta
 func (r *Replica) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	held := r.opt.Budget.Holder()
 	defer held.Close()
-	if err := httpapi.TakeMemory(held, httpapi.StreamBytes); err != nil {
+	if err := httpio.TakeMemory(held, httpio.StreamBytes); err != nil {
 		return err
 	}
 	ctx, cancel := r.bounded(req)
@@ -75,7 +75,7 @@ func (r *Replica) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	}
 	defer rows.Close()
 	w.Header()[wire.HeaderSlots] = []string{rows.slots.String()}
-	stream := httpapi.NewStream(w)
+	stream := httpio.NewStream(w)
 	if stream.Line(state) == nil {
 		sendRows(stream, rows)
 	}
@@ -109,7 +109,7 @@ func (r *Replica) serveIndex(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }
 
 // HoldRequest is the body of PathHoldWrites and PathReleaseWrites.
@@ -119,7 +119,7 @@ type HoldRequest struct {
 
 func (r *Replica) serveHold(w http.ResponseWriter, req *http.Request) error {
 	var hold HoldRequest
-	if err := httpapi.ReadJSON(w, req, r.opt.Budget, &hold); err != nil {
+	if err := httpio.ReadJSON(w, req, r.opt.Budget, &hold); err != nil {
 		return err
 	}
 	if hold.ID == "" {
@@ -130,16 +130,16 @@ func (r *Replica) serveHold(w http.ResponseWriter, req *http.Request) error {
 	if err := r.controller.HoldWrites(ctx, hold.ID); err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, hold)
+	return httpio.WriteJSON(w, hold)
 }
 
 func (r *Replica) serveRelease(w http.ResponseWriter, req *http.Request) error {
 	var hold HoldRequest
-	if err := httpapi.ReadJSON(w, req, r.opt.Budget, &hold); err != nil {
+	if err := httpio.ReadJSON(w, req, r.opt.Budget, &hold); err != nil {
 		return err
 	}
 	r.controller.ReleaseWrites(hold.ID)
-	return httpapi.WriteJSON(w, hold)
+	return httpio.WriteJSON(w, hold)
 }
 
 // PrepareRestore makes this shard ready for the rows of a backup: see store.CommandPrepareRestore.
@@ -161,7 +161,7 @@ func (r *Replica) PrepareRestore(ctx context.Context, request wire.RestoreReques
 
 func (r *Replica) servePrepareRestore(w http.ResponseWriter, req *http.Request) error {
 	var request wire.RestoreRequest
-	if err := httpapi.ReadJSON(w, req, r.opt.Budget, &request); err != nil {
+	if err := httpio.ReadJSON(w, req, r.opt.Budget, &request); err != nil {
 		return err
 	}
 	ctx, cancel := r.bounded(req)
@@ -169,5 +169,5 @@ func (r *Replica) servePrepareRestore(w http.ResponseWriter, req *http.Request) 
 	if err := r.PrepareRestore(ctx, request); err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, request)
+	return httpio.WriteJSON(w, request)
 }

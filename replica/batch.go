@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -20,7 +20,7 @@ const batchWindow = 1024
 // Batch carries out requests independently of each other; those for the same key in this order. It
 // returns one result per request, which must be closed, and the session after all of them. An error
 // means that nothing was started.
-func (r *Replica) Batch(ctx context.Context, requests []*httpapi.Request) (*Results, httpapi.Session, error) {
+func (r *Replica) Batch(ctx context.Context, requests []*httpio.Request) (*Results, httpio.Session, error) {
 	if !r.Leads() {
 		return nil, nil, r.notLeading()
 	}
@@ -76,9 +76,9 @@ func (r *Replica) notLeading() error {
 // nothing counts as a get: it needs no log entry (see controller.Propose).
 type batchRun struct {
 	replica  *Replica
-	requests []*httpapi.Request
+	requests []*httpio.Request
 	results  []wire.BatchResult
-	session  httpapi.Session
+	session  httpio.Session
 
 	writes []startedWrite      // of this round, not yet awaited, in order
 	gets   []int               // positions of this round's gets, and of its writes without effect
@@ -101,10 +101,10 @@ type startedWrite struct {
 
 // add starts request i if it is a write, and leaves it to the end of the round if it is a get. It
 // may wait for earlier requests: see batchRun and batchWindow.
-func (b *batchRun) add(ctx context.Context, i int, req *httpapi.Request) {
+func (b *batchRun) add(ctx context.Context, i int, req *httpio.Request) {
 	if ctx.Err() != nil {
 		// the requests before it have taken all the time, and this one is never started
-		b.results[i] = httpapi.FailedResult(i, wire.Errorf(wire.CodeOverloaded, "the batch's time was up before this operation was started: send it again, in a smaller batch"))
+		b.results[i] = httpio.FailedResult(i, wire.Errorf(wire.CodeOverloaded, "the batch's time was up before this operation was started: send it again, in a smaller batch"))
 		return
 	}
 	key := string(req.Key)
@@ -136,7 +136,7 @@ func (b *batchRun) writesKey(key []byte) bool {
 // nextCommand makes the command of a write, with what only its batch knows: that it came with
 // others, and the number of the numbered write before it. If that one gets lost, the machine
 // refuses this one. Otherwise a repeat of the lost one would be taken for a duplicate.
-func (b *batchRun) nextCommand(req *httpapi.Request) store.Command {
+func (b *batchRun) nextCommand(req *httpio.Request) store.Command {
 	command := CommandOf(req)
 	command.Batched = len(b.requests) > 1
 	if command.Number > 0 {
@@ -161,7 +161,7 @@ func (b *batchRun) awaitWrites(ctx context.Context, n int) {
 		if err == nil && applied.Result.Code == store.Locked && !b.isWrittenAgain(i) {
 			applied, err = b.replica.controller.Propose(ctx, w.command) // waits for the transaction
 		}
-		var reply httpapi.Reply
+		var reply httpio.Reply
 		if err == nil {
 			reply, err = b.replica.answerWrite(b.requests[w.at], applied)
 		}
@@ -196,7 +196,7 @@ func (b *batchRun) runGets(ctx context.Context) {
 			at := rest[0]
 			switch {
 			case err != nil:
-				b.setResult(at, httpapi.Reply{}, err)
+				b.setResult(at, httpio.Reply{}, err)
 			case b.requests[at].Operation.Reads():
 				b.answerGet(at, view, read)
 			default:
@@ -208,7 +208,7 @@ func (b *batchRun) runGets(ctx context.Context) {
 }
 
 func (b *batchRun) answerGet(at int, view *store.View, read controller.ReadReceipt) {
-	var reply httpapi.Reply
+	var reply httpio.Reply
 	refused := b.replica.readable(view, b.requests[at].Key)
 	if refused == nil {
 		row, found := view.Get(b.requests[at].Key)
@@ -233,9 +233,9 @@ func (b *batchRun) answerNoEffect(ctx context.Context, at int, view *store.View,
 }
 
 // setResult stores the result of request i.
-func (b *batchRun) setResult(i int, reply httpapi.Reply, err error) {
+func (b *batchRun) setResult(i int, reply httpio.Reply, err error) {
 	if err != nil {
-		b.results[i] = httpapi.FailedResult(i, err)
+		b.results[i] = httpio.FailedResult(i, err)
 		return
 	}
 	b.session = b.session.With(reply.Receipt.Shard, reply.Receipt.Index)
@@ -246,15 +246,15 @@ func (b *batchRun) setResult(i int, reply httpapi.Reply, err error) {
 func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	held := r.opt.Budget.Holder()
 	defer held.Close()
-	session, err := httpapi.SessionOf(req.Header)
+	session, err := httpio.SessionOf(req.Header)
 	if err != nil {
 		return err
 	}
-	items, err := httpapi.ReadBatch(w, req, r.opt.MaxValueBytes, held)
+	items, err := httpio.ReadBatch(w, req, r.opt.MaxValueBytes, held)
 	if err != nil {
 		return err
 	}
-	requests := make([]*httpapi.Request, len(items))
+	requests := make([]*httpio.Request, len(items))
 	for i := range items {
 		if items[i].Err != nil { // the router sends only lines that it understood
 			return items[i].Err
@@ -264,7 +264,7 @@ func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	ctx, cancel := r.bounded(req)
 	defer cancel()
 	var results *Results
-	var seen httpapi.Session
+	var seen httpio.Session
 	if req.URL.Path == PathPack {
 		results, seen, err = r.Pack(ctx, requests, session, 0)
 	} else {
@@ -282,7 +282,7 @@ func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 }
 
 func writeResults(w http.ResponseWriter, results *Results) error {
-	stream := httpapi.NewStream(w)
+	stream := httpio.NewStream(w)
 	count := 0
 	for result, more := results.Next(); more; result, more = results.Next() {
 		if stream.Result(&result) != nil {

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -16,22 +16,22 @@ import (
 // Execute carries out one request at this replica. An error is always a *wire.Error and means that
 // the request was not carried out here; its outcome says whether it still may be. ctx bounds the
 // time.
-func (r *Replica) Execute(ctx context.Context, req *httpapi.Request) (httpapi.Reply, error) {
+func (r *Replica) Execute(ctx context.Context, req *httpio.Request) (httpio.Reply, error) {
 	if req.Operation.Reads() {
 		return r.read(ctx, req)
 	}
 	return r.write(ctx, req)
 }
 
-func (r *Replica) read(ctx context.Context, req *httpapi.Request) (httpapi.Reply, error) {
+func (r *Replica) read(ctx context.Context, req *httpio.Request) (httpio.Reply, error) {
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
 		Consistency: req.Consistency, MaxStale: req.MaxStale, MinIndex: req.Session.Index(r.shard), Patience: req.AttemptTimeout,
 	}, func(key []byte) bool { return bytes.Equal(key, req.Key) }, req.Key)
 	if err != nil {
-		return httpapi.Reply{}, err
+		return httpio.Reply{}, err
 	}
 	if err := r.readable(view, req.Key); err != nil {
-		return httpapi.Reply{}, err
+		return httpio.Reply{}, err
 	}
 	row, found := view.Get(req.Key)
 	reply := answerRead(req, row, found, r.readReceipt(view, read))
@@ -41,7 +41,7 @@ func (r *Replica) read(ctx context.Context, req *httpapi.Request) (httpapi.Reply
 }
 
 // setExpiry adds to a reply when its key expires. The arguments are those of store.Row.
-func (r *Replica) setExpiry(reply *httpapi.Reply, expires, deadline uint64) {
+func (r *Replica) setExpiry(reply *httpio.Reply, expires, deadline uint64) {
 	switch {
 	case deadline > 0:
 		reply.ExpiresAt = wire.DeadlineAt(deadline)
@@ -77,8 +77,8 @@ func (r *Replica) notOwner(slot store.Slot, epoch store.Epoch, movedTo store.Sha
 
 // answerRead evaluates the conditions of a read. "Not found" and "not modified" are answers, too,
 // with outcome applied.
-func answerRead(req *httpapi.Request, row store.Row, found bool, receipt httpapi.Receipt) httpapi.Reply {
-	reply := httpapi.Reply{Status: http.StatusOK, Outcome: wire.Applied, Revision: row.Revision, Receipt: receipt}
+func answerRead(req *httpio.Request, row store.Row, found bool, receipt httpio.Receipt) httpio.Reply {
+	reply := httpio.Reply{Status: http.StatusOK, Outcome: wire.Applied, Revision: row.Revision, Receipt: receipt}
 	switch {
 	case !req.Conditions.MatchHolds(row.Revision):
 		reply.Status, reply.Code, reply.Detail = http.StatusPreconditionFailed, wire.CodePreconditionFailed, req.UnmetCondition(row.Revision)
@@ -92,30 +92,30 @@ func answerRead(req *httpapi.Request, row store.Row, found bool, receipt httpapi
 	return reply
 }
 
-func (r *Replica) write(ctx context.Context, req *httpapi.Request) (httpapi.Reply, error) {
+func (r *Replica) write(ctx context.Context, req *httpio.Request) (httpio.Reply, error) {
 	if req.NeedsRead {
 		return r.writeChecked(ctx, req)
 	}
 	applied, err := r.controller.Propose(ctx, CommandOf(req))
 	if err != nil {
-		return httpapi.Reply{}, err
+		return httpio.Reply{}, err
 	}
 	return r.answerWrite(req, applied)
 }
 
 // CommandOf returns the command of the state machine for a request.
-func CommandOf(req *httpapi.Request) store.Command {
+func CommandOf(req *httpio.Request) store.Command {
 	kind := store.CommandPut
 	switch req.Operation {
-	case httpapi.Get:
+	case httpio.Get:
 		kind = store.CommandGet
-	case httpapi.Delete:
+	case httpio.Delete:
 		kind = store.CommandDelete
-	case httpapi.Restore:
+	case httpio.Restore:
 		kind = store.CommandRestore
-	case httpapi.Increment:
+	case httpio.Increment:
 		kind = store.CommandIncrement
-	case httpapi.SetExpiry:
+	case httpio.SetExpiry:
 		kind = store.CommandSetExpiry
 	}
 	return store.Command{
@@ -126,10 +126,10 @@ func CommandOf(req *httpapi.Request) store.Command {
 
 // answerWrite turns the machine's result into a reply, or into an error if this shard may not write
 // the key.
-func (r *Replica) answerWrite(req *httpapi.Request, applied controller.Applied) (httpapi.Reply, error) {
+func (r *Replica) answerWrite(req *httpio.Request, applied controller.Applied) (httpio.Reply, error) {
 	result := applied.Result
 	if err := r.notForShard(result); err != nil {
-		return httpapi.Reply{}, err
+		return httpio.Reply{}, err
 	}
 	reply := writeReply(req, result)
 	reply.Receipt = r.writeReceipt(applied)
@@ -149,9 +149,9 @@ func (r *Replica) notForShard(result store.Result) error {
 	return nil
 }
 
-func writeReply(req *httpapi.Request, result store.Result) *httpapi.Reply {
+func writeReply(req *httpio.Request, result store.Result) *httpio.Reply {
 	status, code := statusOf(result.Code)
-	reply := &httpapi.Reply{Status: status, Code: code, Outcome: wire.Applied, Revision: result.Revision, Replayed: result.Replayed}
+	reply := &httpio.Reply{Status: status, Code: code, Outcome: wire.Applied, Revision: result.Revision, Replayed: result.Replayed}
 	if result.Code == store.Incremented {
 		reply.Value = strconv.AppendInt(nil, result.Number, 10)
 	}
@@ -205,10 +205,10 @@ func statusOf(code store.Code) (int, wire.Code) {
 	return wire.Codes[problem].Status, problem
 }
 
-func writeDetail(req *httpapi.Request, result store.Result) string {
+func writeDetail(req *httpio.Request, result store.Result) string {
 	switch result.Code {
 	case store.NotFound:
-		if req.Operation == httpapi.SetExpiry {
+		if req.Operation == httpio.SetExpiry {
 			return "the key is absent: store it with a time to live, PUT with ?ttl="
 		}
 		return "the key is absent: there was nothing to delete"
@@ -238,14 +238,14 @@ func writeDetail(req *httpapi.Request, result store.Result) string {
 
 const writeConsistency = "linearizable; leader"
 
-func (r *Replica) readReceipt(view *store.View, read controller.ReadReceipt) httpapi.Receipt {
-	return httpapi.Receipt{Node: read.Node, Shard: r.shard, Epoch: view.Epoch(), Term: read.Term, Index: read.Index, Consistency: read.Consistency}
+func (r *Replica) readReceipt(view *store.View, read controller.ReadReceipt) httpio.Receipt {
+	return httpio.Receipt{Node: read.Node, Shard: r.shard, Epoch: view.Epoch(), Term: read.Term, Index: read.Index, Consistency: read.Consistency}
 }
 
 // writeReceipt says where the write was applied. For a repeated write that is where the first one
 // was; for a repeated increment it is not known, and a later entry is as good for a session.
-func (r *Replica) writeReceipt(applied controller.Applied) httpapi.Receipt {
-	receipt := httpapi.Receipt{Node: applied.Node, Shard: r.shard, Epoch: applied.Result.Epoch, Term: applied.Term, Index: applied.Index, Consistency: writeConsistency}
+func (r *Replica) writeReceipt(applied controller.Applied) httpio.Receipt {
+	receipt := httpio.Receipt{Node: applied.Node, Shard: r.shard, Epoch: applied.Result.Epoch, Term: applied.Term, Index: applied.Index, Consistency: writeConsistency}
 	if applied.Result.Replayed && applied.Result.ReplayIndex > 0 {
 		receipt.Term, receipt.Index = applied.Result.ReplayTerm, applied.Result.ReplayIndex
 	}

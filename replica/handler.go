@@ -7,7 +7,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -27,7 +27,7 @@ const (
 
 func (r *Replica) routes() http.Handler {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
-	m.MatcherFunc(httpapi.KeyRoute).HandlerFunc(r.serveKey)
+	m.MatcherFunc(httpio.KeyRoute).HandlerFunc(r.serveKey)
 	m.Path(PathWrites).HandlerFunc(r.serveWrites)
 	m.Path(PathRows).Handler(r.serve("rows", http.MethodGet, r.serveRows))
 	m.Path(PathBatch).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
@@ -44,7 +44,7 @@ func (r *Replica) routes() http.Handler {
 		if err != nil {
 			return err
 		}
-		return httpapi.WriteJSON(w, table)
+		return httpio.WriteJSON(w, table)
 	}))
 	m.Path(PathRegister).Handler(r.serve("register", http.MethodPost, r.serveRegister))
 	m.Path(PathLeader).Handler(r.serve("leader", http.MethodGet, r.serveLeader))
@@ -56,17 +56,17 @@ func (r *Replica) routes() http.Handler {
 	r.memberRoutes(m)
 	m.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.ids.Name(w, req)
-		httpapi.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", httpapi.Quote(req.URL.Path)))
+		httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", httpio.Quote(req.URL.Path)))
 	})
 	return m
 }
 
-// serve makes a handler of one path: httpapi.Serve, and it counts the request and sends its error.
+// serve makes a handler of one path: httpio.Serve, and it counts the request and sends its error.
 // A handle that has begun its reply returns nil.
 func (r *Replica) serve(operation, method string, handle func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		start := time.Now()
-		r.finish(w, operation, start, httpapi.Serve(w, req, r.ids, r.limiter, method, handle))
+		r.finish(w, operation, start, httpio.Serve(w, req, r.ids, r.limiter, method, handle))
 	})
 }
 
@@ -74,7 +74,7 @@ func (r *Replica) serve(operation, method string, handle func(http.ResponseWrite
 func posted[T any](r *Replica, operation string, do func(ctx context.Context, body T) (any, error)) http.Handler {
 	return r.serve(operation, http.MethodPost, func(w http.ResponseWriter, req *http.Request) error {
 		var body T
-		if err := httpapi.ReadJSON(w, req, r.opt.Budget, &body); err != nil {
+		if err := httpio.ReadJSON(w, req, r.opt.Budget, &body); err != nil {
 			return err
 		}
 		ctx, cancel := r.bounded(req)
@@ -83,7 +83,7 @@ func posted[T any](r *Replica, operation string, do func(ctx context.Context, bo
 		if err != nil {
 			return err
 		}
-		return httpapi.WriteJSON(w, reply)
+		return httpio.WriteJSON(w, reply)
 	})
 }
 
@@ -94,7 +94,7 @@ func (r *Replica) finish(w http.ResponseWriter, operation string, start time.Tim
 	}
 	failed := wire.AsError(err)
 	r.metrics.observe(operation, string(failed.Outcome()), string(failed.Code), start)
-	httpapi.Fail(w, failed)
+	httpio.Fail(w, failed)
 }
 
 // serveKey answers /v1/kv/{key} for this replica only.
@@ -104,32 +104,32 @@ func (r *Replica) serveKey(w http.ResponseWriter, httpReq *http.Request) {
 	req, reply, err := r.executeHTTP(w, httpReq)
 	if err != nil {
 		if wire.AsError(err).Code == wire.CodeMethodNotAllowed {
-			w.Header().Set("Allow", httpapi.KeyMethods)
+			w.Header().Set("Allow", httpio.KeyMethods)
 		}
 		r.finish(w, "key", start, err)
 		return
 	}
-	r.metrics.observe(req.Operation.String(), string(reply.Outcome), httpapi.CodeLabel(reply.Code), start)
+	r.metrics.observe(req.Operation.String(), string(reply.Outcome), httpio.CodeLabel(reply.Code), start)
 	reply.Write(w, &req)
 }
 
-func (r *Replica) executeHTTP(w http.ResponseWriter, httpReq *http.Request) (httpapi.Request, httpapi.Reply, error) {
+func (r *Replica) executeHTTP(w http.ResponseWriter, httpReq *http.Request) (httpio.Request, httpio.Reply, error) {
 	if err := r.limiter.Enter(); err != nil {
-		return httpapi.Request{}, httpapi.Reply{}, err
+		return httpio.Request{}, httpio.Reply{}, err
 	}
 	defer r.limiter.Leave()
-	req, err := httpapi.ParseRequest(httpReq)
+	req, err := httpio.ParseRequest(httpReq)
 	if err == nil {
-		req.Session, err = httpapi.SessionOf(httpReq.Header)
+		req.Session, err = httpio.SessionOf(httpReq.Header)
 	}
 	if err != nil {
-		return req, httpapi.Reply{}, err
+		return req, httpio.Reply{}, err
 	}
-	if req.Operation == httpapi.Put {
+	if req.Operation == httpio.Put {
 		held := r.opt.Budget.Holder()
 		defer held.Close()
-		if req.Value, err = httpapi.ReadValue(w, httpReq, r.opt.MaxValueBytes, held); err != nil {
-			return req, httpapi.Reply{}, err
+		if req.Value, err = httpio.ReadValue(w, httpReq, r.opt.MaxValueBytes, held); err != nil {
+			return req, httpio.Reply{}, err
 		}
 	}
 	ctx, cancel := r.bounded(httpReq)

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 )
 
 // Leadership is the reply of PathLeader: the shard's leader as this replica knows it, and the term
@@ -30,9 +30,9 @@ func (r *Replica) WaitLeader(ctx context.Context, after uint64, wait time.Durati
 }
 
 func (r *Replica) serveLeader(w http.ResponseWriter, req *http.Request) error {
-	after, wait, err := httpapi.ParsePollQuery(req, "the leader")
+	after, wait, err := httpio.ParsePollQuery(req, "the leader")
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, r.WaitLeader(req.Context(), after, wait))
+	return httpio.WriteJSON(w, r.WaitLeader(req.Context(), after, wait))
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 )
 
 // metrics count what this replica carried out for other nodes. What clients asked this node for is
@@ -16,14 +16,14 @@ type metrics struct {
 	seconds    *prometheus.HistogramVec
 }
 
-func newMetrics(registerer prometheus.Registerer, limiter *httpapi.Limiter) *metrics {
+func newMetrics(registerer prometheus.Registerer, limiter *httpio.Limiter) *metrics {
 	m := &metrics{
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "kvorum_peer_operations_total", Help: "Requests from other nodes, by what became of them.",
 		}, []string{"operation", "outcome", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "kvorum_peer_operation_seconds", Help: "Time from the first byte of a request of another node to its reply.",
-			Buckets: httpapi.LatencyBuckets(),
+			Buckets: httpio.LatencyBuckets(),
 		}, []string{"operation"}),
 	}
 	all := []prometheus.Collector{m.operations, m.seconds,

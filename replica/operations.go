@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -20,13 +20,13 @@ type ShardOperations struct {
 }
 
 // Operations looks an idempotency key up in a linearizable view of this shard.
-func (r *Replica) Operations(ctx context.Context, key string) (ShardOperations, httpapi.Receipt, error) {
+func (r *Replica) Operations(ctx context.Context, key string) (ShardOperations, httpio.Receipt, error) {
 	view, read, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
-		return ShardOperations{}, httpapi.Receipt{}, err
+		return ShardOperations{}, httpio.Receipt{}, err
 	}
 	if _, known := view.Identity(); !known {
-		return ShardOperations{}, httpapi.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
+		return ShardOperations{}, httpio.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	found := ShardOperations{Operations: []wire.IdempotencyResult{}, Slots: view.Slots()}
 	for _, row := range view.IdempotencyRows(key) {
@@ -52,14 +52,14 @@ func (r *Replica) operation(key string, row store.IdempotencyRow) wire.Idempoten
 }
 
 func (r *Replica) serveOperations(w http.ResponseWriter, req *http.Request) error {
-	key, err := httpapi.TailOf(req.URL, PathOperations)
+	key, err := httpio.TailOf(req.URL, PathOperations)
 	if err != nil {
 		return err
 	}
-	if err := httpapi.CheckIdempotencyKey(key); err != nil {
+	if err := httpio.CheckIdempotencyKey(key); err != nil {
 		return err
 	}
-	session, err := httpapi.SessionOf(req.Header)
+	session, err := httpio.SessionOf(req.Header)
 	if err != nil {
 		return err
 	}
@@ -70,5 +70,5 @@ func (r *Replica) serveOperations(w http.ResponseWriter, req *http.Request) erro
 		return err
 	}
 	receipt.WriteHeaders(w.Header(), session)
-	return httpapi.WriteJSON(w, found)
+	return httpio.WriteJSON(w, found)
 }

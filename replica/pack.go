@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -22,8 +22,8 @@ const MaxPackOperations = batchWindow
 // Pack is Batch for requests of different callers. They have no order, their results have receipts,
 // and one that would make the others wait gets wire.CodeSendAlone. Any replica answers a pack
 // without writes. patience bounds the read; 0: as long as ctx.
-func (r *Replica) Pack(ctx context.Context, requests []*httpapi.Request, session httpapi.Session, patience time.Duration) (*Results, httpapi.Session, error) {
-	hasWrites := slices.ContainsFunc(requests, func(req *httpapi.Request) bool { return !req.Operation.Reads() })
+func (r *Replica) Pack(ctx context.Context, requests []*httpio.Request, session httpio.Session, patience time.Duration) (*Results, httpio.Session, error) {
+	hasWrites := slices.ContainsFunc(requests, func(req *httpio.Request) bool { return !req.Operation.Reads() })
 	if hasWrites && !r.Leads() {
 		return nil, nil, r.notLeading()
 	}
@@ -55,9 +55,9 @@ func (r *Replica) Pack(ctx context.Context, requests []*httpapi.Request, session
 // packRun collects the results of a pack.
 type packRun struct {
 	replica  *Replica
-	requests []*httpapi.Request
+	requests []*httpio.Request
 	results  []wire.BatchResult
-	session  httpapi.Session
+	session  httpio.Session
 	receipt  *wire.Receipt // the last one, which the next results share if theirs is equal
 }
 
@@ -97,7 +97,7 @@ func (p *packRun) answerFromView(i int, view *store.View, read controller.ReadRe
 func (p *packRun) answerGet(i int, view *store.View, read controller.ReadReceipt) {
 	r, req := p.replica, p.requests[i]
 	if err := r.readable(view, req.Key); err != nil {
-		p.results[i] = httpapi.FailedResult(i, err)
+		p.results[i] = httpio.FailedResult(i, err)
 		return
 	}
 	if view.ShowsDueRow(controller.WallClock(), req.Key) {
@@ -115,13 +115,13 @@ func (p *packRun) answerGet(i int, view *store.View, read controller.ReadReceipt
 }
 
 func (p *packRun) answerWrite(i int, applied controller.Applied, err error) {
-	var reply httpapi.Reply
+	var reply httpio.Reply
 	if err == nil {
 		reply, err = p.replica.answerWrite(p.requests[i], applied)
 	}
 	switch {
 	case err != nil:
-		p.results[i] = httpapi.FailedResult(i, err)
+		p.results[i] = httpio.FailedResult(i, err)
 	case applied.Result.Code == store.Locked:
 		p.sendAlone(i, "a transaction holds the key")
 	default:
@@ -130,10 +130,10 @@ func (p *packRun) answerWrite(i int, applied controller.Applied, err error) {
 }
 
 func (p *packRun) sendAlone(i int, reason string) {
-	p.results[i] = httpapi.FailedResult(i, httpapi.SendAlone(reason))
+	p.results[i] = httpio.FailedResult(i, httpio.SendAlone(reason))
 }
 
-func (p *packRun) setReply(i int, reply *httpapi.Reply) {
+func (p *packRun) setReply(i int, reply *httpio.Reply) {
 	of := &reply.Receipt
 	receipt := wire.Receipt{Node: of.Node, Shard: uint32(of.Shard), Epoch: uint64(of.Epoch), Term: of.Term, Index: of.Index, Consistency: of.Consistency}
 	if p.receipt == nil || *p.receipt != receipt {

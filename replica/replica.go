@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -55,11 +55,11 @@ type Replica struct {
 	controller *controller.Controller
 	shard      store.Shard
 	opt        Options
-	limiter    *httpapi.Limiter
+	limiter    *httpio.Limiter
 	slow       *slowReplies
 	watches    watches
 	trackValue func(w http.ResponseWriter, size int64) (sent func()) // slow.trackValue, made once
-	ids        *httpapi.RequestIDs
+	ids        *httpio.RequestIDs
 	metrics    *metrics
 	handler    http.Handler
 	slotReads  [store.SlotCount]atomic.Uint64
@@ -72,9 +72,9 @@ func New(c *controller.Controller, opt Options) *Replica {
 		controller: c,
 		shard:      store.Shard(c.Shard()),
 		opt:        opt,
-		limiter:    httpapi.NewLimiter(opt.MaxRequests),
+		limiter:    httpio.NewLimiter(opt.MaxRequests),
 		slow:       newSlowReplies(opt.Budget, c.View),
-		ids:        httpapi.NewRequestIDs(),
+		ids:        httpio.NewRequestIDs(),
 	}
 	r.trackValue = r.slow.trackValue
 	r.watches.init(c, r.notOwner)

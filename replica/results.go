@@ -3,7 +3,7 @@ package replica
 import (
 	"sync"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -13,7 +13,7 @@ import (
 type Results struct {
 	incomplete bool // some operations were refused that another replica may accept
 
-	requests []*httpapi.Request
+	requests []*httpio.Request
 	reply    *slowReply // nil: there are no values
 
 	mu struct {
@@ -23,7 +23,7 @@ type Results struct {
 }
 
 // newResults takes over results whose values are from view or newer ones.
-func (r *Replica) newResults(requests []*httpapi.Request, results []wire.BatchResult, view *store.View) *Results {
+func (r *Replica) newResults(requests []*httpio.Request, results []wire.BatchResult, view *store.View) *Results {
 	s := &Results{requests: requests}
 	s.mu.left = results
 	for i := range results {
@@ -62,7 +62,7 @@ func (s *Results) drop() {
 	defer s.mu.Unlock()
 	for i := range s.mu.left {
 		if len(s.mu.left[i].Value) > 0 && s.requests[s.mu.left[i].Index].Operation.Reads() {
-			s.mu.left[i] = httpapi.FailedResult(s.mu.left[i].Index, errDropped())
+			s.mu.left[i] = httpio.FailedResult(s.mu.left[i].Index, errDropped())
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -15,22 +15,22 @@ import (
 // these revisions". It reads the key, evaluates the condition, and writes if the key is still at
 // the same revision. Otherwise it tries again with the revision that the machine reports. Each
 // further round means that another client has written.
-func (r *Replica) writeChecked(ctx context.Context, req *httpapi.Request) (httpapi.Reply, error) {
+func (r *Replica) writeChecked(ctx context.Context, req *httpio.Request) (httpio.Reply, error) {
 	if !r.Leads() {
-		return httpapi.Reply{}, r.notLeading()
+		return httpio.Reply{}, r.notLeading()
 	}
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{Consistency: wire.Linearizable}, func(key []byte) bool { return bytes.Equal(key, req.Key) }, req.Key)
 	if err != nil {
-		return httpapi.Reply{}, err
+		return httpio.Reply{}, err
 	}
 	if err := r.readable(view, req.Key); err != nil {
-		return httpapi.Reply{}, err
+		return httpio.Reply{}, err
 	}
 	row, _ := view.Get(req.Key)
 	present, receipt := row.Revision, r.readReceipt(view, read)
 	for ctx.Err() == nil {
 		if !req.Conditions.Hold(present) {
-			return httpapi.Reply{Status: http.StatusPreconditionFailed, Code: wire.CodePreconditionFailed, Outcome: wire.NotApplied,
+			return httpio.Reply{Status: http.StatusPreconditionFailed, Code: wire.CodePreconditionFailed, Outcome: wire.NotApplied,
 				Detail: req.UnmetCondition(present), Revision: present, Receipt: receipt}, nil
 		}
 		exact := *req
@@ -40,12 +40,12 @@ func (r *Replica) writeChecked(ctx context.Context, req *httpapi.Request) (httpa
 		}
 		applied, err := r.controller.Propose(ctx, CommandOf(&exact))
 		if err != nil {
-			return httpapi.Reply{}, err
+			return httpio.Reply{}, err
 		}
 		if applied.Result.Code != store.PreconditionFailed {
 			return r.answerWrite(req, applied)
 		}
 		present, receipt = applied.Result.Revision, r.writeReceipt(applied)
 	}
-	return httpapi.Reply{}, wire.Errorf(wire.CodeOverloaded, "others changed the key again and again while the condition was checked, and nothing was written: try again")
+	return httpio.Reply{}, wire.Errorf(wire.CodeOverloaded, "others changed the key again and again while the condition was checked, and nothing was written: try again")
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -21,7 +21,7 @@ type RowsQuery struct {
 	Limit         int    // rows at most
 	Consistency   wire.Consistency
 	MaxStale      time.Duration
-	Session       httpapi.Session
+	Session       httpio.Session
 	WithPosition  bool // Rows.Position is needed
 }
 
@@ -51,17 +51,17 @@ const (
 )
 
 // Rows opens the rows of this shard, all from one view. They must be closed.
-func (r *Replica) Rows(ctx context.Context, query RowsQuery) (*Rows, httpapi.Receipt, error) {
+func (r *Replica) Rows(ctx context.Context, query RowsQuery) (*Rows, httpio.Receipt, error) {
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
 		Consistency: query.Consistency, MaxStale: query.MaxStale, MinIndex: query.Session.Index(r.shard),
 	}, func(key []byte) bool {
 		return bytes.HasPrefix(key, query.Prefix) && bytes.Compare(key, query.After) > 0
 	})
 	if err != nil {
-		return nil, httpapi.Receipt{}, err
+		return nil, httpio.Receipt{}, err
 	}
 	if _, known := view.Identity(); !known {
-		return nil, httpapi.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
+		return nil, httpio.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	return r.rowsOf(view, query), r.readReceipt(view, read), nil
 }
@@ -138,7 +138,7 @@ func (r *Replica) serveRows(w http.ResponseWriter, req *http.Request) error {
 	}
 	held := r.opt.Budget.Holder()
 	defer held.Close()
-	if err := httpapi.TakeMemory(held, httpapi.StreamBytes); err != nil {
+	if err := httpio.TakeMemory(held, httpio.StreamBytes); err != nil {
 		return err
 	}
 	ctx, cancel := r.bounded(req)
@@ -157,12 +157,12 @@ func (r *Replica) serveRows(w http.ResponseWriter, req *http.Request) error {
 		}
 		w.Header()[wire.HeaderPosition] = []string{string(text)}
 	}
-	sendRows(httpapi.NewStream(w), rows)
+	sendRows(httpio.NewStream(w), rows)
 	return nil
 }
 
 // sendRows writes all rows and the last line.
-func sendRows(stream *httpapi.Stream, rows *Rows) {
+func sendRows(stream *httpio.Stream, rows *Rows) {
 	end := wire.End{Complete: true}
 	entry, more, err := rows.Next()
 	for ; more; entry, more, err = rows.Next() {
@@ -178,7 +178,7 @@ func sendRows(stream *httpapi.Stream, rows *Rows) {
 }
 
 func parseRowsQuery(req *http.Request) (RowsQuery, error) {
-	values, err := httpapi.ParseQuery(req.URL.RawQuery, "the listing of a shard", "prefix", "after", "limit", "consistency", "max_stale", "position")
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "the listing of a shard", "prefix", "after", "limit", "consistency", "max_stale", "position")
 	if err != nil {
 		return RowsQuery{}, err
 	}
@@ -190,12 +190,12 @@ func parseRowsQuery(req *http.Request) (RowsQuery, error) {
 	if query.WithPosition {
 		most = math.MaxInt // a watch begins with all rows
 	}
-	if query.Limit, err = httpapi.ParseLimit(values, most); err != nil {
+	if query.Limit, err = httpio.ParseLimit(values, most); err != nil {
 		return query, err
 	}
-	if query.Consistency, query.MaxStale, err = httpapi.ParseConsistency(values); err != nil {
+	if query.Consistency, query.MaxStale, err = httpio.ParseConsistency(values); err != nil {
 		return query, err
 	}
-	query.Session, err = httpapi.SessionOf(req.Header)
+	query.Session, err = httpio.SessionOf(req.Header)
 	return query, err
 }

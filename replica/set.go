@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -59,12 +59,12 @@ func (s *Set) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	text := req.Header.Get(wire.HeaderShard)
 	shard, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		httpapi.Fail(w, wire.Invalid("%s: %s is no number of a shard", wire.HeaderShard, httpapi.Quote(text)))
+		httpio.Fail(w, wire.Invalid("%s: %s is no number of a shard", wire.HeaderShard, httpio.Quote(text)))
 		return
 	}
 	r := s.Get(uint32(shard))
 	if r == nil {
-		httpapi.Fail(w, wire.Errorf(wire.CodeMisdirected, "this node has no replica of shard %d", shard))
+		httpio.Fail(w, wire.Errorf(wire.CodeMisdirected, "this node has no replica of shard %d", shard))
 		return
 	}
 	r.handler.ServeHTTP(w, req)

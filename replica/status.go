@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -39,7 +39,7 @@ func (r *Replica) SlotUsage() (all []SlotUsage) {
 }
 
 func (r *Replica) serveStatus(w http.ResponseWriter, _ *http.Request) error {
-	return httpapi.WriteJSON(w, r.Status())
+	return httpio.WriteJSON(w, r.Status())
 }
 
 // Transfer hands the shard's leadership to the member to, or to any member if to is "", and returns
@@ -57,7 +57,7 @@ func (r *Replica) Transfer(ctx context.Context, to string) (wire.TransferReply, 
 
 func (r *Replica) serveTransfer(w http.ResponseWriter, req *http.Request) error {
 	var body wire.TransferRequest
-	if err := httpapi.ReadJSON(w, req, r.opt.Budget, &body); err != nil {
+	if err := httpio.ReadJSON(w, req, r.opt.Budget, &body); err != nil {
 		return err
 	}
 	ctx, cancel := r.bounded(req)
@@ -66,7 +66,7 @@ func (r *Replica) serveTransfer(w http.ResponseWriter, req *http.Request) error 
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }
 
 // SnapshotIndex is the reply of PathSnapshot: the log index of this replica's latest snapshot.
@@ -87,5 +87,5 @@ func (r *Replica) serveSnapshot(w http.ResponseWriter, req *http.Request) error 
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -115,7 +115,7 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 }
 
 func (r *Replica) serveTable(w http.ResponseWriter, req *http.Request) error {
-	after, wait, err := httpapi.ParsePollQuery(req, "the table")
+	after, wait, err := httpio.ParsePollQuery(req, "the table")
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (r *Replica) serveTable(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, table)
+	return httpio.WriteJSON(w, table)
 }
 
 // Register replaces the member list of a shard in the table. This replica must lead shard 0.
@@ -154,7 +154,7 @@ func registered(applied controller.Applied, shard uint32) error {
 
 func (r *Replica) serveRegister(w http.ResponseWriter, req *http.Request) error {
 	var registration Registration
-	if err := httpapi.ReadJSON(w, req, r.opt.Budget, &registration); err != nil {
+	if err := httpio.ReadJSON(w, req, r.opt.Budget, &registration); err != nil {
 		return err
 	}
 	if len(registration.Members) == 0 {
@@ -165,5 +165,5 @@ func (r *Replica) serveRegister(w http.ResponseWriter, req *http.Request) error 
 	if err := r.Register(ctx, registration); err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, registration)
+	return httpio.WriteJSON(w, registration)
 }

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -18,8 +18,8 @@ const PathTransaction = "/v1/shard/transaction"
 
 // TransactionStep is what a step of a transaction came to.
 type TransactionStep struct {
-	Result  store.Result    `json:"result"`
-	Receipt httpapi.Receipt `json:"receipt"`
+	Result  store.Result   `json:"result"`
+	Receipt httpio.Receipt `json:"receipt"`
 	// CommitDeadline is the store.Transaction.Deadline for transactions that begin after this step;
 	// 0 if the shard does not take store.CommandCommit.
 	CommitDeadline uint64 `json:"commit_deadline,omitempty"`
@@ -67,7 +67,7 @@ const maxStepBytes = 2*wire.MaxTransactionBytes + 1<<20
 func (r *Replica) serveTransaction(w http.ResponseWriter, req *http.Request) error {
 	held := r.opt.Budget.Holder()
 	defer held.Close()
-	body, err := httpapi.ReadValue(w, req, maxStepBytes, held)
+	body, err := httpio.ReadValue(w, req, maxStepBytes, held)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (r *Replica) serveTransaction(w http.ResponseWriter, req *http.Request) err
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, step)
+	return httpio.WriteJSON(w, step)
 }
 
 // unlocked waits until no transaction holds a key of interest that held it in view, and returns a
@@ -138,7 +138,7 @@ func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, is
 // Refusal is the error of a transaction, or of an operation in one, that was not executed.
 func Refusal(result store.Result) *wire.Error {
 	_, code := statusOf(result.Code)
-	detail := writeDetail(&httpapi.Request{}, result)
+	detail := writeDetail(&httpio.Request{}, result)
 	if code == wire.CodeTransactionConflict {
 		detail = "other transactions hold some of the keys, and nothing was executed: try again after a short random pause"
 	}
@@ -146,13 +146,13 @@ func Refusal(result store.Result) *wire.Error {
 }
 
 // OperationReply is the reply to one operation of a transaction that was executed.
-func OperationReply(req *httpapi.Request, o *store.OperationResult) *httpapi.Reply {
-	if req.Operation == httpapi.Get {
+func OperationReply(req *httpio.Request, o *store.OperationResult) *httpio.Reply {
+	if req.Operation == httpio.Get {
 		row := store.Row{}
 		if o.Row != nil {
 			row = *o.Row
 		}
-		reply := answerRead(req, row, o.Row != nil, httpapi.Receipt{})
+		reply := answerRead(req, row, o.Row != nil, httpio.Receipt{})
 		return &reply
 	}
 	return writeReply(req, o.Result)

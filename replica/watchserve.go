@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -40,13 +40,13 @@ func (r *Replica) serveWatch(w http.ResponseWriter, req *http.Request) {
 	defer held.Close()
 	defer queue.Close()
 	var watching *Watching
-	err := httpapi.Serve(w, req, r.ids, r.limiter, http.MethodPost, func(w http.ResponseWriter, req *http.Request) (err error) {
+	err := httpio.Serve(w, req, r.ids, r.limiter, http.MethodPost, func(w http.ResponseWriter, req *http.Request) (err error) {
 		var query WatchQuery
-		if err := httpapi.ReadJSON(w, req, r.opt.Budget, &query); err != nil {
+		if err := httpio.ReadJSON(w, req, r.opt.Budget, &query); err != nil {
 			return err
 		}
 		query.NoPrevious = req.URL.RawQuery == noPreviousQuery
-		if err := httpapi.TakeMemory(held, httpapi.StreamBytes); err != nil {
+		if err := httpio.TakeMemory(held, httpio.StreamBytes); err != nil {
 			return err
 		}
 		ctx, cancel := r.bounded(req)
@@ -63,7 +63,7 @@ func (r *Replica) serveWatch(w http.ResponseWriter, req *http.Request) {
 
 // sendNews returns when the watch has ended, or the other node has disconnected.
 func sendNews(w http.ResponseWriter, req *http.Request, watching *Watching, queue *WatchQueue) {
-	stream := httpapi.NewStream(w)
+	stream := httpio.NewStream(w)
 	for asked := time.Now(); ; {
 		if stream.Flush() != nil {
 			return

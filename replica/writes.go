@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -31,21 +31,21 @@ type streamedWrite struct {
 }
 
 // Reply is what the replica of this shard and node would have replied to the request alone.
-func (f *ForwardedResult) Reply(req *httpapi.Request, node string, shard uint32) *httpapi.Reply {
+func (f *ForwardedResult) Reply(req *httpio.Request, node string, shard uint32) *httpio.Reply {
 	reply := writeReply(req, store.Result{Code: f.Code, Revision: f.Revision, Replayed: f.Replayed})
-	reply.Receipt = httpapi.Receipt{Node: node, Shard: store.Shard(shard), Epoch: f.Epoch, Term: f.Term, Index: f.Index, Consistency: writeConsistency}
+	reply.Receipt = httpio.Receipt{Node: node, Shard: store.Shard(shard), Epoch: f.Epoch, Term: f.Term, Index: f.Index, Consistency: writeConsistency}
 	return reply
 }
 
 // serveWrites starts the writes of a stream. A second goroutine sends their results.
 func (r *Replica) serveWrites(w http.ResponseWriter, req *http.Request) {
 	control := http.NewResponseController(w)
-	err := httpapi.Allow(w, req, http.MethodPost)
+	err := httpio.Allow(w, req, http.MethodPost)
 	if err == nil {
 		err = control.EnableFullDuplex()
 	}
 	if err != nil {
-		httpapi.Fail(w, err)
+		httpio.Fail(w, err)
 		return
 	}
 	started, answered := make(chan streamedWrite, maxUnanswered), make(chan struct{})

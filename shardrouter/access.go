@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -114,9 +114,9 @@ func (c *caller) mayWrite(prefix []byte) error {
 }
 
 // may returns an error unless the caller may send this request.
-func (c *caller) may(request *httpapi.Request) error {
+func (c *caller) may(request *httpio.Request) error {
 	switch {
-	case request.Operation == httpapi.Restore:
+	case request.Operation == httpio.Restore:
 		return c.mayAdminister()
 	case request.Operation.Reads():
 		return c.mayRead(request.Key)
@@ -126,7 +126,7 @@ func (c *caller) may(request *httpapi.Request) error {
 
 // mayTransact returns an error unless the caller may read all keys that a transaction compares, and
 // send all its operations.
-func (c *caller) mayTransact(t *httpapi.Transaction) error {
+func (c *caller) mayTransact(t *httpio.Transaction) error {
 	if c == nil {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (c *caller) mayTransact(t *httpapi.Transaction) error {
 			return err
 		}
 	}
-	for _, operations := range [][]httpapi.Request{t.Then, t.Else} {
+	for _, operations := range [][]httpio.Request{t.Then, t.Else} {
 		for i := range operations {
 			if err := c.may(&operations[i]); err != nil {
 				return err
@@ -164,12 +164,12 @@ func keysWith(prefix []byte) string {
 	if len(prefix) == 0 {
 		return "all keys"
 	}
-	return httpapi.Quote(string(prefix))
+	return httpio.Quote(string(prefix))
 }
 
 func (c *caller) refusal(what string) error {
 	if c.name == "" {
 		return wire.Errorf(wire.CodeUnauthorized, "clients without a token may not %s: send one as 'Authorization: Bearer TOKEN', or as the password of basic authentication (curl -u :TOKEN)", what)
 	}
-	return wire.Errorf(wire.CodeForbidden, "the token %s may not %s", httpapi.Quote(c.name), what)
+	return wire.Errorf(wire.CodeForbidden, "the token %s may not %s", httpio.Quote(c.name), what)
 }

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -119,12 +119,12 @@ func (s *addressSearch) serve(w http.ResponseWriter, req *http.Request) {
 	err := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxReplyBytes)).Decode(&caller)
 	_, port, noPort := net.SplitHostPort(caller.Node.PeerAddress)
 	if err != nil || noPort != nil {
-		httpapi.Fail(w, wire.Invalid("the body is not the contact of a node"))
+		httpio.Fail(w, wire.Invalid("the body is not the contact of a node"))
 		return
 	}
 	own, hasJoined := s.ownContact()
 	if !hasJoined {
-		httpapi.Fail(w, noClusterError())
+		httpio.Fail(w, noClusterError())
 		return
 	}
 	if caller.Node.Name != own.Node.Name && (caller.NeedsOthers || own.NeedsOthers || caller.TableVersion > own.TableVersion) {
@@ -137,7 +137,7 @@ func (s *addressSearch) serve(w http.ResponseWriter, req *http.Request) {
 		s.mu.Unlock()
 		s.isAsked.Store(true)
 	}
-	_ = httpapi.WriteJSON(w, own)
+	_ = httpio.WriteJSON(w, own)
 }
 
 // callAll is rule 1, breadth first. It returns who has answered, by address.

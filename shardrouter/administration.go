@@ -5,7 +5,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -27,7 +27,7 @@ func (r *Router) administer(operation, method string, handle func(http.ResponseW
 // readJSON reads the body of a request for administration. Its sender may have kept it back until
 // the token was revoked.
 func (r *Router) readJSON(w http.ResponseWriter, req *http.Request, into any) error {
-	if err := httpapi.ReadJSON(w, req, r.cfg.Budget, into); err != nil {
+	if err := httpio.ReadJSON(w, req, r.cfg.Budget, into); err != nil {
 		return err
 	}
 	return r.isRevoked(req.Context())

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/httpapi"
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -125,7 +125,7 @@ func TestSessionReadsItsWritesEverywhere(t *testing.T) {
 			}
 			w := c.do(t, q)
 			session = w.header.Get(wire.HeaderSession)
-			marks, err := httpapi.ParseSession(unsealed(session))
+			marks, err := httpio.ParseSession(unsealed(session))
 			if err != nil || marks.Index(store.Shard(shard)) == 0 || fmt.Sprint(marks.Index(store.Shard(shard))) != w.header.Get(wire.HeaderIndex) {
 				t.Fatalf("the session is %q after a write at %s (%v)", session, w.header.Get(wire.HeaderIndex), err)
 			}

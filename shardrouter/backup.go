@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/archive"
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -30,7 +30,7 @@ const (
 )
 
 func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
-	query, err := httpapi.ParseQuery(req.URL.RawQuery, "a backup", "partial")
+	query, err := httpio.ParseQuery(req.URL.RawQuery, "a backup", "partial")
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	}
 	held := r.cfg.Budget.Holder()
 	defer held.Close()
-	if err := httpapi.TakeMemory(held, archive.WriterBytes); err != nil {
+	if err := httpio.TakeMemory(held, archive.WriterBytes); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
@@ -57,7 +57,7 @@ func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	}
 	defer closeParts(parts)
 	header := w.Header()
-	header["Content-Type"] = []string{httpapi.ContentTypeNDJSON}
+	header["Content-Type"] = []string{httpio.ContentTypeNDJSON}
 	header[wire.HeaderOutcome] = []string{string(wire.Applied)}
 	if req.Method == http.MethodHead {
 		return nil
@@ -65,7 +65,7 @@ func (r *Router) serveBackup(w http.ResponseWriter, req *http.Request) error {
 	who := callerOf(req.Context())
 	first := backupHeader(r.routing().table, parts, who.mayAdminister() == nil || who.name != "")
 	// an error: the client has gone away, and nobody is left to tell
-	_ = httpapi.SendBody(w, -1, func(out io.Writer) error { return writeBackup(out, first, parts) })
+	_ = httpio.SendBody(w, -1, func(out io.Writer) error { return writeBackup(out, first, parts) })
 	return nil
 }
 

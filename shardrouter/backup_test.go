@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/archive"
-	"github.com/kvorum/kvorum/httpapi"
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
@@ -309,7 +309,7 @@ func TestRefusedRestoreIsUnknownIfAShardWasPrepared(t *testing.T) {
 			}
 			answer(zero, c.revision, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") })
 			answer(one, 5, func(w http.ResponseWriter, _ *http.Request) {
-				httpapi.Fail(w, wire.Errorf(wire.CodeConflict, "shard 1 is not empty"))
+				httpio.Fail(w, wire.Errorf(wire.CodeConflict, "shard 1 is not empty"))
 			})
 			r, err := (&cluster{}).try(request{method: "POST", base: base, path: "/v1/restore", body: []byte(`{"slot_revision":1000}`)})
 			if err != nil {

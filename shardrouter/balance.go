@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"

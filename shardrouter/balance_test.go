@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/peer"
-	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )

@@ -5,14 +5,14 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // subBatch has the operations of a batch that belong to one shard, in their order.
 type subBatch struct {
 	shard uint32
-	items []*httpapi.BatchItem
+	items []*httpio.BatchItem
 	at    []int // their positions in the whole batch
 
 	// after an attempt that did not answer everything, else nil: the results so far, and which
@@ -29,7 +29,7 @@ type subBatch struct {
 // at the same time. The results come in the order of the request. Nothing is started before the
 // whole request was read.
 func (r *Router) serveBatch(w http.ResponseWriter, req *http.Request) error {
-	isPack, err := httpapi.IsPack(req.URL.RawQuery)
+	isPack, err := httpio.IsPack(req.URL.RawQuery)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (r *Router) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	}
 	held := r.cfg.Budget.Holder()
 	defer held.Close()
-	items, err := httpapi.ReadBatch(w, req, r.cfg.MaxValueBytes, held)
+	items, err := httpio.ReadBatch(w, req, r.cfg.MaxValueBytes, held)
 	if err != nil {
 		return err
 	}
@@ -67,13 +67,13 @@ func (r *Router) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	seen := r.runGroups(ctx, groups)
 	defer closeGroups(groups)
 	r.setSession(w, session.Merge(seen))
-	writeBatch(httpapi.NewStream(w), items, owner)
+	writeBatch(httpio.NewStream(w), items, owner)
 	return nil
 }
 
 // group sorts the operations by shard. owner has the group of each operation by its position; nil
 // for a malformed line.
-func (r *Router) group(items []httpapi.BatchItem) (groups map[uint32]*subBatch, owner []*subBatch, err error) {
+func (r *Router) group(items []httpio.BatchItem) (groups map[uint32]*subBatch, owner []*subBatch, err error) {
 	routing := r.routing()
 	groups, owner = map[uint32]*subBatch{}, make([]*subBatch, len(items))
 	for i := range items {
@@ -96,8 +96,8 @@ func (r *Router) group(items []httpapi.BatchItem) (groups map[uint32]*subBatch, 
 }
 
 // runGroups carries out all groups at the same time, and returns the session after all of them.
-func (r *Router) runGroups(ctx context.Context, groups map[uint32]*subBatch) httpapi.Session {
-	var seen httpapi.Session
+func (r *Router) runGroups(ctx context.Context, groups map[uint32]*subBatch) httpio.Session {
+	var seen httpio.Session
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	for _, g := range groups {
@@ -114,7 +114,7 @@ func (r *Router) runGroups(ctx context.Context, groups map[uint32]*subBatch) htt
 
 // runGroup sends a group to its shard's leader. The rules for writes hold: an operation is sent
 // again only after proof that it was not applied.
-func (r *Router) runGroup(ctx context.Context, g *subBatch) (seen httpapi.Session) {
+func (r *Router) runGroup(ctx context.Context, g *subBatch) (seen httpio.Session) {
 	err := r.write(ctx, g.shard, func(ctx context.Context, to target) error {
 		session, err := r.sendGroup(ctx, to, g)
 		seen = seen.Merge(session)
@@ -141,7 +141,7 @@ func closeGroups(groups map[uint32]*subBatch) {
 }
 
 // writeBatch writes one line per operation, and the last line.
-func writeBatch(out *httpapi.Stream, items []httpapi.BatchItem, owner []*subBatch) {
+func writeBatch(out *httpio.Stream, items []httpio.BatchItem, owner []*subBatch) {
 	for i := range items {
 		result := owner[i].resultOf(i, &items[i])
 		if out.Result(&result) != nil {
@@ -152,9 +152,9 @@ func writeBatch(out *httpapi.Stream, items []httpapi.BatchItem, owner []*subBatc
 }
 
 // resultOf returns the result of operation i of the batch. g may be nil if item has an error.
-func (g *subBatch) resultOf(i int, item *httpapi.BatchItem) wire.BatchResult {
+func (g *subBatch) resultOf(i int, item *httpio.BatchItem) wire.BatchResult {
 	if item.Err != nil {
-		return resultFor(&item.Request, httpapi.FailedResult(i, item.Err))
+		return resultFor(&item.Request, httpio.FailedResult(i, item.Err))
 	}
 	result := g.take(item.Request.Operation)
 	result.Index = i
@@ -162,13 +162,13 @@ func (g *subBatch) resultOf(i int, item *httpapi.BatchItem) wire.BatchResult {
 }
 
 // take reads the group's next result, and returns it as the client gets it.
-func (g *subBatch) take(op httpapi.Operation) wire.BatchResult {
+func (g *subBatch) take(op httpio.Operation) wire.BatchResult {
 	var result wire.BatchResult
 	if g.err == nil {
 		result, g.err = g.results.next()
 	}
 	if g.err != nil { // the results that follow are missing, too
-		return httpapi.FailedResult(0, missingResult(op, g.err))
+		return httpio.FailedResult(0, missingResult(op, g.err))
 	}
 	g.taken++
 	if g.taken == len(g.items) {
@@ -176,14 +176,14 @@ func (g *subBatch) take(op httpapi.Operation) wire.BatchResult {
 	}
 	if result.IsForAnotherReplica() {
 		// The order of operations forbids to send this one again: see repeatable.
-		return httpapi.FailedResult(0, wire.Errorf(wire.CodeNoLeader, "the leader of shard %d, or the shard of this key, changed in the middle of the batch: send this operation again", g.shard))
+		return httpio.FailedResult(0, wire.Errorf(wire.CodeNoLeader, "the leader of shard %d, or the shard of this key, changed in the middle of the batch: send this operation again", g.shard))
 	}
 	return result
 }
 
 // missingResult is the error of an operation whose result did not come. A get has changed nothing,
 // whatever became of the batch.
-func missingResult(op httpapi.Operation, err error) error {
+func missingResult(op httpio.Operation, err error) error {
 	err = finalError(err)
 	if failed := wire.AsError(err); op.Reads() && failed.Outcome() == wire.Unknown {
 		return wire.Errorf(wire.CodeUnreachable, "the value did not come (%s): try again", failed.Detail)

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // answerPack answers a batch of different callers: see "Packs" in ARCHITECTURE.md.
-func (r *Router) answerPack(ctx context.Context, w http.ResponseWriter, items []httpapi.BatchItem, session httpapi.Session) {
+func (r *Router) answerPack(ctx context.Context, w http.ResponseWriter, items []httpio.BatchItem, session httpio.Session) {
 	start := time.Now()
 	g := r.packGroup(items)
 	if len(g.items) > 0 {
@@ -23,7 +23,7 @@ func (r *Router) answerPack(ctx context.Context, w http.ResponseWriter, items []
 		defer g.results.close()
 	}
 	r.setSession(w, session)
-	out := httpapi.NewStream(w)
+	out := httpio.NewStream(w)
 	for i := range items {
 		result := g.resultOf(i, &items[i])
 		var code wire.Code
@@ -42,8 +42,8 @@ func (r *Router) answerPack(ctx context.Context, w http.ResponseWriter, items []
 
 // packGroup returns the operations for the shard of the first valid one. The others get an error,
 // so that no operation waits for a shard that is not its own.
-func (r *Router) packGroup(items []httpapi.BatchItem) *subBatch {
-	routing, g := r.routing(), &subBatch{items: make([]*httpapi.BatchItem, 0, len(items))}
+func (r *Router) packGroup(items []httpio.BatchItem) *subBatch {
+	routing, g := r.routing(), &subBatch{items: make([]*httpio.BatchItem, 0, len(items))}
 	for i := range items {
 		item := &items[i]
 		if item.Err != nil {
@@ -56,9 +56,9 @@ func (r *Router) packGroup(items []httpapi.BatchItem) *subBatch {
 		case item.Request.IdempotencyNumber > 0:
 			item.Err = wire.Invalid("a pack has no order, so it takes no idempotency_number: leave out %s", wire.PackQuery)
 		case len(g.items) > 0 && shard != g.shard:
-			item.Err = httpapi.SendAlone("the key is of another shard than the first one")
+			item.Err = httpio.SendAlone("the key is of another shard than the first one")
 		case len(g.items) == replica.MaxPackOperations:
-			item.Err = httpapi.SendAlone("the pack is too long")
+			item.Err = httpio.SendAlone("the pack is too long")
 		default:
 			g.shard, g.items = shard, append(g.items, item)
 		}
@@ -67,8 +67,8 @@ func (r *Router) packGroup(items []httpapi.BatchItem) *subBatch {
 }
 
 // runPack finds a replica for a pack by the rules of a single read or write.
-func (r *Router) runPack(ctx context.Context, g *subBatch, session httpapi.Session) (seen httpapi.Session) {
-	hasWrites := slices.ContainsFunc(g.items, func(item *httpapi.BatchItem) bool { return !item.Request.Operation.Reads() })
+func (r *Router) runPack(ctx context.Context, g *subBatch, session httpio.Session) (seen httpio.Session) {
+	hasWrites := slices.ContainsFunc(g.items, func(item *httpio.BatchItem) bool { return !item.Request.Operation.Reads() })
 	try := func(ctx context.Context, to target) (err error) {
 		var results resultSource
 		if to.local != nil {
@@ -89,12 +89,12 @@ func (r *Router) runPack(ctx context.Context, g *subBatch, session httpapi.Sessi
 		g.err = r.read(ctx, g.shard, false, try)
 	}
 	if errors.Is(g.err, &wire.Error{Code: wire.CodeNoSuchPath}) {
-		g.err = httpapi.SendAlone("the replica is of an older release")
+		g.err = httpio.SendAlone("the replica is of an older release")
 	}
 	return seen
 }
 
-func (r *Router) packCall(items []*httpapi.BatchItem, session httpapi.Session, hasWrites bool) call {
+func (r *Router) packCall(items []*httpio.BatchItem, session httpio.Session, hasWrites bool) call {
 	c := batchCall(items)
 	c.url.Path = replica.PathPack
 	if len(session) > 0 {
@@ -113,7 +113,7 @@ type packResults struct{ resultSource }
 func (s packResults) next() (wire.BatchResult, error) {
 	result, err := s.resultSource.next()
 	if p := result.Problem; p != nil && (p.Code == wire.CodeSlotMoved || slices.Contains(retryableCodes, p.Code)) {
-		result = httpapi.FailedResult(0, httpapi.SendAlone("the leader, or the shard of the key, is changing"))
+		result = httpio.FailedResult(0, httpio.SendAlone("the leader, or the shard of the key, is changing"))
 	}
 	return result, err
 }

@@ -3,16 +3,16 @@ package shardrouter
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // sendGroup makes one attempt at a group, or at what is left of it. If the replica refused some of
 // the operations, and the next leader may accept them, it returns a refusal.
-func (r *Router) sendGroup(ctx context.Context, to target, g *subBatch) (httpapi.Session, error) {
+func (r *Router) sendGroup(ctx context.Context, to target, g *subBatch) (httpio.Session, error) {
 	items := g.items
 	if g.known != nil {
-		items = make([]*httpapi.BatchItem, len(g.refused))
+		items = make([]*httpio.BatchItem, len(g.refused))
 		for n, i := range g.refused {
 			items[n] = g.items[i]
 		}
@@ -32,7 +32,7 @@ func (r *Router) sendGroup(ctx context.Context, to target, g *subBatch) (httpapi
 	return seen, nil
 }
 
-func (r *Router) batchAt(ctx context.Context, to target, items []*httpapi.BatchItem) (resultSource, httpapi.Session, error) {
+func (r *Router) batchAt(ctx context.Context, to target, items []*httpio.BatchItem) (resultSource, httpio.Session, error) {
 	if to.local != nil {
 		return batchLocally(ctx, to.local, items)
 	}
@@ -69,13 +69,13 @@ func (g *subBatch) keep(results resultSource) {
 // fail gives an error to operations that have no result.
 func (g *subBatch) fail(positions []int, err error) {
 	for _, i := range positions {
-		g.known[i] = httpapi.FailedResult(0, missingResult(g.items[i].Request.Operation, err))
+		g.known[i] = httpio.FailedResult(0, missingResult(g.items[i].Request.Operation, err))
 	}
 }
 
 // followMoves sends operations that were refused because another shard has their slots now to that
 // shard, in their order.
-func (r *Router) followMoves(ctx context.Context, g *subBatch) (seen httpapi.Session) {
+func (r *Router) followMoves(ctx context.Context, g *subBatch) (seen httpio.Session) {
 	moved := map[uint32]*subBatch{}
 	for _, i := range repeatable(g.items, g.known) {
 		problem := g.known[i].Problem
@@ -106,7 +106,7 @@ func (r *Router) followMoves(ctx context.Context, g *subBatch) (seen httpapi.Ses
 //   - an operation after which another one on the same key was carried out: the order would change
 //   - a numbered write after one whose outcome is unknown. If that one is lost, the client will
 //     repeat it, and it would be taken for a duplicate.
-func repeatable(items []*httpapi.BatchItem, results []wire.BatchResult) []int {
+func repeatable(items []*httpio.BatchItem, results []wire.BatchResult) []int {
 	carriedOut := map[string]int{} // the last position of each key
 	for i, result := range results {
 		if !result.IsForAnotherReplica() {

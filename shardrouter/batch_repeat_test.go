@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -27,14 +27,14 @@ func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
 		"an earlier operation is unknown":             {[]operation{{"a", unknown, ""}, {"a", refused, ""}}, []int{1}},
 		"an earlier one is unknown, this is numbered": {[]operation{{"a", unknown, "k"}, {"a", refused, "k"}, {"b", refused, ""}}, []int{2}},
 	} {
-		var items []*httpapi.BatchItem
+		var items []*httpio.BatchItem
 		var results []wire.BatchResult
 		for _, o := range test.operations {
-			item := &httpapi.BatchItem{}
+			item := &httpio.BatchItem{}
 			item.Request.Key, item.Request.IdempotencyKey = []byte(o.key), o.idempotencyKey
 			result := wire.BatchResult{Outcome: wire.Applied}
 			if o.result != applied {
-				result = httpapi.FailedResult(0, &wire.Error{Code: o.result})
+				result = httpio.FailedResult(0, &wire.Error{Code: o.result})
 			}
 			items, results = append(items, item), append(results, result)
 		}

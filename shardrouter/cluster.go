@@ -12,7 +12,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -23,14 +23,14 @@ const statusTimeout = time.Second
 // serveCluster replies with the slot table and the status of every node and replica, or why it
 // could not be asked.
 func (r *Router) serveCluster(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the cluster's status"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the cluster's status"); err != nil {
 		return err
 	}
 	status, err := r.clusterStatus(req.Context())
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, status)
+	return httpio.WriteJSON(w, status)
 }
 
 func (r *Router) clusterStatus(ctx context.Context) (wire.ClusterStatus, error) {
@@ -136,13 +136,13 @@ func (r *Router) publicTable() wire.Table {
 
 // serveTable replies with the slot table that this node uses.
 func (r *Router) serveTable(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the slot table"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the slot table"); err != nil {
 		return err
 	}
 	if err := callerOf(req.Context()).mayAnything(); err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, r.publicTable())
+	return httpio.WriteJSON(w, r.publicTable())
 }
 
 // shardOfPath reads the shard that a path names.
@@ -173,7 +173,7 @@ func (r *Router) serveTransfer(w http.ResponseWriter, req *http.Request) error {
 	if req.URL.Query().Has("to") {
 		return wire.Invalid(`the node that is to lead goes into the body, not into the query: {"to":"n2"}`)
 	}
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a transfer of leadership"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a transfer of leadership"); err != nil {
 		return err
 	}
 	shard, err := r.shardOfPath(req)
@@ -202,12 +202,12 @@ func (r *Router) serveTransfer(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	r.leaders.learn(shard, reply.Leader)
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }
 
 // serveSnapshot makes every replica of a shard take a snapshot. It succeeds if any did.
 func (r *Router) serveSnapshot(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a snapshot"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a snapshot"); err != nil {
 		return err
 	}
 	shard, err := r.shardOfPath(req)
@@ -240,7 +240,7 @@ func (r *Router) serveSnapshot(w http.ResponseWriter, req *http.Request) error {
 	if len(reply.Replicas) == 0 {
 		return noSnapshot(shard, errs)
 	}
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }
 
 // noSnapshot is the error when no replica reported a snapshot. It is not applied only if each of

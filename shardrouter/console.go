@@ -7,8 +7,8 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/kvorum/kvorum/console"
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/console"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -45,7 +45,7 @@ func serveConsoleFile(w http.ResponseWriter, req *http.Request) error {
 	h.Set("Content-Type", contentType)
 	h.Set("Content-Security-Policy", console.SecurityPolicy)
 	h.Set(wire.HeaderOutcome, string(wire.Applied))
-	_ = httpapi.WriteBody(w, content) // an error means that the client has disconnected
+	_ = httpio.WriteBody(w, content) // an error means that the client has disconnected
 	return nil
 }
 
@@ -57,7 +57,7 @@ func (r *Router) serveOverview(w http.ResponseWriter, req *http.Request) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.stopping, cancel)()
-	out := httpapi.NewEventStream(w)
+	out := httpio.NewEventStream(w)
 	for req.Method != http.MethodHead && ctx.Err() == nil {
 		tableChanged := r.tableChanged()
 		if now, complete := r.overview(ctx); complete {
@@ -85,7 +85,7 @@ func (r *Router) serveSplitPlan(w http.ResponseWriter, req *http.Request) error 
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, formatSlots(leaving))
+	return httpio.WriteJSON(w, formatSlots(leaving))
 }
 
 // serveDrainPlan replies with the steps by which the replicas of a node would move.
@@ -98,5 +98,5 @@ func (r *Router) serveDrainPlan(w http.ResponseWriter, req *http.Request) error 
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, stepsOf(plan))
+	return httpio.WriteJSON(w, stepsOf(plan))
 }

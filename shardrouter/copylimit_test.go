@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -29,7 +29,7 @@ func (r *Router) serveKeys() http.Handler {
 // writes have their turn in between. After a failure, or when the time is up, the reply says how
 // many keys were removed until then.
 func (r *Router) serveDeletePrefix(w http.ResponseWriter, req *http.Request) error {
-	values, err := httpapi.ParseQuery(req.URL.RawQuery, "a delete of many keys", "prefix")
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "a delete of many keys", "prefix")
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (r *Router) serveDeletePrefix(w http.ResponseWriter, req *http.Request) err
 	if err != nil {
 		reply.Problem = wire.AsError(finalError(err)).Problem()
 	}
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }
 
 // prefixDeletion removes the keys with a prefix.

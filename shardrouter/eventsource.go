@@ -3,7 +3,7 @@ package shardrouter
 import (
 	"net/http"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -43,7 +43,7 @@ func eventSourceShouldRetry(req *http.Request, failed *wire.Error) bool {
 
 // failAsEvent replies with a stream that has only the event "end".
 func failAsEvent(w http.ResponseWriter, failed *wire.Error) {
-	out := httpapi.NewEventStream(w)
+	out := httpio.NewEventStream(w)
 	w.Header().Set(wire.HeaderOutcome, string(failed.Outcome()))
 	_ = out.Event(wire.EventEnd, "", failed.Problem())
 	_ = out.Flush() // an error: the client has disconnected

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -18,7 +18,7 @@ import (
 func (r *Router) serveMetrics(w http.ResponseWriter, req *http.Request) {
 	start := time.Now()
 	r.ids.Name(w, req)
-	err := httpapi.Allow(w, req, http.MethodGet)
+	err := httpio.Allow(w, req, http.MethodGet)
 	if err == nil && !r.cfg.Access.PublicMetrics {
 		err = callerOf(req.Context()).mayAdminister()
 	}
@@ -36,7 +36,7 @@ func (r *Router) expose(w http.ResponseWriter, req *http.Request) error {
 	}
 	held := r.cfg.Budget.Holder()
 	defer held.Close()
-	if err := httpapi.TakeMemory(held, scrapeBytes); err != nil {
+	if err := httpio.TakeMemory(held, scrapeBytes); err != nil {
 		return err
 	}
 	families, err := r.cfg.Gatherer.Gather()
@@ -47,7 +47,7 @@ func (r *Router) expose(w http.ResponseWriter, req *http.Request) error {
 	w.Header()[wire.HeaderOutcome] = []string{string(wire.Applied)}
 	w.Header()["Vary"] = []string{"Accept, Accept-Encoding"}
 	// an error means that the client has disconnected
-	_ = httpapi.SendBody(w, -1, func(out io.Writer) error {
+	_ = httpio.SendBody(w, -1, func(out io.Writer) error {
 		promhttp.HandlerFor(gathered, promhttp.HandlerOpts{}).ServeHTTP(bodyTo{w, out}, req)
 		return nil
 	})

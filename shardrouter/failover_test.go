@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/memdir"
-	"github.com/kvorum/kvorum/internal/memnet"
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"

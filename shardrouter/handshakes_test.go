@@ -4,9 +4,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/internal/memnet"
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
 // TestSlowNodeGetsFewHandshakes dials a node that does not answer, for many requests at once.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/memdir"
-	"github.com/kvorum/kvorum/node"
+	"github.com/kvorum/kvorum/internal/node"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -18,7 +18,7 @@ func (r *Router) health(check string, reasons func(*http.Request) []string) http
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		start := time.Now()
 		r.ids.Name(w, req)
-		if err := httpapi.Allow(w, req, http.MethodGet); err != nil {
+		if err := httpio.Allow(w, req, http.MethodGet); err != nil {
 			r.fail(w, req, "health", err, start)
 			return
 		}
@@ -28,10 +28,10 @@ func (r *Router) health(check string, reasons func(*http.Request) []string) http
 		}
 		if failed := reasons(req); len(failed) > 0 {
 			// Not counted as a failed operation, and not logged: load balancers ask every second.
-			httpapi.Fail(w, wire.Errorf(wire.CodeNotReady, "not %s: %s", check, strings.Join(failed, "; ")))
+			httpio.Fail(w, wire.Errorf(wire.CodeNotReady, "not %s: %s", check, strings.Join(failed, "; ")))
 			return
 		}
-		_ = httpapi.WriteJSON(w, wire.Health{Status: check, Node: r.cfg.Self.Node})
+		_ = httpio.WriteJSON(w, wire.Health{Status: check, Node: r.cfg.Self.Node})
 	})
 }
 

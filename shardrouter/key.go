@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -30,10 +30,10 @@ func (r *Router) serveKey(w http.ResponseWriter, httpReq *http.Request) {
 
 // answerKey sends the reply. After an error no reply was begun.
 func (r *Router) answerKey(w http.ResponseWriter, httpReq *http.Request, start time.Time) error {
-	req, err := httpapi.ParseRequest(httpReq)
+	req, err := httpio.ParseRequest(httpReq)
 	if err != nil {
 		if wire.AsError(err).Code == wire.CodeMethodNotAllowed {
-			w.Header()["Allow"] = []string{httpapi.KeyMethods}
+			w.Header()["Allow"] = []string{httpio.KeyMethods}
 		}
 		return err
 	}
@@ -43,10 +43,10 @@ func (r *Router) answerKey(w http.ResponseWriter, httpReq *http.Request, start t
 	if req.Session, err = r.sessionOf(httpReq.Context(), httpReq.Header); err != nil {
 		return err
 	}
-	if req.Operation == httpapi.Put {
+	if req.Operation == httpio.Put {
 		held := r.cfg.Budget.Holder()
 		defer held.Close()
-		if req.Value, err = httpapi.ReadValue(w, httpReq, r.cfg.MaxValueBytes, held); err != nil {
+		if req.Value, err = httpio.ReadValue(w, httpReq, r.cfg.MaxValueBytes, held); err != nil {
 			return err
 		}
 		if err := r.isRevoked(httpReq.Context()); err != nil {
@@ -70,7 +70,7 @@ type keyRequest struct {
 	router *Router
 	w      http.ResponseWriter
 	http   *http.Request
-	req    *httpapi.Request
+	req    *httpio.Request
 	start  time.Time
 }
 
@@ -112,7 +112,7 @@ func (k *keyRequest) answerLocally(ctx context.Context, local *replica.Replica) 
 	return nil
 }
 
-func (k *keyRequest) answer(reply *httpapi.Reply) {
+func (k *keyRequest) answer(reply *httpio.Reply) {
 	k.router.metrics.countKey(k.req.Operation, reply.Outcome, reply.Code, k.start)
 	reply.Receipt.Fingerprint = k.router.routing().fingerprint
 	reply.Write(k.w, k.req)
@@ -210,7 +210,7 @@ func (k *keyRequest) relay(response *http.Response) {
 	k.router.seal(h)
 	k.record(response)
 	k.w.WriteHeader(response.StatusCode)
-	err := httpapi.SendBody(k.w, response.ContentLength, func(out io.Writer) error {
+	err := httpio.SendBody(k.w, response.ContentLength, func(out io.Writer) error {
 		_, err := io.Copy(out, response.Body)
 		return err
 	})

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -32,7 +32,7 @@ type keyWatch struct {
 	previous bool       // the client wants the values before, too
 	ids      positionOf // makes and reads the ids of events
 
-	out        *httpapi.EventStream
+	out        *httpio.EventStream
 	seen       store.Position // what the client has been told; Slots: where that is known
 	catchingUp store.SlotSet  // whose shards have not yet sent what there was
 	ready      bool           // the event ready was sent
@@ -54,8 +54,8 @@ func (r *Router) serveWatch(w http.ResponseWriter, req *http.Request) {
 	ctx, end := r.auth.whileValid(req.Context())
 	defer end()
 	req = req.WithContext(ctx)
-	err := httpapi.Serve(w, req, r.ids, r.limiter, http.MethodGet, func(w http.ResponseWriter, req *http.Request) error {
-		if err := httpapi.TakeMemory(held, watchBytes+httpapi.StreamBytes); err != nil {
+	err := httpio.Serve(w, req, r.ids, r.limiter, http.MethodGet, func(w http.ResponseWriter, req *http.Request) error {
+		if err := httpio.TakeMemory(held, watchBytes+httpio.StreamBytes); err != nil {
 			return err
 		}
 		return k.begin(w, req)
@@ -65,7 +65,7 @@ func (r *Router) serveWatch(w http.ResponseWriter, req *http.Request) {
 		r.fail(w, req, "watch", err, start)
 		return
 	}
-	held.Give(httpapi.StreamBytes)
+	held.Give(httpio.StreamBytes)
 	r.metrics.countOther("watch", nil, start)
 	if req.Method == http.MethodHead {
 		k.close()
@@ -100,7 +100,7 @@ func (k *keyWatch) begin(w http.ResponseWriter, req *http.Request) error {
 			return err
 		}
 		defer rows.close()
-		k.out = httpapi.NewEventStream(w)
+		k.out = httpio.NewEventStream(w)
 		if k.failed = k.sendState(req.Context(), rows); k.failed == nil {
 			k.failed = k.reopen(req.Context()) // sending may have taken longer than a request may
 		}
@@ -109,13 +109,13 @@ func (k *keyWatch) begin(w http.ResponseWriter, req *http.Request) error {
 	if err := k.reopen(ctx); err != nil {
 		return err
 	}
-	k.out = httpapi.NewEventStream(w)
+	k.out = httpio.NewEventStream(w)
 	return nil
 }
 
 // parse reads the request. withState: the client wants the present rows first.
 func (k *keyWatch) parse(req *http.Request) (withState bool, err error) {
-	values, err := httpapi.ParseQuery(req.URL.RawQuery, "a watch", "key", "prefix", "from", "previous", tokenParameter)
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "a watch", "key", "prefix", "from", "previous", tokenParameter)
 	if err == nil && values.Get(tokenParameter) != "" {
 		err = callerOf(req.Context()).mayBeInURL()
 	}
@@ -133,9 +133,9 @@ func (k *keyWatch) parse(req *http.Request) (withState bool, err error) {
 	case max(len(k.key), len(k.prefix)) > wire.MaxKeyBytes:
 		return false, wire.Errorf(wire.CodeKeyTooLong, "keys have at most %d bytes", wire.MaxKeyBytes)
 	case from != "" && from != "state" && from != "now":
-		return false, wire.Invalid("from %s is unknown: use state (the default: first what is there), or now", httpapi.Quote(from))
+		return false, wire.Invalid("from %s is unknown: use state (the default: first what is there), or now", httpio.Quote(from))
 	case values.Has("previous") && !k.previous:
-		return false, wire.Invalid("previous %s is unknown: use true, or leave it out", httpapi.Quote(values.Get("previous")))
+		return false, wire.Invalid("previous %s is unknown: use true, or leave it out", httpio.Quote(values.Get("previous")))
 	}
 	if err := callerOf(req.Context()).mayRead(append(k.key, k.prefix...)); err != nil {
 		return false, err

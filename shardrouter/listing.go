@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -24,7 +24,7 @@ func (r *Router) serveListing(w http.ResponseWriter, req *http.Request) error {
 	}
 	held := r.cfg.Budget.Holder()
 	defer held.Close()
-	if err := httpapi.TakeMemory(held, httpapi.StreamBytes); err != nil {
+	if err := httpio.TakeMemory(held, httpio.StreamBytes); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
@@ -35,12 +35,12 @@ func (r *Router) serveListing(w http.ResponseWriter, req *http.Request) error {
 	}
 	defer m.close()
 	r.setSession(w, query.Session.Merge(seen))
-	m.stream(httpapi.NewStream(w), limit, r.listingOf(query.Prefix))
+	m.stream(httpio.NewStream(w), limit, r.listingOf(query.Prefix))
 	return nil
 }
 
 // openAllShards opens the rows of shards that together have each slot once.
-func (r *Router) openAllShards(ctx context.Context, query replica.RowsQuery) (m *merge, seen httpapi.Session, err error) {
+func (r *Router) openAllShards(ctx context.Context, query replica.RowsQuery) (m *merge, seen httpio.Session, err error) {
 	if len(r.routing().table.Slots) == 0 {
 		return nil, nil, errNoTable
 	}
@@ -58,11 +58,11 @@ func (r *Router) openAllShards(ctx context.Context, query replica.RowsQuery) (m 
 // parseListing reads the request. The query for the shards has one row more than the client wants,
 // to find out whether there are more.
 func (r *Router) parseListing(req *http.Request) (query replica.RowsQuery, limit int, err error) {
-	values, err := httpapi.ParseQuery(req.URL.RawQuery, "a listing", "prefix", "limit", "cursor", "consistency", "max_stale")
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "a listing", "prefix", "limit", "cursor", "consistency", "max_stale")
 	if err != nil {
 		return query, 0, err
 	}
-	if limit, err = httpapi.ParseLimit(values, wire.MaxListLimit); err != nil {
+	if limit, err = httpio.ParseLimit(values, wire.MaxListLimit); err != nil {
 		return query, 0, err
 	}
 	query.Prefix, query.Limit = []byte(values.Get("prefix")), limit+1
@@ -72,7 +72,7 @@ func (r *Router) parseListing(req *http.Request) (query replica.RowsQuery, limit
 	if query.After, err = r.listingOf(query.Prefix).parseCursor(values); err != nil {
 		return query, 0, err
 	}
-	if query.Consistency, query.MaxStale, err = httpapi.ParseConsistency(values); err != nil {
+	if query.Consistency, query.MaxStale, err = httpio.ParseConsistency(values); err != nil {
 		return query, 0, err
 	}
 	query.Session, err = r.sessionOf(req.Context(), req.Header)
@@ -104,15 +104,15 @@ func (m *merge) Pop() any {
 }
 
 // openMerge opens the rows of all shards at once, and reads the first row of each.
-func (r *Router) openMerge(ctx context.Context, shards []uint32, query replica.RowsQuery) (*merge, httpapi.Session, error) {
-	sources, sessions, errs := make([]rowSource, len(shards)), make([]httpapi.Session, len(shards)), make([]error, len(shards))
+func (r *Router) openMerge(ctx context.Context, shards []uint32, query replica.RowsQuery) (*merge, httpio.Session, error) {
+	sources, sessions, errs := make([]rowSource, len(shards)), make([]httpio.Session, len(shards)), make([]error, len(shards))
 	var opening sync.WaitGroup
 	for i, shard := range shards {
 		opening.Go(func() { sources[i], sessions[i], errs[i] = r.openRows(ctx, shard, query) })
 	}
 	opening.Wait()
 	m := &merge{}
-	var seen httpapi.Session
+	var seen httpio.Session
 	err := errors.Join(errs...)
 	for i, source := range sources {
 		if errs[i] != nil {
@@ -150,7 +150,7 @@ func (m *merge) pull(source rowSource) error {
 
 // stream writes at most limit rows, and the last line. No key is left out up to the last one that
 // was written, so the cursor can be used also after a failure.
-func (m *merge) stream(out *httpapi.Stream, limit int, of listing) {
+func (m *merge) stream(out *httpio.Stream, limit int, of listing) {
 	end := wire.End{Complete: true}
 	var last []byte
 	for len(m.heads) > 0 {

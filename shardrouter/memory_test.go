@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
@@ -59,7 +59,7 @@ func testBudgetIsFreeAfterRequests(t *testing.T) {
 	f.nodes[0].set(func() {
 		f.nodes[0].key = f.nodes[0].accept
 		f.nodes[0].other = map[string]http.HandlerFunc{replica.PathRows: func(w http.ResponseWriter, _ *http.Request) {
-			stream := httpapi.NewStream(w)
+			stream := httpio.NewStream(w)
 			for i, size := range []int{10, 1 << 20, 10, 4 << 20, 10} {
 				// one fits into the buffer only with the budget's help, one not at all
 				_ = stream.Line(wire.Entry{Key: []byte{byte('a' + i)}, Value: bytes.Repeat([]byte("v"), size), Revision: 1})

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -18,8 +18,8 @@ type metrics struct {
 	watches    prometheus.Gauge
 
 	// The frequent ones, looked up once: by operation of a key.
-	answered [httpapi.Operations]prometheus.Counter
-	took     [httpapi.Operations]prometheus.Observer
+	answered [httpio.Operations]prometheus.Counter
+	took     [httpio.Operations]prometheus.Observer
 }
 
 func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
@@ -28,7 +28,7 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 			Name: "kvorum_operations_total", Help: "Requests of clients, by what became of them.",
 		}, []string{"operation", "outcome", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "kvorum_operation_seconds", Help: "Time from a client's request to the beginning of its reply.", Buckets: httpapi.LatencyBuckets(),
+			Name: "kvorum_operation_seconds", Help: "Time from a client's request to the beginning of its reply.", Buckets: httpio.LatencyBuckets(),
 		}, []string{"operation"}),
 		forwarded: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "kvorum_forwards_total", Help: "Requests for keys sent to other nodes: answered, refused (not applied), unsent, lost (no reply).",
@@ -49,7 +49,7 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 	gauge("kvorum_table_epoch", "Epoch of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(r.routing().table.Epoch) })
 	gauge("kvorum_table_version", "Version of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(r.routing().table.Version) })
 	for op := range m.answered {
-		name := httpapi.Operation(op).String()
+		name := httpio.Operation(op).String()
 		m.answered[op] = m.operations.WithLabelValues(name, string(wire.Applied), "ok")
 		m.took[op] = m.seconds.WithLabelValues(name)
 	}
@@ -57,11 +57,11 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 }
 
 // countKey counts a request for a key.
-func (m *metrics) countKey(op httpapi.Operation, outcome wire.Outcome, code wire.Code, start time.Time) {
+func (m *metrics) countKey(op httpio.Operation, outcome wire.Outcome, code wire.Code, start time.Time) {
 	if code == "" && outcome == wire.Applied {
 		m.answered[op].Inc()
 	} else {
-		m.operations.WithLabelValues(op.String(), string(outcome), httpapi.CodeLabel(code)).Inc()
+		m.operations.WithLabelValues(op.String(), string(outcome), httpio.CodeLabel(code)).Inc()
 	}
 	m.took[op].Observe(time.Since(start).Seconds())
 }
@@ -73,7 +73,7 @@ func (m *metrics) countOther(operation string, err error, start time.Time) {
 		failed := wire.AsError(err)
 		outcome, code = failed.Outcome(), failed.Code
 	}
-	m.operations.WithLabelValues(operation, string(outcome), httpapi.CodeLabel(code)).Inc()
+	m.operations.WithLabelValues(operation, string(outcome), httpio.CodeLabel(code)).Inc()
 	m.seconds.WithLabelValues(operation).Observe(time.Since(start).Seconds())
 }
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/diagnosis"
+	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/replica"
 )
 

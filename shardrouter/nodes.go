@@ -10,8 +10,8 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/kvorum/kvorum/httpapi"
-	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -60,13 +60,13 @@ func (r *Router) nodeOfPath(req *http.Request) (wire.Node, error) {
 	for _, n := range routing.table.Nodes {
 		names = append(names, n.Name)
 	}
-	return wire.Node{}, wire.Errorf(wire.CodeNotFound, "there is no node %s: the nodes are %s", httpapi.Quote(name), strings.Join(names, ", "))
+	return wire.Node{}, wire.Errorf(wire.CodeNotFound, "there is no node %s: the nodes are %s", httpio.Quote(name), strings.Join(names, ", "))
 }
 
 // serveDrain has the replicas and leaders of a node move to others, or lets it have some again. It
 // refuses if they have nowhere to go.
 func (r *Router) serveDrain(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a drain"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a drain"); err != nil {
 		return err
 	}
 	node, err := r.nodeOfPath(req)
@@ -89,7 +89,7 @@ func (r *Router) serveDrain(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	r.awaitTable(req.Context(), func(t *routingTable) bool { return slices.Contains(t.table.Nodes, node) })
-	return httpapi.WriteJSON(w, node)
+	return httpio.WriteJSON(w, node)
 }
 
 // newNodeTime is how long a node that has just been started may take to register.
@@ -130,7 +130,7 @@ func (r *Router) planDrain(ctx context.Context, node string) (plan placement.Pla
 
 // serveRemoveNode removes a node from the cluster for good. It must have no replicas.
 func (r *Router) serveRemoveNode(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the removal of a node"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the removal of a node"); err != nil {
 		return err
 	}
 	node, err := r.nodeOfPath(req)
@@ -150,7 +150,7 @@ func (r *Router) serveRemoveNode(w http.ResponseWriter, req *http.Request) error
 		return err
 	}
 	r.awaitTable(req.Context(), func(t *routingTable) bool { return !slices.Contains(t.table.Nodes, node) })
-	return httpapi.WriteJSON(w, node)
+	return httpio.WriteJSON(w, node)
 }
 
 // observeAllShards is observe, with an error unless every shard has a leader that answers. It waits

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )

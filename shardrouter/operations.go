@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -22,11 +22,11 @@ func (r *Router) serveOperation(w http.ResponseWriter, req *http.Request) error 
 	if err := callerOf(req.Context()).mayAnything(); err != nil {
 		return err
 	}
-	key, err := httpapi.TailOf(req.URL, pathOperations)
+	key, err := httpio.TailOf(req.URL, pathOperations)
 	if err != nil {
 		return err
 	}
-	if err := httpapi.CheckIdempotencyKey(key); err != nil {
+	if err := httpio.CheckIdempotencyKey(key); err != nil {
 		return err
 	}
 	slot, err := slotOf(req)
@@ -55,12 +55,12 @@ func (r *Router) serveOperation(w http.ResponseWriter, req *http.Request) error 
 		return nil
 	}
 	maps.Copy(w.Header(), receipt)
-	return httpapi.WriteJSON(w, found[0])
+	return httpio.WriteJSON(w, found[0])
 }
 
 // slotOf reads the parameter slot; -1 means all.
 func slotOf(req *http.Request) (int, error) {
-	values, err := httpapi.ParseQuery(req.URL.RawQuery, "the look-up of an operation", "slot")
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "the look-up of an operation", "slot")
 	if err != nil || !values.Has("slot") {
 		return -1, err
 	}
@@ -81,7 +81,7 @@ func slotsOf(operations []wire.IdempotencyResult) string {
 
 // lookUp asks all shards at once. The receipt is from the last shard that knows the key, the error
 // from one that could not be asked.
-func (r *Router) lookUp(ctx context.Context, key string, slot int, session httpapi.Session) (found []wire.IdempotencyResult, receipt http.Header, failed error) {
+func (r *Router) lookUp(ctx context.Context, key string, slot int, session httpio.Session) (found []wire.IdempotencyResult, receipt http.Header, failed error) {
 	failed = r.whileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
 		answers, receipts, errs := make([]replica.ShardOperations, len(shards)), make([]http.Header, len(shards)), make([]error, len(shards))
 		var asking sync.WaitGroup
@@ -107,7 +107,7 @@ func (r *Router) lookUp(ctx context.Context, key string, slot int, session httpa
 	return found, receipt, failed
 }
 
-func (r *Router) lookUpAt(ctx context.Context, shard uint32, key string, session httpapi.Session) (found replica.ShardOperations, receipt http.Header, err error) {
+func (r *Router) lookUpAt(ctx context.Context, shard uint32, key string, session httpio.Session) (found replica.ShardOperations, receipt http.Header, err error) {
 	err = r.read(ctx, shard, false, func(ctx context.Context, to target) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 		defer cancel()
@@ -121,7 +121,7 @@ func (r *Router) lookUpAt(ctx context.Context, shard uint32, key string, session
 	return found, receipt, err
 }
 
-func (r *Router) lookUpLocally(ctx context.Context, local *replica.Replica, key string, session httpapi.Session) (replica.ShardOperations, http.Header, error) {
+func (r *Router) lookUpLocally(ctx context.Context, local *replica.Replica, key string, session httpio.Session) (replica.ShardOperations, http.Header, error) {
 	found, executed, err := local.Operations(ctx, key)
 	if err != nil {
 		return found, nil, err
@@ -132,7 +132,7 @@ func (r *Router) lookUpLocally(ctx context.Context, local *replica.Replica, key 
 	return found, receipt, nil
 }
 
-func (r *Router) lookUpRemotely(ctx context.Context, to target, key string, session httpapi.Session) (found replica.ShardOperations, receipt http.Header, err error) {
+func (r *Router) lookUpRemotely(ctx context.Context, to target, key string, session httpio.Session) (found replica.ShardOperations, receipt http.Header, err error) {
 	header := http.Header{}
 	if len(session) > 0 {
 		header[wire.HeaderSession] = []string{session.String()}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )

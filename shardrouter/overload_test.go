@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/internal/memnet"
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -66,15 +66,15 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 		wantPlacesFreed(t, f.server, places, size)
 	})
 	memnet.Run(t, "local", func(t *testing.T) {
-		local := httpapi.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: value}
-		limiter := httpapi.NewLimiter(places)
+		local := httpio.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: value}
+		limiter := httpio.NewLimiter(places)
 		server := fakeNetwork.Serve(t, fakeHost, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if err := limiter.Enter(); err != nil {
-				httpapi.Fail(w, err)
+				httpio.Fail(w, err)
 				return
 			}
 			defer limiter.Leave()
-			local.Write(w, &httpapi.Request{Operation: httpapi.Get})
+			local.Write(w, &httpio.Request{Operation: httpio.Get})
 		}))
 		wantPlacesFreed(t, server, places, size)
 	})

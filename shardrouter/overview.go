@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/diagnosis"
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/diagnosis"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -47,7 +47,7 @@ type overviews struct {
 
 // serveFindings replies with what is wrong in the cluster, and what helps.
 func (r *Router) serveFindings(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the findings"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the findings"); err != nil {
 		return err
 	}
 	now, complete := r.overview(req.Context())
@@ -57,7 +57,7 @@ func (r *Router) serveFindings(w http.ResponseWriter, req *http.Request) error {
 	case now.Waiting != "":
 		return wire.Errorf(wire.CodeNotReady, "%s", now.Waiting)
 	}
-	return httpapi.WriteJSON(w, map[string][]diagnosis.Finding{"findings": append([]diagnosis.Finding{}, now.Findings...)})
+	return httpio.WriteJSON(w, map[string][]diagnosis.Finding{"findings": append([]diagnosis.Finding{}, now.Findings...)})
 }
 
 // overview reports false if ctx, or that of a concurrent call, has ended first.

@@ -3,7 +3,7 @@ package shardrouter
 import (
 	"net/http"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -25,20 +25,20 @@ func (r *Router) PeerHandler() http.Handler {
 		case req.Method == http.MethodGet && req.URL.Path == replica.PathTable:
 			table := r.routing().table
 			if table.Version == 0 {
-				httpapi.Fail(w, errNoTable)
+				httpio.Fail(w, errNoTable)
 				return
 			}
-			_ = httpapi.WriteJSON(w, table)
+			_ = httpio.WriteJSON(w, table)
 		case req.Method == http.MethodGet && req.URL.Path == pathReport:
-			_ = httpapi.WriteJSON(w, r.report())
+			_ = httpio.WriteJSON(w, r.report())
 		case req.Method == http.MethodGet && req.URL.Path == pathPeerPlan:
-			_ = httpapi.WriteJSON(w, r.plan(req.Context()))
+			_ = httpio.WriteJSON(w, r.plan(req.Context()))
 		case req.Method == http.MethodGet && req.URL.Path == pathDetails:
-			_ = httpapi.WriteJSON(w, r.details())
+			_ = httpio.WriteJSON(w, r.details())
 		case req.Method == http.MethodPost && req.URL.Path == pathAddresses:
 			r.search.serve(w, req)
 		default:
-			httpapi.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s without the header %s", httpapi.Quote(req.URL.Path), wire.HeaderShard))
+			httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s without the header %s", httpio.Quote(req.URL.Path), wire.HeaderShard))
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/httpapi"
-	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -17,10 +17,10 @@ const pathPeerPlan = "/v1/node/plan"
 
 // servePlan says where replicas are, what the cluster is about to change, and what it cannot.
 func (r *Router) servePlan(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the plan"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the plan"); err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, r.planOfCluster(req.Context()))
+	return httpio.WriteJSON(w, r.planOfCluster(req.Context()))
 }
 
 // planOfCluster asks the leader of shard 0 for its plan: it knows for how long nodes are silent,

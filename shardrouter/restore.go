@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -13,7 +13,7 @@ import (
 
 // servePrepareRestore makes all shards ready for the keys of a backup. It can be repeated.
 func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a restore"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a restore"); err != nil {
 		return err
 	}
 	var request wire.RestoreRequest
@@ -53,7 +53,7 @@ func (r *Router) servePrepareRestore(w http.ResponseWriter, req *http.Request) e
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, request)
+	return httpio.WriteJSON(w, request)
 }
 
 // shardSurvey is what a restore needs to know about shards.

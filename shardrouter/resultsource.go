@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -22,15 +22,15 @@ type resultSource interface {
 // localResults are results of this process.
 type localResults struct{ *replica.Results }
 
-func requestsOf(items []*httpapi.BatchItem) []*httpapi.Request {
-	requests := make([]*httpapi.Request, len(items))
+func requestsOf(items []*httpio.BatchItem) []*httpio.Request {
+	requests := make([]*httpio.Request, len(items))
 	for i := range items {
 		requests[i] = &items[i].Request
 	}
 	return requests
 }
 
-func batchLocally(ctx context.Context, local *replica.Replica, items []*httpapi.BatchItem) (resultSource, httpapi.Session, error) {
+func batchLocally(ctx context.Context, local *replica.Replica, items []*httpio.BatchItem) (resultSource, httpio.Session, error) {
 	results, seen, err := local.Batch(ctx, requestsOf(items))
 	if err != nil {
 		return nil, nil, err
@@ -55,16 +55,16 @@ type remoteResults struct {
 	decoder *wire.ResultDecoder
 }
 
-func batchCall(items []*httpapi.BatchItem) call {
+func batchCall(items []*httpio.BatchItem) call {
 	lines := make([][]byte, len(items))
 	for i, item := range items {
 		lines[i] = item.Line
 	}
-	return call{method: http.MethodPost, header: http.Header{"Content-Type": {httpapi.ContentTypeNDJSON}},
+	return call{method: http.MethodPost, header: http.Header{"Content-Type": {httpio.ContentTypeNDJSON}},
 		url: url.URL{Path: replica.PathBatch}, lines: lines}
 }
 
-func (r *Router) openResults(ctx context.Context, to target, c call) (resultSource, httpapi.Session, error) {
+func (r *Router) openResults(ctx context.Context, to target, c call) (resultSource, httpio.Session, error) {
 	stream, seen, err := r.openLines(ctx, to, c)
 	if err != nil {
 		return nil, nil, err
@@ -80,7 +80,7 @@ func (s remoteResults) next() (wire.BatchResult, error) {
 	if refused, ok := errors.AsType[*wire.Error](err); ok {
 		// There is no memory for this line. Only a value can be so long, so it is the result of a
 		// get, which has changed nothing. The next result can be read.
-		return httpapi.FailedResult(0, refused), nil
+		return httpio.FailedResult(0, refused), nil
 	}
 	if err != nil {
 		return result, err

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/kvorum/kvorum/access"
+	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/wire"
 )
 

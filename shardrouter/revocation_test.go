@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )

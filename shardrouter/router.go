@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/diagnosis"
-	"github.com/kvorum/kvorum/httpapi"
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/diagnosis"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -133,8 +133,8 @@ func setDefault[T int64 | time.Duration](field *T, value T) {
 type Router struct {
 	cfg        Config
 	log        *slog.Logger
-	limiter    *httpapi.Limiter
-	ids        *httpapi.RequestIDs
+	limiter    *httpio.Limiter
+	ids        *httpio.RequestIDs
 	metrics    *metrics
 	transports [poolCount]*http.Transport
 	watches    remoteWatches
@@ -171,8 +171,8 @@ func New(cfg Config) *Router {
 	cfg = cfg.withDefaults()
 	r := &Router{
 		cfg: cfg, log: cfg.Logger,
-		limiter:  httpapi.NewLimiter(cfg.MaxRequests),
-		ids:      httpapi.NewRequestIDs(),
+		limiter:  httpio.NewLimiter(cfg.MaxRequests),
+		ids:      httpio.NewRequestIDs(),
 		started:  time.Now(),
 		finished: make(chan finishedTransaction, maxFinished),
 	}

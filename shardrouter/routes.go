@@ -8,7 +8,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -40,7 +40,7 @@ const (
 // "..".
 func (r *Router) routes() http.Handler {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
-	m.MatcherFunc(httpapi.KeyRoute).HandlerFunc(r.serveKey)
+	m.MatcherFunc(httpio.KeyRoute).HandlerFunc(r.serveKey)
 	m.Path(pathListing).Handler(r.serveKeys())
 	m.Path(wire.PathWatch).HandlerFunc(r.serveWatch)
 	m.Path(pathTransact).Handler(r.serve("transaction", http.MethodPost, r.serveTransaction))
@@ -70,12 +70,12 @@ func (r *Router) routes() http.Handler {
 	return m
 }
 
-// serve makes a handler of one path: httpapi.Serve, and it counts the request and sends its error.
+// serve makes a handler of one path: httpio.Serve, and it counts the request and sends its error.
 // A handle that has begun its reply returns nil.
 func (r *Router) serve(operation, method string, handle func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		start := time.Now()
-		if err := httpapi.Serve(w, req, r.ids, r.limiter, method, handle); err != nil {
+		if err := httpio.Serve(w, req, r.ids, r.limiter, method, handle); err != nil {
 			r.fail(w, req, operation, err, start)
 			return
 		}
@@ -124,8 +124,8 @@ func (r *Router) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	hint := "the console is at " + pathConsole + ", and the API's description is at " + pathOpenAPI
-	if strings.HasPrefix(req.URL.Path, httpapi.KeyPath) {
-		hint = "percent-encode keys only, not " + httpapi.KeyPath + " in front of them"
+	if strings.HasPrefix(req.URL.Path, httpio.KeyPath) {
+		hint = "percent-encode keys only, not " + httpio.KeyPath + " in front of them"
 	}
 	r.fail(w, req, "none", wire.Errorf(wire.CodeNoSuchPath, "there is nothing at this path; %s", hint), start)
 }
@@ -134,7 +134,7 @@ func (r *Router) serveOpenAPI(w http.ResponseWriter, _ *http.Request) error {
 	w.Header()["Content-Type"] = []string{"application/yaml" + wire.CharsetUTF8}
 	w.Header()[wire.HeaderOutcome] = []string{string(wire.Applied)}
 	// an error means that the client has disconnected
-	_ = httpapi.SendBody(w, -1, func(out io.Writer) error {
+	_ = httpio.SendBody(w, -1, func(out io.Writer) error {
 		// in pieces: strings.Reader alone would copy all of it
 		_, err := io.Copy(out, struct{ io.Reader }{strings.NewReader(wire.OpenAPI())})
 		return err

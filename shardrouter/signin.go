@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -28,7 +28,7 @@ type signInState struct {
 func (r *Router) serveSignIn(w http.ResponseWriter, req *http.Request) error {
 	who := callerOf(req.Context())
 	if who == nil {
-		return httpapi.WriteJSON(w, signInState{Rights: wire.Rights{Admin: true}})
+		return httpio.WriteJSON(w, signInState{Rights: wire.Rights{Admin: true}})
 	}
 	switch req.Method {
 	case http.MethodPost:
@@ -42,7 +42,7 @@ func (r *Router) serveSignIn(w http.ResponseWriter, req *http.Request) error {
 		setCookie(w, req, "", -1)
 		who = &r.auth.anonymous
 	}
-	return httpapi.WriteJSON(w, signInState{HasTokens: true, Name: who.name, Rights: who.rights})
+	return httpio.WriteJSON(w, signInState{HasTokens: true, Name: who.name, Rights: who.rights})
 }
 
 func setCookie(w http.ResponseWriter, req *http.Request, value string, maxAge int) {

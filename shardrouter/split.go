@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -21,7 +21,7 @@ import (
 
 // serveSplit starts the split of a shard.
 func (r *Router) serveSplit(w http.ResponseWriter, req *http.Request) error {
-	query, err := httpapi.ParseQuery(req.URL.RawQuery, "a split", "slots")
+	query, err := httpio.ParseQuery(req.URL.RawQuery, "a split", "slots")
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (r *Router) serveSplit(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return httpapi.WriteJSON(w, wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: slots.Len()})
+	return httpio.WriteJSON(w, wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: slots.Len()})
 }
 
 // formatSlots lists slots in ascending order, such as "3,9,15".

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -37,18 +37,18 @@ func (r *Router) serveTokens() http.Handler {
 }
 
 func (r *Router) serveListTokens(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the list of tokens"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the list of tokens"); err != nil {
 		return err
 	}
 	reply := wire.Tokens{Tokens: slices.Clone(r.routing().table.Tokens)}
 	for i := range reply.Tokens {
 		reply.Tokens[i].Hash = ""
 	}
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }
 
 func (r *Router) serveCreateToken(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the creation of a token"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the creation of a token"); err != nil {
 		return err
 	}
 	var body wire.CreateToken
@@ -76,7 +76,7 @@ func (r *Router) serveCreateToken(w http.ResponseWriter, req *http.Request) erro
 	}
 	r.awaitEverywhere(req.Context(), func(t *routingTable) bool { return t.callers[created.ID] != nil })
 	created.Hash = ""
-	return httpapi.WriteJSON(w, wire.CreatedToken{Token: created, Secret: secret})
+	return httpio.WriteJSON(w, wire.CreatedToken{Token: created, Secret: secret})
 }
 
 // tokenFor returns the token of a backup that a request names, or else a new one and its secret.
@@ -89,13 +89,13 @@ func tokenFor(body wire.CreateToken, table *routingTable) (token wire.Token, sec
 	case !access.IsStoredToken(body.ID, body.Hash):
 		err = wire.Invalid("id, hash and created restore a token: give them as they are in the backup, or leave them out")
 	case other != nil && (other.name != body.Name || other.hash != body.Hash):
-		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", httpapi.Quote(other.name))
+		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", httpio.Quote(other.name))
 	}
 	return token, secret, err
 }
 
 func (r *Router) serveRevokeToken(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "the revocation of a token"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the revocation of a token"); err != nil {
 		return err
 	}
 	name := mux.Vars(req)["token"]
@@ -109,7 +109,7 @@ func (r *Router) serveRevokeToken(w http.ResponseWriter, req *http.Request) erro
 		for _, t := range tokens[:min(10, len(tokens))] {
 			names = append(names, t.Name)
 		}
-		return wire.Errorf(wire.CodeNotFound, "there is no token %s; there are: %s", httpapi.Quote(name), strings.Join(names, ", "))
+		return wire.Errorf(wire.CodeNotFound, "there is no token %s; there are: %s", httpio.Quote(name), strings.Join(names, ", "))
 	}
 	revoked := tokens[at]
 	if err := r.changeToken(req.Context(), replica.TokenChange{Token: wire.Token{Name: name}, Revoke: true}); err != nil {
@@ -117,7 +117,7 @@ func (r *Router) serveRevokeToken(w http.ResponseWriter, req *http.Request) erro
 	}
 	r.awaitEverywhere(req.Context(), func(t *routingTable) bool { return t.callers[revoked.ID] == nil })
 	revoked.Hash = ""
-	return httpapi.WriteJSON(w, revoked)
+	return httpio.WriteJSON(w, revoked)
 }
 
 // awaitEverywhere waits until the slot table has something, here and at all nodes that answer, at

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -14,7 +14,7 @@ import (
 
 // serveTransaction carries out a transaction over any keys. ARCHITECTURE.md has the protocol.
 func (r *Router) serveTransaction(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpapi.ParseQuery(req.URL.RawQuery, "a transaction"); err != nil {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a transaction"); err != nil {
 		return err
 	}
 	if err := callerOf(req.Context()).mayAnything(); err != nil { // before the body takes memory
@@ -22,7 +22,7 @@ func (r *Router) serveTransaction(w http.ResponseWriter, req *http.Request) erro
 	}
 	held := r.cfg.Budget.Holder()
 	defer held.Close()
-	request, err := httpapi.ReadTransaction(w, req, r.cfg.MaxValueBytes, held)
+	request, err := httpio.ReadTransaction(w, req, r.cfg.MaxValueBytes, held)
 	if err != nil {
 		return err
 	}
@@ -43,11 +43,11 @@ func (r *Router) serveTransaction(w http.ResponseWriter, req *http.Request) erro
 	if err != nil {
 		return finalError(err)
 	}
-	if err := httpapi.TakeMemory(held, replyBytes(reply)); err != nil && t.onlyReads() { // else the client must get it
+	if err := httpio.TakeMemory(held, replyBytes(reply)); err != nil && t.onlyReads() { // else the client must get it
 		return err
 	}
 	r.setSession(w, t.session)
-	return httpapi.WriteJSON(w, reply)
+	return httpio.WriteJSON(w, reply)
 }
 
 // replyBytes is about how much memory a reply takes.
@@ -61,14 +61,14 @@ func replyBytes(reply wire.TransactionReply) (n int64) {
 // transaction is a client's request for a transaction.
 type transaction struct {
 	router  *Router
-	request httpapi.Transaction
+	request httpio.Transaction
 	whole   store.Transaction // its comparisons and operations
-	session httpapi.Session   // after it
+	session httpio.Session    // after it
 	// another transaction held a key in an earlier attempt
 	hadConflict bool
 }
 
-func newTransaction(r *Router, request httpapi.Transaction) *transaction {
+func newTransaction(r *Router, request httpio.Transaction) *transaction {
 	t := &transaction{router: r, request: request}
 	t.whole.Compare = request.Compare
 	for i := range request.Then {
@@ -82,7 +82,7 @@ func newTransaction(r *Router, request httpapi.Transaction) *transaction {
 
 // onlyReads reports whether the transaction can't change anything.
 func (t *transaction) onlyReads() bool {
-	return !slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(r httpapi.Request) bool { return !r.Operation.Reads() })
+	return !slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(r httpio.Request) bool { return !r.Operation.Reads() })
 }
 
 // run tries until the transaction was executed or refused. Other transactions that hold its keys,
@@ -120,7 +120,7 @@ func (t *transaction) inOneShard(ctx context.Context, in *participant) (wire.Tra
 	if err != nil {
 		return wire.TransactionReply{}, err
 	}
-	t.session = t.session.Merge(httpapi.Session(nil).With(step.Receipt.Shard, step.Receipt.Index))
+	t.session = t.session.Merge(httpio.Session(nil).With(step.Receipt.Shard, step.Receipt.Index))
 	result := step.Result
 	if result.Transaction == nil || !result.Code.Applied() {
 		return t.withoutResults(result)

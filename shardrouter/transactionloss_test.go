@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
@@ -57,7 +57,7 @@ func (s *machineShard) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	s.before(entry.Commands[0])
 	step := replica.TransactionStep{Result: s.apply(entry.Commands[0])}
-	step.Receipt = httpapi.Receipt{Shard: store.Shard(s.node.shard), Index: s.machine.View().Index()}
+	step.Receipt = httpio.Receipt{Shard: store.Shard(s.node.shard), Index: s.machine.View().Index()}
 	if s.takesCommit.Load() {
 		step.CommitDeadline = s.machine.View().CommitDeadline()
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -216,7 +216,7 @@ func refusedOperation(list []store.Command, results []store.OperationResult) err
 	for i := range results {
 		if code := results[i].Code; code == store.NotANumber || code == store.OutOfRange {
 			err := replica.Refusal(results[i].Result)
-			err.Detail = fmt.Sprintf("increment of %s: %s", httpapi.Quote(string(list[i].Key)), err.Detail)
+			err.Detail = fmt.Sprintf("increment of %s: %s", httpio.Quote(string(list[i].Key)), err.Detail)
 			return err
 		}
 	}
@@ -272,7 +272,7 @@ func (r *Router) resolveTransaction(ctx context.Context, id store.TransactionID,
 // finishedKeys are the results of the operations of finished keys.
 type finishedKeys struct {
 	results map[string]store.OperationResult
-	session httpapi.Session
+	session httpio.Session
 }
 
 // finishTransaction executes the decision for all keys, and unlocks them. After a split it goes on

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/httpapi"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -38,7 +38,7 @@ type keyGroup struct {
 // serveUsage counts the keys with a prefix, for at most half of a request's time. It costs as much
 // as a listing of them.
 func (r *Router) serveUsage(w http.ResponseWriter, req *http.Request) error {
-	values, err := httpapi.ParseQuery(req.URL.RawQuery, "the usage", "prefix")
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "the usage", "prefix")
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (r *Router) serveUsage(w http.ResponseWriter, req *http.Request) error {
 		}
 	}
 	u.closeGroup()
-	return httpapi.WriteJSON(w, u)
+	return httpio.WriteJSON(w, u)
 }
 
 func (u *usage) add(entry wire.Entry) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 )
 

@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // applicationProbes are the successes of the applications. If one never occurs, a promise was not

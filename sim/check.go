@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/schedule"
 	"github.com/kvorum/kvorum/sim/steps"
 	"github.com/kvorum/kvorum/sim/tap"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // CheckSchedule returns an error for a schedule that cannot be simulated, or that has a part

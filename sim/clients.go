@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/timeline"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // maxOperationTime is the maximum duration of an operation: a little more than the longest timeout

@@ -4,9 +4,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/timeline"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // clockPeriod is a time in which a wall clock neither jumps nor changes its rate.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/sim/machine"
-	"github.com/kvorum/kvorum/workload"
 )
 
 func TestDeadlinesAreJudgedByTheClocksOfNodes(t *testing.T) {

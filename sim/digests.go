@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/commitlog"
-	"github.com/kvorum/kvorum/nodedisk"
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // drawSequences draws situations that independent faults rarely make in a short run, given the

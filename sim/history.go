@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/vnet"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // history collects the operations that the client machines print, and adds the simulated time.

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // clockStop is a period in which a node's monotonic clock stood still.

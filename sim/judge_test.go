@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/schedule"
 	"github.com/kvorum/kvorum/sim/tap"

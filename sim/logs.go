@@ -6,11 +6,11 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // committedLog is the log of one shard, as the reference model has executed it.

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kvorum/kvorum/nodedisk"
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/sim/tap"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // Oracle is a check that reports when a promise of kvorum is broken.

@@ -22,7 +22,7 @@ func TestOraclesAreListed(t *testing.T) {
 		listed[o.ID] = true
 	}
 	fires := regexp.MustCompile(`\b(?:fail|problem|runFinalAction)\("([a-z][a-z -]*)"`)
-	found := namedIn(t, fires, listed, "*.go", "tap/*.go", "../nodedisk/*.go")
+	found := namedIn(t, fires, listed, "*.go", "tap/*.go", "../internal/testkit/nodedisk/*.go")
 	if len(found) < 30 {
 		t.Errorf("only %d oracles were found in the source", len(found))
 	}

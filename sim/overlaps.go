@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/model"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/model"
 	"github.com/kvorum/kvorum/sim/overlap"
 	"github.com/kvorum/kvorum/sim/tap"
 	"github.com/kvorum/kvorum/sim/timeline"

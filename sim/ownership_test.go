@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/store"
 )

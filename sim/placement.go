@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/placement"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/sim/schedule"
 	"github.com/kvorum/kvorum/sim/tap"
 )

@@ -3,10 +3,10 @@ package sim
 import (
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/wire"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // checkReadIndex checks that a read was answered by a replica that had applied enough of the log.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/machine"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/nodedisk"
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/disk"
 	"github.com/kvorum/kvorum/sim/machine"
 )

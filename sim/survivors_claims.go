@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kvorum/kvorum/archive"
-	"github.com/kvorum/kvorum/sim/model"
+	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/testkit/model"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )

@@ -11,8 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kvorum/kvorum/commitlog"
-	"github.com/kvorum/kvorum/sim/model"
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/model"
 	"github.com/kvorum/kvorum/store"
 )
 

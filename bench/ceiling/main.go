@@ -20,7 +20,7 @@ import (
 	"strconv"
 	"strings"
 
-	kvorum "github.com/kvorum/kvorum/node"
+	kvorum "github.com/kvorum/kvorum/internal/node"
 )
 
 func main() {

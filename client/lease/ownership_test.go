@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testcluster"
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/wire"
 )
 

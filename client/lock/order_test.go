@@ -12,8 +12,8 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/internal/memnet"
-	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 type slowConn struct {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/queue"
-	"github.com/kvorum/kvorum/internal/memnet"
-	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 func open(t *testing.T, c *client.Client, name string) *queue.Queue {

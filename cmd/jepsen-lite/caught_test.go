@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/sim/mutants"
 	"github.com/kvorum/kvorum/sim/patch"

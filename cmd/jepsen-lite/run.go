@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	"github.com/kvorum/kvorum/jepsen-lite/trial"

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/wire"

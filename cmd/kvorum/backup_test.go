@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/kvorum/kvorum/diagnosis"
+	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/access"
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/cli"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/archive"
-	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/node"
+	"github.com/kvorum/kvorum/internal/node"
 )
 
 type devCmd struct {

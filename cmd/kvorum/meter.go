@@ -7,7 +7,7 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
-	"github.com/kvorum/kvorum/node/nodelog"
+	"github.com/kvorum/kvorum/internal/node/nodelog"
 )
 
 // progressMeter shows how far an import, a backup or a restore is.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // useTerminal makes cmd the leader of a session with a new terminal, and returns the other side.

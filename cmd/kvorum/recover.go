@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/archive"
-	"github.com/kvorum/kvorum/diagnosis"
+	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/cli"
+	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/replica/recovery"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/kvorum/kvorum/node/nodelog"
+	"github.com/kvorum/kvorum/internal/node/nodelog"
 )
 
 // runningSettings are the flags of a running server. They can be read again: some then change at

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/archive"
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/wire"
 )

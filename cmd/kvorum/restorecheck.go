@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/kvorum/kvorum/archive"
+	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -6,9 +6,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/kvorum/kvorum/access"
+	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/node"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/node"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/wire"
 )
 

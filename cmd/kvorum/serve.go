@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/node"
+	"github.com/kvorum/kvorum/internal/node"
 )
 
 type serveCmd struct {

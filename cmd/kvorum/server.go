@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/node/nodelog"
+	"github.com/kvorum/kvorum/internal/node/nodelog"
 )
 
 const (

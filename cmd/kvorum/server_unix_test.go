@@ -18,7 +18,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/node/nodelog"
+	"github.com/kvorum/kvorum/internal/node/nodelog"
 )
 
 // processArguments makes this test binary act as kvorum, in a separate process with its own signals

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/wire"
 )
 

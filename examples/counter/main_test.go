@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 func TestEachVisitCountsOnce(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testcluster"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // TestMoneyIsNeverLostNorMade: while many move money between accounts in different shards, the sum

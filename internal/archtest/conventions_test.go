@@ -30,9 +30,9 @@ func TestFilesAreShort(t *testing.T) { checkRepository(t, checkFileLength) }
 
 func TestLongFilesAreReported(t *testing.T) {
 	checkSnippets(t, checkFileLength, map[string]snippet{
-		"long":      {"node/a.go", "package node\n" + strings.Repeat("\n", maxLines), "node/a.go has 401 lines"},
-		"just fits": {"node/a.go", "package node\n" + strings.Repeat("\n", maxLines-1), ""},
-		"a test":    {"node/a_test.go", "package node\n" + strings.Repeat("\n", maxLines), "has 401 lines"},
+		"long":      {"internal/node/a.go", "package node\n" + strings.Repeat("\n", maxLines), "internal/node/a.go has 401 lines"},
+		"just fits": {"internal/node/a.go", "package node\n" + strings.Repeat("\n", maxLines-1), ""},
+		"a test":    {"internal/node/a_test.go", "package node\n" + strings.Repeat("\n", maxLines), "has 401 lines"},
 	})
 }
 
@@ -63,12 +63,12 @@ func TestCommentsAreWrapped(t *testing.T) { checkRepository(t, checkCommentWidth
 func TestWideCommentsAreReported(t *testing.T) {
 	text := func(width int) string { return "// " + strings.Repeat("a ", (width-3)/2-1) + "bc"[:2-width%2] }
 	checkSnippets(t, checkCommentWidth, map[string]snippet{
-		"too wide":    {"node/a.go", "package node\n\n" + text(102) + "\nvar a int", "node/a.go:3: a comment of"},
-		"just fits":   {"node/a.go", "package node\n\n" + text(100) + "\nvar a int", ""},
-		"indented":    {"node/a.go", "package node\n\nfunc f() {\n\t" + text(100) + "\n}", "wrap it at 100"},
-		"behind code": {"node/a.go", "package node\n\nvar a int " + text(100), ""},
-		"a table":     {"node/a.go", "package node\n\n//\t" + strings.Repeat("a ", 100) + "\nvar a int", ""},
-		"an address":  {"node/a.go", "package node\n\n// https://example.org/" + strings.Repeat("a", 100) + "\nvar a int", ""},
+		"too wide":    {"internal/node/a.go", "package node\n\n" + text(102) + "\nvar a int", "internal/node/a.go:3: a comment of"},
+		"just fits":   {"internal/node/a.go", "package node\n\n" + text(100) + "\nvar a int", ""},
+		"indented":    {"internal/node/a.go", "package node\n\nfunc f() {\n\t" + text(100) + "\n}", "wrap it at 100"},
+		"behind code": {"internal/node/a.go", "package node\n\nvar a int " + text(100), ""},
+		"a table":     {"internal/node/a.go", "package node\n\n//\t" + strings.Repeat("a ", 100) + "\nvar a int", ""},
+		"an address":  {"internal/node/a.go", "package node\n\n// https://example.org/" + strings.Repeat("a", 100) + "\nvar a int", ""},
 	})
 }
 
@@ -80,7 +80,7 @@ type allowedSleep struct {
 
 func allowedSleeps() map[string]allowedSleep {
 	return map[string]allowedSleep{
-		"node/dev_test.go":                 {1, "polls a condition over HTTP, at most 30 s"},
+		"internal/node/dev_test.go":        {1, "polls a condition over HTTP, at most 30 s"},
 		"jepsen-lite/proxy_leader_test.go": {1, "polls who leads, until the context ends"},
 		"shardrouter/harness_test.go":      {2, "polls conditions until a deadline"},
 		"replica/controller/bench_test.go": {1, "paces writers in virtual time"},
@@ -116,7 +116,7 @@ func checkSleeps(all []source) (violations []string) {
 }
 
 func hasVirtualTime(s source) bool {
-	return s.imports()["testing/synctest"] != "" || s.imports()[module+"/internal/memnet"] != ""
+	return s.imports()["testing/synctest"] != "" || s.imports()[module+"/internal/testkit/memnet"] != ""
 }
 
 // sleeps reports whether n is time.Sleep or the statement <-time.After(d), which is the same.
@@ -154,17 +154,17 @@ func TestTestsDoNotSleep(t *testing.T) {
 
 func TestSleepIsReported(t *testing.T) {
 	checkSnippets(t, checkSleeps, map[string]snippet{
-		"sleep":      {"node/a_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
-		"renamed":    {"node/a_test.go", `package node; import clock "time"; func f() { clock.Sleep(1) }`, "time.Sleep in a test"},
-		"as a value": {"node/a_test.go", `package node; import "time"; var pause = time.Sleep`, "time.Sleep in a test"},
+		"sleep":      {"internal/node/a_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
+		"renamed":    {"internal/node/a_test.go", `package node; import clock "time"; func f() { clock.Sleep(1) }`, "time.Sleep in a test"},
+		"as a value": {"internal/node/a_test.go", `package node; import "time"; var pause = time.Sleep`, "time.Sleep in a test"},
 		"harness":    {"jepsen-lite/cluster/a.go", `package cluster; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
-		"once more":  {"node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1); time.Sleep(2) }`, "time.Sleep in a test"},
-		"not needed": {"node/dev_test.go", `package node`, "shorten the list"},
-		"listed":     {"node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, ""},
-		"timer":      {"node/a_test.go", `package node; import "time"; func f() { <-time.After(1) }`, "time.Sleep in a test"},
-		"time limit": {"node/a_test.go", `package node; import "time"; func f(c chan int) { select { case <-c: case <-time.After(1): } }`, ""},
-		"synctest":   {"node/a_test.go", `package node; import ("time"; _ "testing/synctest"); func f() { time.Sleep(1) }`, ""},
-		"production": {"node/a.go", `package node; import "time"; func f() { time.Sleep(1) }`, ""},
+		"once more":  {"internal/node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1); time.Sleep(2) }`, "time.Sleep in a test"},
+		"not needed": {"internal/node/dev_test.go", `package node`, "shorten the list"},
+		"listed":     {"internal/node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, ""},
+		"timer":      {"internal/node/a_test.go", `package node; import "time"; func f() { <-time.After(1) }`, "time.Sleep in a test"},
+		"time limit": {"internal/node/a_test.go", `package node; import "time"; func f(c chan int) { select { case <-c: case <-time.After(1): } }`, ""},
+		"synctest":   {"internal/node/a_test.go", `package node; import ("time"; _ "testing/synctest"); func f() { time.Sleep(1) }`, ""},
+		"production": {"internal/node/a.go", `package node; import "time"; func f() { time.Sleep(1) }`, ""},
 	})
 }
 

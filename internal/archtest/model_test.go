@@ -71,10 +71,10 @@ func logicOfStoreIn(t *testing.T, directory string) (uses []string) {
 
 // A bug in code that both use would be on both sides of each comparison.
 func TestModelSharesNoLogicWithStore(t *testing.T) {
-	for _, use := range logicOfStoreIn(t, "sim/model") {
+	for _, use := range logicOfStoreIn(t, "internal/testkit/model") {
 		t.Errorf("%s is logic of store: write the rule in the model", use)
 	}
-	ofAdapter := strings.Join(logicOfStoreIn(t, "commitlog"), "\n")
+	ofAdapter := strings.Join(logicOfStoreIn(t, "internal/testkit/commitlog"), "\n")
 	for _, name := range []string{"DecodeEntry", "Scan", "IdempotencyRowBytes"} {
 		if !strings.Contains(ofAdapter, name) {
 			t.Errorf("the check does not see that commitlog uses %s", name)

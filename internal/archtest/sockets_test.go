@@ -47,7 +47,7 @@ func allowedSockets() map[string]string {
 // or http.Transport must say where it is made how it dials.
 func checkSockets(all []source) (violations []string) {
 	for _, s := range all {
-		if _, allowed := allowedSockets()[s.name]; allowed || s.isTest() || s.folder() == "network" {
+		if _, allowed := allowedSockets()[s.name]; allowed || s.isTest() || s.folder() == "internal/network" {
 			continue
 		}
 		packages := map[string]string{}
@@ -112,15 +112,15 @@ func TestOnlyNetworkOpensSockets(t *testing.T) {
 func TestOpenedSocketsAreReported(t *testing.T) {
 	const want = "only network.Listen"
 	checkSnippets(t, checkSockets, map[string]snippet{
-		"listen":            {"node/a.go", `package node; import "net"; func f() { net.Listen("tcp", "") }`, want},
-		"as a value":        {"node/a.go", `package node; import "net"; var f = net.DialTimeout`, want},
-		"dialer":            {"node/a.go", `package node; import "net"; func f() { var d net.Dialer; _ = d }`, want},
-		"listen config":     {"node/a.go", `package node; import "net"; var c = net.ListenConfig{}`, want},
-		"renamed":           {"node/a.go", `package node; import foo "net"; func f() { foo.Dial("tcp", "") }`, want},
-		"dot":               {"node/a.go", `package node; import . "net"; func f() { Dial("tcp", "") }`, `not as "."`},
+		"listen":            {"internal/node/a.go", `package node; import "net"; func f() { net.Listen("tcp", "") }`, want},
+		"as a value":        {"internal/node/a.go", `package node; import "net"; var f = net.DialTimeout`, want},
+		"dialer":            {"internal/node/a.go", `package node; import "net"; func f() { var d net.Dialer; _ = d }`, want},
+		"listen config":     {"internal/node/a.go", `package node; import "net"; var c = net.ListenConfig{}`, want},
+		"renamed":           {"internal/node/a.go", `package node; import foo "net"; func f() { foo.Dial("tcp", "") }`, want},
+		"dot":               {"internal/node/a.go", `package node; import . "net"; func f() { Dial("tcp", "") }`, `not as "."`},
 		"tls":               {"client/a.go", `package client; import "crypto/tls"; func f() { tls.Dial("tcp", "", nil) }`, want},
-		"listen and serve":  {"node/a.go", `package node; import "net/http"; func f() { http.ListenAndServe("", nil) }`, want},
-		"server's method":   {"node/a.go", `package node; import "net/http"; func f(s *http.Server) { s.ListenAndServe() }`, "use Serve"},
+		"listen and serve":  {"internal/node/a.go", `package node; import "net/http"; func f() { http.ListenAndServe("", nil) }`, want},
+		"server's method":   {"internal/node/a.go", `package node; import "net/http"; func f(s *http.Server) { s.ListenAndServe() }`, "use Serve"},
 		"default transport": {"client/a.go", `package client; import "net/http"; var t = http.DefaultTransport`, want},
 		"default client":    {"client/a.go", `package client; import "net/http"; var t = http.DefaultClient.Do`, want},
 		"get":               {"client/a.go", `package client; import "net/http"; func f() { http.Get("") }`, want},
@@ -129,11 +129,11 @@ func TestOpenedSocketsAreReported(t *testing.T) {
 		"new client":        {"client/a.go", `package client; import "net/http"; var c = new(http.Client)`, "leads to network.Dial"},
 		"bare transport":    {"client/a.go", `package client; import "net/http"; var c = &http.Transport{MaxIdleConns: 1}`, "leads to network.Dial"},
 		"raft's own":        {"replica/controller/a.go", `package controller; import "github.com/hashicorp/raft"; var f = raft.NewTCPTransport`, want},
-		"system call":       {"node/a.go", `package node; import "syscall"; func f() { syscall.Socket(0, 0, 0) }`, want},
-		"rpc":               {"node/a.go", `package node; import _ "net/rpc"`, "do not import net/rpc"},
-		"resolver":          {"node/a.go", `package node; import "net"; func f() { net.LookupHost("") }`, want},
-		"network itself":    {"network/a.go", `package network; import "net"; func f() { net.Listen("tcp", "") }`, ""},
-		"types":             {"peer/a.go", `package peer; import "net"; func f(l net.Listener, c net.Conn) {}`, ""},
+		"system call":       {"internal/node/a.go", `package node; import "syscall"; func f() { syscall.Socket(0, 0, 0) }`, want},
+		"rpc":               {"internal/node/a.go", `package node; import _ "net/rpc"`, "do not import net/rpc"},
+		"resolver":          {"internal/node/a.go", `package node; import "net"; func f() { net.LookupHost("") }`, want},
+		"network itself":    {"internal/network/a.go", `package network; import "net"; func f() { net.Listen("tcp", "") }`, ""},
+		"types":             {"internal/peer/a.go", `package peer; import "net"; func f(l net.Listener, c net.Conn) {}`, ""},
 		"told":              {"client/a.go", `package client; import "net/http"; var c = &http.Client{Transport: &http.Transport{DialContext: nil}}`, ""},
 		"pointer types":     {"client/a.go", `package client; import "net/http"; func f(c *http.Client) *http.Transport { return nil }`, ""},
 		"own method":        {"client/a.go", `package client; type c struct{}; func (c) Get() {}; func f(http c) { http.Get() }`, ""},

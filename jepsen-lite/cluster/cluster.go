@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kvorum/kvorum/access"
+	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
 )
 
 // Usage is the CPU time that a container has used and waited for since its start, and the time of

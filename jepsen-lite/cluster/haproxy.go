@@ -14,7 +14,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
 )
 
 // HAProxy is a real HAProxy with the project's configuration, in front of a cluster.

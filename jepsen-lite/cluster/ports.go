@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
 )
 
 // Ports are below the range that the kernel uses for outgoing connections (from 32768 on Linux).

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/kvorum/kvorum/access"
+	"github.com/kvorum/kvorum/internal/access"
 )
 
 // TLS returns what clients need to trust the cluster; nil without Options.TLS.

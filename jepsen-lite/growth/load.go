@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // load is the clients of a run. Those with mixed operations use new keys in each episode, because

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/workload"
 )
 
 const manyShards = 12

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 )
 
 // Schedule lists the faults and their times. It is drawn from a seed, and stored with the result of

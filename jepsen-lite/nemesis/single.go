@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 )
 
 // Role is the role of the victim in its shard when the fault begins.

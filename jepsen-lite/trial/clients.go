@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // Clients work on one set of keys for an episode, and then on new ones. The history of a key must

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	kvnetwork "github.com/kvorum/kvorum/network"
+	kvnetwork "github.com/kvorum/kvorum/internal/network"
 )
 
 func TestPhasesEndInTime(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	lin "github.com/kvorum/kvorum/linearizability"
 )

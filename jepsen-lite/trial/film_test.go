@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kvorum/kvorum/workload"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
 // A long trial has many keys. They are read in groups, each with its own time limit, so that their

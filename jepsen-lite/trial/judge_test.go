@@ -7,8 +7,8 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
-	"github.com/kvorum/kvorum/workload"
 )
 
 func TestVerdictOfEachResult(t *testing.T) {

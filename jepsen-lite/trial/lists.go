@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // judgeLists checks lists that grew by appends. Each acknowledged append must be there once, no

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
 )

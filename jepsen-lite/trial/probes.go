@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/workload"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
 // The clients' history does not show well how long a shard accepted no writes, because clients wait

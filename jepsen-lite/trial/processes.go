@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/faultfs"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	"github.com/kvorum/kvorum/jepsen-lite/netns"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // processes is a cluster of real processes on this machine.

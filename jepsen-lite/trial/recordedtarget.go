@@ -3,7 +3,7 @@ package trial
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	"github.com/kvorum/kvorum/jepsen-lite/netns"
 )

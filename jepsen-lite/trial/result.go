@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/film"
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // Verdict is the overall result of a trial.

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/cluster"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/workload"
 )
 
 func (c *Config) fillDefaults() {

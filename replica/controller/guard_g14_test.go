@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
 // TestG14FarBehindIsBroughtUp: a follower whose pipeline was interrupted gets all missing entries

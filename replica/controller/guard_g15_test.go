@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
 // TestG15LaterTermIsRefused: entries and snapshots of a later term than their message are refused.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
 func TestG23InstalledSnapshotIsNotWrittenAgain(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/internal/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
 // TestLongMessageIsShortened: a replication message has at most messageBytes, or one entry.

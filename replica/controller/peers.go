@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
 )
 
 var errClosing = errors.New("the node is closing")

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
 )
 
 // direction of bytes on a link: forward is from the node that dialled.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
 )
 
 // streamLayer makes raft's connections. Raft's addresses are replica ids, which are looked up at

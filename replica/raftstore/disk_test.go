@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
 // TestDiskIsStalledWhileOldestWriteHangs: also if later writes succeed.

@@ -12,7 +12,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
-	"github.com/kvorum/kvorum/internal/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
 // TestFolderOfOtherNodeIsRefused: a folder of another replica is refused with what differs, and

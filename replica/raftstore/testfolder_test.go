@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/internal/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
 func must(t testing.TB, err error) {

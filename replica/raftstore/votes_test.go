@@ -11,7 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"pgregory.net/rapid"
 
-	"github.com/kvorum/kvorum/internal/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
 // usedHardState is what newUsedFolder has stored.

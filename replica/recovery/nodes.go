@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/kvorum/kvorum/membership"
+	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/archive"
-	"github.com/kvorum/kvorum/internal/memdir"
-	"github.com/kvorum/kvorum/membership"
+	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/membership"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
 )
 
 // Socket is HAProxy's admin socket: the path of a socket of this machine, or host:port. Whoever

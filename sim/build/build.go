@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/atomicfile"
-	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 	"github.com/kvorum/kvorum/sim/coverage"
 )
 

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 	"github.com/kvorum/kvorum/sim/coverage"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 
-	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 )
 
 func (c Config) sources() wasm.Config {

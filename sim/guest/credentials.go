@@ -5,8 +5,8 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 
-	"github.com/kvorum/kvorum/access"
-	"github.com/kvorum/kvorum/workload"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
 // credentialsOf derives the token and the certificate authority from a secret in hexadecimal.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/wire"
-	"github.com/kvorum/kvorum/workload"
 )
 
 func main() {

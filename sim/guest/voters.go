@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/peer"
+	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/coverage"
 	"github.com/kvorum/kvorum/sim/lab"

@@ -3,7 +3,7 @@ package kvsim
 import (
 	"errors"
 
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	"github.com/kvorum/kvorum/sim/lab"
 )
 

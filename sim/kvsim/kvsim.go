@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/workload"
 )
 
 // Exit codes. The help lists them too.

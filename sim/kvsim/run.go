@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/film"
 	"github.com/kvorum/kvorum/internal/cli"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/lab"

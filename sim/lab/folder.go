@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/film"
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/schedule"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/coverage"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/schedule"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 	"github.com/kvorum/kvorum/sim/build"
 	"github.com/kvorum/kvorum/sim/machine"
 	"github.com/kvorum/kvorum/sim/patch"

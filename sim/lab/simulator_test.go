@@ -14,7 +14,7 @@ import (
 // and in its dependencies.
 func TestPatchAppliesToTheSimulator(t *testing.T) {
 	d := diffs{t, must(Root())}
-	text := d.add("archive/new.go", `package archive; func init() { println("patched product") }`) +
+	text := d.add("internal/archive/new.go", `package archive; func init() { println("patched product") }`) +
 		d.add("go.etcd.io/bbolt/new.go", `package bbolt; func init() { println("patched dependency") }`)
 	w := worker{directory: must(os.Open(t.TempDir()))}
 	defer w.directory.Close()

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/kvorum/kvorum/internal/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 )
 
 // Prepared has the settings for building with a patch. sim/build.Config and wasm.Config have fields

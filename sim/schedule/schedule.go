@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/kvorum/kvorum/internal/testrun"
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
 )
 
 // Version of the format.

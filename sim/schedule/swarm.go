@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/workload"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
 // Defaults limit what Draw selects. For a field with the value 0, Draw selects a random or the

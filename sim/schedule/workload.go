@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/workload"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
 // One seed in this many is long; has only the clients of the history; lets these share a Go client.

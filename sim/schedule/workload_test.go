@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/workload"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
 // TestEachFeatureIsInTheFirstSeeds: a search of five CPU minutes has about 100 seeds.

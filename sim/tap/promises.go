@@ -3,7 +3,7 @@ package tap
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/nodedisk"
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 )
 
 // audit compares a disk with what its node has promised.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/kvorum/kvorum/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/sim/tap"
 )
 

@@ -1,7 +1,7 @@
 package tap
 
 import (
-	"github.com/kvorum/kvorum/film"
+	"github.com/kvorum/kvorum/internal/testkit/film"
 	"github.com/kvorum/kvorum/sim/timeline"
 )
 

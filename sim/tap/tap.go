@@ -3,8 +3,8 @@ package tap
 import (
 	"fmt"
 
-	"github.com/kvorum/kvorum/film"
-	"github.com/kvorum/kvorum/nodedisk"
+	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/sim/vnet"
 )

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/network"
+	"github.com/kvorum/kvorum/internal/network"
 )
 
 const (

@@ -1,0 +1,206 @@
+package httpio
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// BatchItem is one line of a batch: a request, or the error of a line that is not one.
+type BatchItem struct {
+	Request Request
+	Err     error  // *wire.Error
+	Line    []byte // as it came, without the newline
+}
+
+// itemOverhead is the memory that an operation of a batch takes beside its own bytes, its result
+// included, in bytes.
+const itemOverhead = 512
+
+// ReadBatch reads the NDJSON body of a batch: at most wire.MaxBatchOperations, and
+// wire.MaxBatchBytes or what the largest value needs, else the error has CodeValueTooLarge. A
+// malformed line fails only itself. Empty lines are skipped and not counted. held has the memory of
+// all that is returned.
+func ReadBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) ([]BatchItem, error) {
+	if len(r.Header[wire.HeaderIdempotencyKey]) > 0 {
+		return nil, wire.Invalid("a batch takes no %s header: each line has its own idempotency_key", wire.HeaderIdempotencyKey)
+	}
+	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
+		return nil, wire.Invalid("a batch takes no If-Match and no If-None-Match: each line has its own if_revision, if_present or if_absent")
+	}
+	limit := max(wire.MaxBatchBytes, longestOperation(maxValue))
+	body, err := readBody(w, r, limit, held)
+	if errors.Is(err, errTooLong) {
+		return nil, wire.Errorf(wire.CodeValueTooLarge, "the batch has more than %d bytes: send several batches", limit)
+	}
+	if err != nil {
+		return nil, err
+	}
+	most := min(bytes.Count(body, []byte{'\n'})+1, wire.MaxBatchOperations)
+	if err := TakeMemory(held, int64(len(body)+most*itemOverhead+StreamBytes)); err != nil {
+		// the operations have copies of their keys and values; then comes the reply
+		return nil, err
+	}
+	items := make([]BatchItem, 0, most)
+	for line := range bytes.SplitSeq(body, []byte{'\n'}) {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 {
+			continue
+		}
+		if len(items) == wire.MaxBatchOperations {
+			return nil, wire.Errorf(wire.CodeValueTooLarge, "the batch has more than %d operations: send several batches", wire.MaxBatchOperations)
+		}
+		items = append(items, parseBatchLine(line, maxValue))
+	}
+	return items, nil
+}
+
+// longestOperation is the length of the longest line that an operation needs, in bytes: JSON may
+// write a byte of text as six. Keys can be restored only in batches, so the largest value must fit.
+func longestOperation(maxValue int64) int64 { return 6*(maxValue+wire.MaxKeyBytes) + 4<<10 }
+
+func parseBatchLine(line []byte, maxValue int64) BatchItem {
+	item := BatchItem{Line: line}
+	item.Request, item.Err = parseBatchOperation(line, maxValue)
+	return item
+}
+
+func parseBatchOperation(line []byte, maxValue int64) (Request, error) {
+	if op, ok := wire.ParseUsualOperation(line); ok {
+		// A write can stay queued after its request has ended. It must not keep the body alive.
+		if op.Op != "get" {
+			op.Key, op.Value = bytes.Clone(op.Key), bytes.Clone(op.Value)
+		}
+		return batchRequest(op, maxValue)
+	}
+	// encoding/json would silently turn what is not Unicode into U+FFFD: another key than the
+	// client meant.
+	if !wire.ValidText(line) {
+		return Request{}, wire.Invalid("the line is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
+	}
+	var op wire.BatchOperation
+	if err := json.Unmarshal(line, &op); err != nil {
+		return Request{}, badLine(err)
+	}
+	return batchRequest(op, maxValue)
+}
+
+func badLine(err error) error {
+	var syntax *json.SyntaxError
+	switch {
+	case !errors.As(err, &syntax):
+		return wire.Invalid("%v", err)
+	case strings.Contains(syntax.Error(), "after top-level value"):
+		return wire.Invalid("the line holds more than one operation: write each on a line of its own (curl keeps line ends with --data-binary, not with -d)")
+	}
+	return wire.Invalid(`the line is not JSON (%v): write one operation on each, such as {"op":"put","key":"a","value":"1"}`, err)
+}
+
+func batchRequest(op wire.BatchOperation, maxValue int64) (Request, error) {
+	req := Request{Key: op.Key, TTL: time.Duration(op.TTL) * time.Millisecond, ExpiresAt: op.ExpiresAt, Step: op.By,
+		IdempotencyKey: op.IdempotencyKey, IdempotencyNumber: op.IdempotencyNumber, Consistency: wire.Linearizable}
+	switch op.Op {
+	case "get":
+		req.Operation = Get
+	case "put":
+		req.Operation, req.Value = Put, op.Value
+	case "delete":
+		req.Operation = Delete
+	case "increment":
+		req.Operation = Increment
+	case "expiry":
+		req.Operation = SetExpiry
+	case "restore":
+		req.Operation, req.Value = Restore, op.Value
+		req.Revision, req.SlotRevision = store.Revision(op.Revision), store.Revision(op.SlotRevision)
+		return req, checkBatchKey(op, maxValue)
+	case "":
+		return req, wire.Invalid("op is missing: give put, get, delete, increment or expiry")
+	default:
+		return req, wire.Invalid("op %s is unknown: use put, get, delete, increment or expiry", Quote(op.Op))
+	}
+	if err := checkBatchKey(op, maxValue); err != nil {
+		return req, err
+	}
+	if op.IdempotencyKey != "" {
+		if err := CheckIdempotencyKey(op.IdempotencyKey); err != nil {
+			return req, err
+		}
+	}
+	err := batchCondition(op, &req)
+	return req, err
+}
+
+func checkBatchKey(op wire.BatchOperation, maxValue int64) error {
+	if len(op.Key) == 0 {
+		return wire.Invalid("the key is missing or empty: give key, or key_base64 for bytes that are no text, 1 to %d bytes", wire.MaxKeyBytes)
+	}
+	if err := checkKey(len(op.Key)); err != nil {
+		return err
+	}
+	if int64(len(op.Value)) > maxValue {
+		return tooLarge(int64(len(op.Value)), maxValue)
+	}
+	return nil
+}
+
+func batchCondition(op wire.BatchOperation, req *Request) error {
+	given := 0
+	set := func(wanted bool, condition store.Condition) {
+		if wanted {
+			req.Condition = condition
+			given++
+		}
+	}
+	set(op.IfAbsent, store.IfAbsent)
+	set(op.IfPresent, store.IfPresent)
+	set(op.IfRevision != 0, store.IfRevision)
+	req.Revision = store.Revision(op.IfRevision)
+	switch {
+	case given > 1:
+		return wire.Invalid("if_absent, if_present and if_revision exclude each other: give one")
+	case given > 0 && req.Operation == Get:
+		return wire.Invalid("a get takes no condition: leave out if_absent, if_present and if_revision")
+	}
+	return nil
+}
+
+// BatchResult is the reply as the i-th result line of a batch.
+func (p *Reply) BatchResult(i int, op Operation) wire.BatchResult {
+	result := wire.BatchResult{Index: i, Status: p.Status, Outcome: p.Outcome, Revision: uint64(p.Revision)}
+	if p.Code != "" {
+		problem := p.Problem()
+		result.Problem = &problem
+	} else if op == Get || op == Increment {
+		result.Value, result.HasValue = p.Value, true
+	}
+	return result
+}
+
+// FailedResult is the result line of an operation that failed with err.
+func FailedResult(i int, err error) wire.BatchResult {
+	problem := wire.AsError(err).Problem()
+	return wire.BatchResult{Index: i, Status: problem.Status, Outcome: problem.Outcome, Problem: problem}
+}
+
+// IsPack reads the query string of a batch: see wire.PackQuery. Errors are *wire.Error.
+func IsPack(rawQuery string) (bool, error) {
+	query, err := ParseQuery(rawQuery, "a batch", "packed")
+	packed := query.Get("packed")
+	if query.Has("packed") && packed != "true" && packed != "false" {
+		err = wire.Invalid("packed is %s: use true or false", Quote(packed))
+	}
+	return packed == "true", err
+}
+
+// SendAlone is the error of an operation that is not carried out as a part of its pack.
+func SendAlone(reason string) error {
+	return wire.Errorf(wire.CodeSendAlone, "%s: send this operation as a request of its own", reason)
+}

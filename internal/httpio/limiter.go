@@ -1,0 +1,83 @@
+package httpio
+
+import (
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Limiter bounds the number of requests in flight. Further requests are refused at once, so that
+// the others are not slowed down. The memory of requests is bounded by a budget.Budget.
+type Limiter struct {
+	maxRequests atomic.Int64
+	requests    atomic.Int64
+	refusals    struct {
+		sync.Mutex
+		since time.Time // of the second that count is for
+		count int
+	}
+}
+
+// NewLimiter allows this number of requests in flight.
+func NewLimiter(requests int64) *Limiter {
+	l := &Limiter{}
+	l.SetLimit(requests)
+	return l
+}
+
+// SetLimit changes the number. Requests in flight continue.
+func (l *Limiter) SetLimit(requests int64) { l.maxRequests.Store(requests) }
+
+// Enter counts a request, or refuses it with CodeOverloaded. After a nil error the caller must call
+// Leave.
+func (l *Limiter) Enter() error {
+	if limit := l.maxRequests.Load(); l.requests.Add(1) > limit {
+		l.requests.Add(-1)
+		refusal := wire.Errorf(wire.CodeOverloaded, "%d requests are in flight, the limit of this node: try again later", limit)
+		refusal.RetryAfter = l.nextRetryAfter()
+		return refusal
+	}
+	return nil
+}
+
+// A refusal takes almost as much processor time as a put. So the clients that are refused within
+// one second are told to come back in groups, one second after the other.
+const (
+	refusalsPerGroup  = 100
+	longestRetryAfter = 8 // seconds
+)
+
+// nextRetryAfter counts a refusal, and returns how many seconds its client should wait.
+func (l *Limiter) nextRetryAfter() int {
+	l.refusals.Lock()
+	defer l.refusals.Unlock()
+	if time.Since(l.refusals.since) >= time.Second {
+		l.refusals.since, l.refusals.count = time.Now(), 0
+	}
+	group := l.refusals.count / refusalsPerGroup
+	l.refusals.count++
+	return 1 + group%longestRetryAfter
+}
+
+// Leave ends a request that Enter has counted.
+func (l *Limiter) Leave() { l.requests.Add(-1) }
+
+// Requests is the number of requests in flight.
+func (l *Limiter) Requests() int64 { return l.requests.Load() }
+
+// Serve gives the request its id, checks limiter and method (GET allows HEAD, too), and calls
+// handle. After an error no reply was begun: the caller sends one with Fail.
+func Serve(w http.ResponseWriter, r *http.Request, ids *RequestIDs, limiter *Limiter, method string, handle func(http.ResponseWriter, *http.Request) error) error {
+	ids.Name(w, r)
+	if err := limiter.Enter(); err != nil {
+		return err
+	}
+	defer limiter.Leave()
+	if err := Allow(w, r, method); err != nil {
+		return err
+	}
+	return handle(w, r)
+}

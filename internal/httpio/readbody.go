@@ -1,0 +1,98 @@
+package httpio
+
+import (
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// firstPiece is how much memory a body gets before any of it has arrived, in bytes. Most values
+// fit.
+const firstPiece = 4 << 10
+
+// errTooLong is a body that is longer than allowed.
+var errTooLong = errors.New("the body is too long")
+
+// ReadValue reads a value of at most limit bytes; a longer one gives CodeValueTooLarge. Its memory
+// is taken from held as the bytes arrive, so that a length that is only announced costs nothing.
+func ReadValue(w http.ResponseWriter, r *http.Request, limit int64, held *budget.Holder) ([]byte, error) {
+	value, err := readBody(w, r, limit, held)
+	if errors.Is(err, errTooLong) {
+		return nil, tooLarge(r.ContentLength, limit)
+	}
+	return value, err
+}
+
+// readBody reads a body of at most limit bytes. Errors are errTooLong or *wire.Error. net/http
+// learns through w that a body is too long, and closes the connection instead of reading the rest.
+func readBody(w http.ResponseWriter, r *http.Request, limit int64, held *budget.Holder) ([]byte, error) {
+	if r.ContentLength > limit {
+		return nil, errTooLong
+	}
+	if r.ContentLength == 0 {
+		return []byte{}, nil
+	}
+	value, err := readGrowing(http.MaxBytesReader(w, r.Body, limit), r.ContentLength, held)
+	var over *http.MaxBytesError
+	var refused *wire.Error
+	switch {
+	case errors.As(err, &over):
+		return nil, errTooLong
+	case err != nil && !errors.As(err, &refused):
+		return nil, wire.Invalid("the body could not be read to its end (%v): send it again", err)
+	}
+	return value, err
+}
+
+// readGrowing reads size bytes, or until the end if size is negative. It allocates at most twice
+// what has arrived.
+func readGrowing(body io.Reader, size int64, held *budget.Holder) ([]byte, error) {
+	var value []byte
+	for {
+		if len(value) == cap(value) {
+			if size >= 0 && int64(len(value)) == size {
+				return value, nil
+			}
+			larger := nextSize(int64(cap(value)), size)
+			if err := TakeMemory(held, larger); err != nil {
+				return nil, err
+			}
+			held.Give(int64(cap(value)))
+			value = append(make([]byte, 0, larger), value...)
+		}
+		n, err := body.Read(value[len(value):cap(value)])
+		value = value[:len(value)+n]
+		if size >= 0 && int64(len(value)) == size {
+			continue // an error behind the last byte is the next reader's business
+		}
+		if errors.Is(err, io.EOF) && size < 0 {
+			return value, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func nextSize(present, size int64) int64 {
+	next := max(firstPiece, 2*present)
+	if size >= 0 {
+		next = min(next, size)
+	}
+	return next
+}
+
+// TakeMemory takes n more bytes from the budget. If that fails the error is CodeOverloaded, or
+// CodeValueTooLarge if they would not fit into an empty budget either.
+func TakeMemory(held *budget.Holder, n int64) error {
+	if held.Take(n) {
+		return nil
+	}
+	if most := held.Budget().Largest(); held.Held()+n > most {
+		return wire.Errorf(wire.CodeValueTooLarge, "this node has memory for requests of about %d bytes: send less at once, or raise --max-request-bytes", most)
+	}
+	return wire.Errorf(wire.CodeOverloaded, "this node holds as much for its clients as it has memory for: try again later")
+}

@@ -1,0 +1,93 @@
+package httpio
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Receipt says which replica carried out an operation, and at which log index. It becomes the
+// headers Kvorum-Node to Kvorum-Consistency.
+type Receipt struct {
+	Node        string
+	Shard       store.Shard
+	Epoch       store.Epoch
+	Term, Index uint64
+	Consistency string
+	// Fingerprint, if not "", makes the session token one for clients. Other nodes get it without a
+	// seal: see wire.SealSession.
+	Fingerprint wire.ClusterFingerprint
+}
+
+// headerValues formats several header values into one text, which costs two allocations for all of
+// them. The text is passed to each method instead of being a field, so that it can stay on the
+// stack.
+type headerValues struct {
+	ends [8]int
+	n    int
+}
+
+func (f *headerValues) uint(text []byte, v uint64) []byte {
+	return f.cut(strconv.AppendUint(text, v, 10))
+}
+
+// cut marks the end of a value.
+func (f *headerValues) cut(text []byte) []byte {
+	f.ends[f.n] = len(text)
+	f.n++
+	return text
+}
+
+// values returns the formatted values in order, with room for extra more.
+func (f *headerValues) values(text []byte, extra int) []string {
+	all := string(text)
+	values := make([]string, f.n+extra)
+	from := 0
+	for i, end := range f.ends[:f.n] {
+		values[i] = all[from:end]
+		from = end
+	}
+	return values
+}
+
+// single makes a header's value list of the i-th value. Its capacity ends there, so that appending
+// to it does not overwrite the next value.
+func single(values []string, i int) []string { return values[i : i+1 : i+1] }
+
+// WriteHeaders sets the receipt's headers, and the session token after this operation.
+func (c Receipt) WriteHeaders(h http.Header, session Session) {
+	var scratch [160]byte
+	var f headerValues
+	text := c.format(scratch[:0], &f, session)
+	c.setHeaders(h, f.values(text, 2))
+}
+
+const receiptValues = 5
+
+func (c Receipt) format(text []byte, f *headerValues, session Session) []byte {
+	text = f.uint(text, uint64(c.Shard))
+	text = f.uint(text, uint64(c.Epoch))
+	text = f.uint(text, c.Term)
+	text = f.uint(text, c.Index)
+	from := len(text)
+	text = session.appendWith(text, c.Shard, c.Index)
+	if c.Fingerprint != "" {
+		text = wire.SealSession(text, from, c.Fingerprint)
+	}
+	return f.cut(text)
+}
+
+// setHeaders sets the headers from the values that format made. values has room for two more.
+func (c Receipt) setHeaders(h http.Header, values []string) {
+	h[wire.HeaderShard] = single(values, 0)
+	h[wire.HeaderEpoch] = single(values, 1)
+	h[wire.HeaderTerm] = single(values, 2)
+	h[wire.HeaderIndex] = single(values, 3)
+	h[wire.HeaderSession] = single(values, 4)
+	last := len(values) - 2
+	values[last], values[last+1] = c.Node, c.Consistency
+	h[wire.HeaderNode] = single(values, last)
+	h[wire.HeaderConsistency] = single(values, last+1)
+}

@@ -1,0 +1,221 @@
+package httpio
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+func TestSessionIsParsedAndPrinted(t *testing.T) {
+	for text, want := range map[string]string{
+		"": "", "0:1": "0:1", "2:5,0:1": "0:1,2:5", "1:3,1:9,1:4": "1:9", " 1:3 , 2:4 ": "1:3,2:4", "4294967295:18446744073709551615": "4294967295:18446744073709551615",
+	} {
+		s, err := ParseSession(text)
+		if err != nil || s.String() != want {
+			t.Errorf("%q is %q (%v), want %q", text, s, err, want)
+		}
+	}
+	for _, text := range []string{"x", "1", "1:", ":1", "1:2:3", "1:2,", "-1:2", "4294967296:1", "1:18446744073709551616", "1;2", string(make([]byte, maxSessionBytes+1))} {
+		if s, err := ParseSession(text); err == nil {
+			t.Errorf("%.20q was taken for %v", text, s)
+		}
+	}
+}
+
+func TestSessionsAreValues(t *testing.T) {
+	a := Session(nil).With(1, 10).With(0, 5)
+	b, c := a.With(1, 11), a.With(2, 3)
+	if a.String() != "0:5,1:10" || b.String() != "0:5,1:11" || c.String() != "0:5,1:10,2:3" || a.With(1, 9).String() != a.String() {
+		t.Fatalf("%v, %v, %v", a, b, c)
+	}
+	if merged := b.Merge(c); merged.String() != "0:5,1:11,2:3" || merged.Index(7) != 0 || merged.Index(2) != 3 {
+		t.Fatalf("merged to %v", merged)
+	}
+}
+
+func FuzzSession(f *testing.F) {
+	for _, text := range []string{"", "0:1", "2:5,0:1", "1:3,1:9", "x:y", ",,,"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		s, err := ParseSession(text)
+		if err != nil {
+			return
+		}
+		again, err := ParseSession(s.String())
+		if err != nil || again.String() != s.String() {
+			t.Fatalf("%q -> %q -> %q (%v)", text, s, again, err)
+		}
+		for i := 1; i < len(s); i++ {
+			if s[i-1].Shard >= s[i].Shard {
+				t.Fatalf("%q gives unsorted %v", text, s)
+			}
+		}
+	})
+}
+
+// FuzzBatchLine: a line never yields a key or value that the client has not written.
+func FuzzBatchLine(f *testing.F) {
+	for _, line := range []string{`{"op":"put","key":"k","value":"v"}`, `{"op":"get","key_base64":"/w=="}`, `{"op":"delete","key":"\ud83d\ude00"}`, `{"op":"put","key":"\ud83d","value":""}`, `{`, "\xff", `null`, `[]`} {
+		f.Add([]byte(line))
+	}
+	f.Fuzz(func(t *testing.T, line []byte) {
+		item := parseBatchLine(line, 1<<20)
+		if item.Err != nil {
+			if code := wire.AsError(item.Err).Code; wire.Codes[code].Outcome != wire.NotApplied {
+				t.Fatalf("%q is refused with %s", line, code)
+			}
+			return
+		}
+		if len(item.Request.Key) == 0 || len(item.Request.Key) > wire.MaxKeyBytes {
+			t.Fatalf("%q has a key of %d bytes", line, len(item.Request.Key))
+		}
+		if !utf8.Valid(line) {
+			t.Fatalf("%q is no text, but was taken", line)
+		}
+	})
+}
+
+// FuzzRequest: the key is the decoded path, and an invalid request is refused as not applied.
+func FuzzRequest(f *testing.F) {
+	f.Add("PUT", "a%2Fb", "", `"1"`, "", "key")
+	f.Add("GET", "..", "consistency=bounded&max_stale=1s", "", `*`, "")
+	f.Add("HEAD", "%00//", "consistency=stale", `W/"1"`, `"1","2"`, "\x00")
+	f.Add("POST", "a/increment/increment", "by=-5&ttl=1m", "", "", "")
+	f.Add("POST", "%2Fexpiry/expiry", "ttl=none", "*", "", "")
+	f.Fuzz(func(t *testing.T, method, path, query, match, noneMatch, idempotency string) {
+		target, err := url.ParseRequestURI(KeyPath + path + "?" + query)
+		if err != nil {
+			return
+		}
+		r := &http.Request{Method: method, URL: target, Header: http.Header{}}
+		for name, value := range map[string]string{"If-Match": match, "If-None-Match": noneMatch, wire.HeaderIdempotencyKey: idempotency} {
+			if value != "" {
+				r.Header[name] = []string{value}
+			}
+		}
+		req, err := ParseRequest(r)
+		if err != nil {
+			if wire.AsError(err).Outcome() != wire.NotApplied {
+				t.Fatalf("refused with %v", err)
+			}
+			return
+		}
+		key := string(req.Key)
+		if method == http.MethodPost {
+			key += "/" + req.Operation.String()
+		}
+		if key != target.Path[len(KeyPath):] {
+			t.Fatalf("the key of %q is %q", target, req.Key)
+		}
+		if req.TTL != 0 && (req.TTL < wire.MinTTL || req.TTL > wire.MaxTTL || req.Operation.Reads() || req.Operation == Delete) {
+			t.Fatalf("%s %q has a time to live of %s", method, target, req.TTL)
+		}
+		if req.Condition == store.IfRevision && req.Revision != noRevision && !strings.Contains(match, `"`+uintText(uint64(req.Revision))+`"`) {
+			t.Fatalf("If-Match %q became revision %d", match, req.Revision)
+		}
+		if !req.Operation.Reads() && match+noneMatch != "" && req.Condition == store.Always {
+			t.Fatalf("If-Match %q, If-None-Match %q: an unconditional write", match, noneMatch)
+		}
+	})
+}
+
+func TestExpiryAndIncrementAreParsed(t *testing.T) {
+	const day = 24 * time.Hour
+	for text, want := range map[string]Request{
+		"PUT k":                         {Operation: Put},
+		"PUT k?ttl=30s":                 {Operation: Put, TTL: 30 * time.Second},
+		"PUT k?ttl=1ms":                 {Operation: Put, TTL: time.Millisecond},
+		"PUT k?ttl=1.5ms":               {Operation: Put, TTL: 2 * time.Millisecond},
+		"PUT k?ttl=87600h":              {Operation: Put, TTL: 3650 * day},
+		"POST k/expiry":                 {},
+		"POST k/expiry?ttl=":            {},
+		"POST k/expiry?ttl=none":        {Operation: SetExpiry},
+		"POST k/expiry?ttl=1h30m":       {Operation: SetExpiry, TTL: 90 * time.Minute},
+		"POST k/increment":              {Operation: Increment, Step: 1},
+		"POST k/increment?by=0":         {Operation: Increment},
+		"POST k/increment?by=-7&ttl=5s": {Operation: Increment, Step: -7, TTL: 5 * time.Second},
+		"POST k/increment?by=%2B7":      {Operation: Increment, Step: 7},
+		"PUT k?ttl=0s":                  {}, "PUT k?ttl=-1s": {}, "PUT k?ttl=999us": {}, "PUT k?ttl=87601h": {}, "PUT k?ttl=30": {}, "PUT k?ttl=none": {}, "PUT k?ttl=": {},
+		"PUT k?ttl=1s&ttl=2s": {}, "PUT k?by=1": {}, "DELETE k?ttl=1s": {}, "GET k?ttl=1s": {},
+		"POST k/increment?by=": {}, "POST k/increment?by=1e3": {}, "POST k/increment?by=-9223372036854775809": {}, "POST k/increment?ttl=none": {},
+		"POST k/expiry?ttl=1s&by=1": {}, "POST k": {}, "POST k/incr": {}, "POST k/increment/": {}, "POST increment": {}, "POST /increment?by=1": {},
+	} {
+		method, path, _ := strings.Cut(text, " ")
+		target, err := url.ParseRequestURI(KeyPath + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := ParseRequest(&http.Request{Method: method, URL: target})
+		if want.Operation == Get { // the zero value stands for a refusal
+			if err == nil || wire.AsError(err).Outcome() != wire.NotApplied {
+				t.Errorf("%s was taken: %+v, %v", text, got, err)
+			}
+			continue
+		}
+		if err != nil || string(got.Key) != "k" || got.Operation != want.Operation || got.TTL != want.TTL || got.Step != want.Step {
+			t.Errorf("%s: %+v, %v, want %+v", text, got, err, want)
+		}
+	}
+}
+
+func uintText(v uint64) string {
+	var f headerValues
+	return f.values(f.uint(nil, v), 0)[0]
+}
+
+// TestHeaderValuesAreIndependent: all header values of a reply share one string and one slice, but
+// appending to one does not change another.
+func TestHeaderValuesAreIndependent(t *testing.T) {
+	w := httptest.NewRecorder()
+	reply := Reply{Status: 200, Outcome: wire.Applied, Revision: 12, Value: make([]byte, bufferedBytes+1), Receipt: Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: "linearizable; leader"}}
+	reply.writeSuccess(w.Header(), Get, nil)
+	want := map[string]string{wire.HeaderNode: "n", wire.HeaderShard: "1", wire.HeaderEpoch: "2", wire.HeaderTerm: "3", wire.HeaderIndex: "4", wire.HeaderSession: "1:4",
+		wire.HeaderConsistency: "linearizable; leader", "Etag": `"12"`, "Content-Length": strconv.Itoa(bufferedBytes + 1), "Content-Type": "application/octet-stream"}
+	for name := range want {
+		w.Header().Add(name, "more")
+	}
+	for name, value := range want {
+		if got := w.Header()[name]; len(got) != 2 || got[0] != value {
+			t.Errorf("%s is %q, want %q", name, got, value)
+		}
+	}
+	again := http.Header{}
+	reply.writeSuccess(again, Get, nil)
+	if again.Get("Content-Type") != "application/octet-stream" {
+		t.Errorf("a shared value was changed: %q", again)
+	}
+}
+
+func TestLimiterRefusesBeyondItsLimit(t *testing.T) {
+	l := NewLimiter(2)
+	for range 2 {
+		if err := l.Enter(); err != nil {
+			t.Fatalf("two requests are allowed: %v", err)
+		}
+	}
+	if err := l.Enter(); wire.AsError(err).Code != wire.CodeOverloaded {
+		t.Fatalf("a third: %v", err)
+	}
+	l.Leave()
+	if l.Enter() != nil || l.Requests() != 2 {
+		t.Fatalf("%d in flight", l.Requests())
+	}
+	l.SetLimit(3)
+	if err := l.Enter(); err != nil {
+		t.Fatalf("three are allowed by now: %v", err)
+	}
+	l.SetLimit(1)
+	l.Leave()
+	if err := l.Enter(); wire.AsError(err).Code != wire.CodeOverloaded {
+		t.Fatalf("beside two, where one is allowed by now: %v", err)
+	}
+}

@@ -1,0 +1,85 @@
+package httpio
+
+import (
+	"bufio"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// ContentTypeNDJSON is the media type of listings and batches: one JSON value per line, the last
+// one a wire.End.
+const ContentTypeNDJSON = "application/x-ndjson" + wire.CharsetUTF8
+
+const (
+	streamBuffer = 64 << 10 // bytes collected before they are sent
+	// for one buffer: a reader that takes nothing for so long is given up. TCP repeats a lost
+	// packet several times in it
+	streamWriteTimeout = 30 * time.Second
+)
+
+// StreamBytes is what a Stream and the rows on their way through it take, in bytes.
+const StreamBytes = streamBuffer + 32<<10
+
+// Stream writes NDJSON with bounded memory. Its first line begins the reply, with status 200.
+type Stream struct {
+	out     *bufio.Writer
+	encoder *json.Encoder
+	results wire.ResultEncoder
+	sink    deadlineWriter
+}
+
+// NewStream prepares the headers; nothing is sent yet.
+func NewStream(w http.ResponseWriter) *Stream {
+	h := w.Header()
+	h.Set("Content-Type", ContentTypeNDJSON)
+	h[wire.HeaderOutcome] = outcomes[wire.Applied]
+	s := &Stream{sink: deadlineWriter{w, http.NewResponseController(w)}}
+	s.out = bufio.NewWriterSize(s.sink, streamBuffer)
+	s.encoder = json.NewEncoder(s.out)
+	return s
+}
+
+// Line writes one line. An error means that the client has disconnected. A large value is encoded
+// piece by piece, so that a client that does not read makes this process hold one buffer and not
+// the whole line.
+func (s *Stream) Line(body any) (err error) {
+	switch line := body.(type) {
+	case wire.Entry:
+		if len(line.Value) >= wire.LargeValue {
+			_, err = line.WriteTo(s.out)
+			return err
+		}
+	case wire.BatchResult:
+		return s.Result(&line)
+	}
+	return s.encoder.Encode(body)
+}
+
+// Result is Line for a result of a batch.
+func (s *Stream) Result(result *wire.BatchResult) (err error) {
+	if result.HasValue && len(result.Value) >= wire.LargeValue {
+		_, err = result.WriteTo(s.out)
+	} else {
+		_, err = s.out.Write(s.results.AppendLine(s.out.AvailableBuffer(), result))
+	}
+	return err
+}
+
+// Flush sends everything that was written so far.
+func (s *Stream) Flush() error {
+	if err := s.out.Flush(); err != nil {
+		return err
+	}
+	return s.sink.finish()
+}
+
+// End writes the last line and sends everything.
+func (s *Stream) End(end wire.End) error {
+	if err := s.Line(end); err != nil {
+		return err
+	}
+	return s.Flush()
+}

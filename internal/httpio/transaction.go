@@ -1,0 +1,115 @@
+package httpio
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Transaction is a valid request for a transaction.
+type Transaction struct {
+	Compare    []store.Comparison
+	Then, Else []Request
+	Keys       [][]byte // each once, in the order of the request
+
+	IdempotencyKey string
+	Hash           []byte // of the body: the same request has the same one
+}
+
+// ReadTransaction reads POST /v1/txn.
+func ReadTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) (Transaction, error) {
+	var t Transaction
+	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
+		return t, wire.Invalid("a transaction takes no If-Match and no If-None-Match: its body has compare")
+	}
+	var err error
+	if t.IdempotencyKey, err = idempotencyKeyOf(r.Header); err != nil {
+		return t, err
+	}
+	body, err := readBody(w, r, wire.MaxTransactionBytes, held)
+	if errors.Is(err, errTooLong) {
+		return t, wire.Errorf(wire.CodeValueTooLarge, "the transaction has more than %d bytes", wire.MaxTransactionBytes)
+	}
+	if err != nil {
+		return t, err
+	}
+	if err := TakeMemory(held, 3*int64(len(body))); err != nil { // for its copies on the way
+		return t, err
+	}
+	sum := sha256.Sum256(body)
+	t.Hash = sum[:8]
+	if !wire.ValidText(body) {
+		return t, wire.Invalid("the body is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
+	}
+	var request wire.TransactionRequest
+	if err := json.Unmarshal(body, &request); err != nil {
+		return t, wire.Invalid(`the transaction is not understood: %v; write it like {"compare":[{"key":"a","revision":7}],"then":[{"op":"put","key":"a","value":"1"}]}`, err)
+	}
+	return t, t.parse(request, maxValue)
+}
+
+func (t *Transaction) parse(request wire.TransactionRequest, maxValue int64) error {
+	n := len(request.Compare) + len(request.Then) + len(request.Else)
+	switch {
+	case n > wire.MaxTransactionKeys:
+		return wire.Errorf(wire.CodeValueTooLarge, "the transaction has %d comparisons and operations: use at most %d", n, wire.MaxTransactionKeys)
+	case len(request.Then)+len(request.Else) == 0:
+		return wire.Invalid("the transaction does nothing: give then, else or both")
+	}
+	for _, c := range request.Compare {
+		if err := checkKey(len(c.Key)); err != nil {
+			return err
+		}
+		t.Compare = append(t.Compare, comparison(c))
+		t.addKey(c.Key)
+	}
+	for _, list := range []struct {
+		from []wire.BatchOperation
+		to   *[]Request
+	}{{request.Then, &t.Then}, {request.Else, &t.Else}} {
+		seen := map[string]bool{}
+		for _, op := range list.from {
+			req, err := batchRequest(op, maxValue)
+			if err != nil {
+				return err
+			}
+			if req.Operation == Restore || req.Condition != store.Always || req.IdempotencyKey != "" {
+				return wire.Invalid("an operation of a transaction takes no condition and no idempotency_key: use compare, and the header Idempotency-Key")
+			}
+			if seen[string(op.Key)] {
+				return wire.Invalid("key %s is in one list twice: each key can have one operation", Quote(string(op.Key)))
+			}
+			seen[string(op.Key)] = true
+			*list.to = append(*list.to, req)
+			t.addKey(op.Key)
+		}
+	}
+	return nil
+}
+
+func (t *Transaction) addKey(key []byte) {
+	if !slices.ContainsFunc(t.Keys, func(k []byte) bool { return string(k) == string(key) }) {
+		t.Keys = append(t.Keys, key)
+	}
+}
+
+func comparison(c wire.Comparison) store.Comparison {
+	o := store.Comparison{Key: c.Key, Value: c.Value, Revision: store.Revision(c.Revision)}
+	switch {
+	case c.Absent:
+		o.Kind = store.IsAbsent
+	case c.Present:
+		o.Kind = store.IsPresent
+	case c.HasValue:
+		o.Kind = store.HasValue
+	default:
+		o.Kind = store.AtRevision
+	}
+	return o
+}

@@ -1,0 +1,64 @@
+package httpio
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"time"
+)
+
+// bufferedBytes is the size up to which a body needs no write deadline. It fits into net/http's
+// buffer together with the usual headers, so that the handler has returned before it is sent.
+const bufferedBytes = 2 << 10
+
+// WriteBody sends body as SendBody does.
+func WriteBody(w http.ResponseWriter, body []byte) error {
+	return SendBody(w, int64(len(body)), func(out io.Writer) error {
+		_, err := out.Write(body)
+		return err
+	})
+}
+
+// SendBody calls send to write a body of size bytes (-1: not known). The connection is closed if
+// the client reads nothing for streamWriteTimeout. Otherwise clients that do not read would use up
+// the Limiter.
+func SendBody(w http.ResponseWriter, size int64, send func(io.Writer) error) error {
+	if size >= 0 && size <= bufferedBytes {
+		return send(w)
+	}
+	out := deadlineWriter{w, http.NewResponseController(w)}
+	if err := send(out); err != nil {
+		return err
+	}
+	return out.finish()
+}
+
+// deadlineWriter sets a new deadline for each piece of at most streamBuffer bytes. So a reply may
+// take long, as long as the client continues to read.
+type deadlineWriter struct {
+	w       http.ResponseWriter
+	control *http.ResponseController
+}
+
+func (d deadlineWriter) Write(p []byte) (written int, err error) {
+	for len(p) > 0 && err == nil {
+		// Not every ResponseWriter has deadlines; those of net/http do.
+		_ = d.control.SetWriteDeadline(time.Now().Add(streamWriteTimeout))
+		var n int
+		n, err = d.w.Write(p[:min(len(p), streamBuffer)])
+		written, p = written+n, p[n:]
+	}
+	return written, err
+}
+
+// finish sends what net/http has buffered, and removes the deadline: the connection may serve other
+// requests.
+func (d deadlineWriter) finish() error {
+	if err := d.control.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
+		return err
+	}
+	if err := d.control.SetWriteDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,295 @@
+package httpserver
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/network"
+)
+
+const (
+	// bodyBytesPerSecond is what a client must send of a body on average after BodyTimeout.
+	bodyBytesPerSecond = 1 << 10
+	// writeTimeout ends a connection whose client reads nothing. Handlers that send much set
+	// shorter times.
+	writeTimeout = time.Minute
+)
+
+// tlsHandshake is the first byte of a TLS connection. No HTTP request begins with it.
+const tlsHandshake = 0x16
+
+// Special values of waitsSince.
+const (
+	busy    = 0  // a request is under way
+	evicted = -1 // the connection was closed while it waited: for another one, or by Shutdown
+)
+
+// started is what the times in atomic fields count from. Its monotonic part keeps them right when
+// the clock is set.
+var started = time.Now()
+
+// now is the time since started, in ns, and above zero.
+func now() int64 { return max(1, int64(time.Since(started))) }
+
+var errEvicted = errors.New("the connection was idle and made room for another")
+
+// conn is the connection that net/http reads and writes. Its fields that are not atomic belong to
+// the goroutine that serves it. While a request is carried out they belong to the one with which
+// net/http waits for the client to disconnect.
+//
+// A connection is in one of these states:
+//
+//	waiting   for a request: expecting is true, waitsSince is when it began to wait
+//	head      a part of the request's head has come: waitsSince is when its first piece came
+//	body      the handler runs, and may read the body: expecting is false, waitsSince is busy
+//	replying  the request was read to its end: wholeRequest is true. Replies may begin earlier
+//	evicted   waitsSince is evicted: the connection is closed, and takes no request any more
+//
+// After the reply it is waiting again, or is closed. While drain discards what the client still
+// sends, waitsSince is a point in time again, so that the connection may be evicted.
+//
+// Points in time are in ns since started, as the function now returns them; they are above zero.
+type conn struct {
+	net.Conn
+	server *Server
+	place  place // see ConnectionLimiter
+
+	waitsSince atomic.Int64 // a point in time, see the states; or busy or evicted
+	maySend    atomic.Bool  // the client has a reply, and may still be sending
+	closed     atomic.Bool
+
+	expecting    bool // a request, or the rest of its head
+	head         head
+	ignoredReset bool  // ignoresReset held for the last request, and nothing was read since
+	reused       bool  // a request was answered before
+	refused      error // why nothing more is read
+
+	readDeadline atomic.Int64 // the point in time that net/http set; 0: none
+	wholeRequest atomic.Bool  // net/http has read the request to its end
+	replyBegun   atomic.Bool  // something was written for this request
+	bodyBytes    atomic.Int64 // of this request, as far as they did not come with its head
+	bodySince    atomic.Int64 // the point in time when the first of them was waited for; 0: not yet
+	writesSince  atomic.Int64 // the point in time when the present Write began; 0: none is under way
+	late         atomic.Bool  // the body did not come in time
+	givenUp      atomic.Bool  // the client was too slow when others needed the place
+
+	ownWriteDeadline atomic.Bool // a handler has set one
+	writeUntil       time.Time   // the deadline that is set when no handler has set one
+}
+
+// enter is called by net/http when a request begins and ends.
+func (c *conn) enter(state http.ConnState) {
+	switch state {
+	case http.StateActive:
+		c.expecting = false
+		if since := c.waitsSince.Load(); since > 0 {
+			c.waitsSince.CompareAndSwap(since, busy)
+		}
+		c.bodyBytes.Store(0)
+		c.bodySince.Store(0)
+	case http.StateIdle:
+		if c.givenUp.Load() { // too late: another has the place
+			_ = c.Conn.Close()
+		}
+		c.ignoredReset, c.reused = c.ignoresReset(), true
+		c.place.forgetHead()
+		c.expectRequest()
+	}
+}
+
+func (c *conn) expectRequest() {
+	c.expecting = true
+	c.head = head{}
+	c.wholeRequest.Store(false)
+	c.replyBegun.Store(false)
+	if c.waitsSince.Load() != evicted {
+		c.waitsSince.Store(now())
+	}
+}
+
+// waitingSince is when the connection began to wait for a request; 0 if it does not wait.
+func (c *conn) waitingSince() int64 { return max(c.waitsSince.Load(), 0) }
+
+// Read implements net.Conn.
+func (c *conn) Read(p []byte) (int, error) {
+	if c.wholeRequest.Load() && len(p) == 1 {
+		return c.awaitDisconnect(p)
+	}
+	if c.refused != nil {
+		return 0, c.refused
+	}
+	if !c.expecting && c.bodySince.Load() == 0 {
+		c.bodySince.Store(now())
+	}
+	n, err := c.readAndNoteSending(p)
+	if err != nil && c.speaksPlainHTTP(err) {
+		c.refused = err
+		return 0, err
+	}
+	for n > 0 && err == nil && c.expecting && c.head.bytes == 0 && !c.head.carried {
+		if rest := withoutEmptyLines(p[:n]); len(rest) > 0 {
+			n = copy(p, rest)
+			break
+		}
+		n, err = c.Conn.Read(p)
+	}
+	for n == 0 && !c.expecting && errors.Is(err, os.ErrDeadlineExceeded) && c.moreTime() {
+		n, err = c.Conn.Read(p)
+	}
+	if n == 0 {
+		return n, err
+	}
+	if c.expecting {
+		if failed := c.readHead(p[:n]); failed != nil {
+			// net/http replies nothing to it
+			c.refused = &net.OpError{Op: "read", Net: "tcp", Addr: c.RemoteAddr(), Err: failed}
+			return 0, c.refused
+		}
+	} else {
+		c.bodyBytes.Add(int64(n))
+		c.head.atEnd = false
+	}
+	return n, err
+}
+
+// readAndNoteSending reads. After a request for which awaitDisconnect did not find out whether the
+// client sends more, this read does.
+func (c *conn) readAndNoteSending(p []byte) (int, error) {
+	if !c.ignoredReset {
+		return c.Conn.Read(p)
+	}
+	c.ignoredReset = false
+	c.maySend.Store(false)
+	n, err := c.Conn.Read(p)
+	c.maySend.Store(n > 0)
+	return n, err
+}
+
+// awaitDisconnect waits, while a request is carried out, for more data or for the client to
+// disconnect. A client that has closed only its sending half still wants the reply: net/http would
+// take this for a disconnected client, and cancel the request.
+func (c *conn) awaitDisconnect(p []byte) (int, error) {
+	if c.ignoresReset() {
+		return 0, nil
+	}
+	n, err := c.Conn.Read(p)
+	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 { // before the next request
+		n, err = c.Conn.Read(p)
+	}
+	if err == io.EOF {
+		err = network.AwaitReset(c.Conn)
+	}
+	if n == 0 {
+		c.maySend.Store(false)
+	}
+	return n, err
+}
+
+// ignoresReset reports whether this request goes on after a reset of its connection. To wait for
+// one takes a system call and a goroutine, which must be woken after the reply: about 6 % of the
+// time of a request for one key. Such a request soon ends by its own timeout. The first request of
+// a connection is often its last, and awaitDisconnect then lets Close end at once.
+func (c *conn) ignoresReset() bool { return c.reused && c.head.isForKey }
+
+// readHead checks a piece of a request's head before net/http parses it.
+func (c *conn) readHead(got []byte) error {
+	waits := c.waitsSince.Load()
+	if c.head.bytes == 0 && got[0] == tlsHandshake {
+		c.refuse(speaksTLS)
+		return errTLS
+	}
+	c.head.add(got)
+	if c.head.lines > maxHeaderLines && c.place.in != nil {
+		c.refuse(tooManyLines)
+		return errTooManyLines
+	}
+	if !c.place.holdHead(&c.head) {
+		c.refuseForNow(noMemory, got)
+		return errNoMemory
+	}
+	since := int64(busy)
+	if !c.head.whole {
+		since = waits
+		if c.head.bytes == len(got) { // the first piece
+			since = now()
+		}
+	}
+	if waits == evicted || !c.waitsSince.CompareAndSwap(waits, since) {
+		return errEvicted
+	}
+	return nil
+}
+
+// moreTime extends the read deadline for a client that continues to send.
+func (c *conn) moreTime() bool {
+	deadline := c.readDeadline.Load()
+	if deadline == 0 || c.givenUp.Load() {
+		return false
+	}
+	moved := started.Add(time.Duration(deadline) + time.Duration(c.bodyBytes.Load())*time.Second/bodyBytesPerSecond)
+	c.late.Store(!time.Now().Before(moved))
+	return !c.late.Load() && c.Conn.SetReadDeadline(moved) == nil
+}
+
+// SetReadDeadline implements net.Conn. net/http removes the deadline after the last byte of a
+// request, and then waits for the client to disconnect.
+func (c *conn) SetReadDeadline(t time.Time) error {
+	if t.IsZero() {
+		c.readDeadline.Store(0)
+		if !c.expecting {
+			c.wholeRequest.Store(true)
+		}
+	} else {
+		c.readDeadline.Store(int64(t.Sub(started)))
+		if c.expecting {
+			c.head.deadline()
+		}
+	}
+	err := c.Conn.SetReadDeadline(t)
+	if c.givenUp.Load() && !t.IsZero() { // perhaps just now: see giveUp
+		return c.Conn.SetReadDeadline(time.Unix(1, 0))
+	}
+	return err
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(p []byte) (int, error) {
+	if c.refused != nil {
+		return 0, c.refused
+	}
+	if !c.maySend.Load() {
+		c.maySend.Store(true)
+	}
+	present := time.Now()
+	if !c.ownWriteDeadline.Load() && c.writeUntil.Sub(present) < writeTimeout/2 {
+		c.writeUntil = present.Add(writeTimeout)
+		_ = c.Conn.SetWriteDeadline(c.writeUntil) // fails only on a closed connection
+	}
+	c.writesSince.Store(now())
+	defer c.writesSince.Store(0)
+	// Only the first piece of a reply is net/http's own: later ones may be any bytes of a value.
+	if !c.replyBegun.Swap(true) && !c.wholeRequest.Load() {
+		if better := explain(p); better != nil {
+			_, err := c.Conn.Write(better)
+			return len(p), err
+		}
+	}
+	return c.Conn.Write(p)
+}
+
+// SetWriteDeadline implements net.Conn. While the handler has set no deadline, Write sets one.
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	if !t.IsZero() {
+		c.ownWriteDeadline.Store(true)
+		return c.Conn.SetWriteDeadline(t)
+	}
+	if c.ownWriteDeadline.Swap(false) {
+		c.writeUntil = time.Time{}
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package membership
+
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/placement"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Node is one node of a cluster. Disk is the random id of its data folder: a node with another disk
+// is another node, also under the same name.
+type Node struct {
+	Name        string `json:"name"`
+	Disk        string `json:"disk"`
+	Zone        string `json:"zone,omitempty"`
+	PeerAddress string `json:"peer_address"` // host:port, resolved at each dial
+	APIAddress  string `json:"api_address"`
+}
+
+// Settings of a cluster. They are chosen when it is created, and never change.
+type Settings struct {
+	ShardCount       uint32 `json:"shard_count"` // at creation
+	SlotFunction     string `json:"slot_function"`
+	IdempotencyBytes uint64 `json:"idempotency_bytes"` // of each shard
+}
+
+// Plan is a cluster as it is created.
+type Plan struct {
+	ID string `json:"id"` // random
+	Settings
+	Nodes  []Node     `json:"nodes"`  // the first one is the proposer
+	Shards [][]string `json:"shards"` // by shard: the names of the nodes with a replica, its first leader first
+}
+
+// newPlan places the first shards as they would be placed later, so that nothing has to move.
+func newPlan(id string, settings Settings, nodes []Node) Plan {
+	p := Plan{ID: id, Settings: settings, Nodes: nodes}
+	var places []placement.Node
+	for _, n := range nodes {
+		places = append(places, placement.Node{Name: n.Name, Zone: n.Zone})
+	}
+	for _, s := range placement.Create(places, int(settings.ShardCount), placement.DefaultFactor) {
+		names := []string{s.Leader}
+		for _, name := range s.Voters {
+			if name != s.Leader {
+				names = append(names, name)
+			}
+		}
+		p.Shards = append(p.Shards, names)
+	}
+	return p
+}
+
+// node finds a node by its name.
+func (p *Plan) node(name string) (Node, bool) {
+	for _, n := range p.Nodes {
+		if n.Name == name {
+			return n, true
+		}
+	}
+	return Node{}, false
+}
+
+// hasDisk reports whether one of the nodes has this disk.
+func (p *Plan) hasDisk(disk string) bool {
+	for _, n := range p.Nodes {
+		if n.Disk == disk {
+			return true
+		}
+	}
+	return false
+}
+
+// Members are the first replicas of each shard.
+func (p *Plan) Members() map[uint32][]wire.Member {
+	members := map[uint32][]wire.Member{}
+	for shard, names := range p.Shards {
+		for _, name := range names {
+			n, _ := p.node(name)
+			members[uint32(shard)] = append(members[uint32(shard)], wire.Member{ID: n.Name, PeerAddress: n.PeerAddress, APIAddress: n.APIAddress})
+		}
+	}
+	return members
+}
+
+// Disks are the disk ids of all nodes, by name.
+func (p *Plan) Disks() map[string]string {
+	disks := map[string]string{}
+	for _, n := range p.Nodes {
+		disks[n.Name] = n.Disk
+	}
+	return disks
+}
+
+// check returns an error unless the plan makes sense: it comes from another node.
+func (p *Plan) check() error {
+	if p.ID == "" || len(p.Nodes) == 0 || len(p.Shards) != int(p.ShardCount) || p.ShardCount < 1 || p.ShardCount > store.SlotCount {
+		return fmt.Errorf("the plan of cluster %q is incomplete", p.ID)
+	}
+	if _, err := store.ParseSlotFunction(p.SlotFunction); err != nil {
+		return err
+	}
+	names, disks := map[string]bool{}, map[string]bool{}
+	for _, n := range p.Nodes {
+		if n.Name == "" || n.Disk == "" || names[n.Name] || disks[n.Disk] {
+			return fmt.Errorf("node %q is in the plan twice, or without a name or disk", n.Name)
+		}
+		names[n.Name], disks[n.Disk] = true, true
+	}
+	for shard, members := range p.Shards {
+		for _, name := range members {
+			if !names[name] {
+				return fmt.Errorf("shard %d has a replica on node %q, which is not in the plan", shard, name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+package membership
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/replica/raftstore"
+)
+
+// TestOldFolderIsRefused: the folder stays unchanged, and the advice works with any older program.
+func TestOldFolderIsRefused(t *testing.T) {
+	folder := memdir.New(t)
+	for _, name := range []string{raftstore.IdentityFile, "raft.db"} {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte("old"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := openRecord(folder, "c", "n1")
+	for _, part := range []string{"older kvorum", "kvorum backup", "kvorum restore", "kvorum list --json", "kvorum import"} {
+		if err == nil || !strings.Contains(err.Error(), part) {
+			t.Errorf("%v: does not say %q", err, part)
+		}
+	}
+	if entries, err := os.ReadDir(folder); err != nil || len(entries) != 2 {
+		t.Errorf("the folder holds %v, %v", entries, err)
+	}
+}

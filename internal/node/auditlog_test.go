@@ -1,0 +1,37 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/node/nodelog"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// TestAuditLogLeavesOutNoChange uses the log of the program, which sums up messages that repeat.
+// Only calls of those who may not administer are summed up, so that they cannot fill the disk.
+func TestAuditLogLeavesOutNoChange(t *testing.T) {
+	const calls = 20
+	var out syncBuffer
+	log := nodelog.New(&out, nil)
+	c := newLoggedCluster(t, 1, withSecrets(access.NewSecret()), log.Logger())
+	narrow, err := c.client.CreateToken(t.Context(), "narrow", wire.Rights{Read: []string{"app:"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range calls {
+		c.call("POST", "/v1/tokens", "{}", narrow.Secret)
+		c.call("POST", "/console/api/sign-in", "", narrow.Secret)
+		if _, err := c.client.CreateToken(t.Context(), fmt.Sprint("admin-", i), wire.Rights{Admin: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	log.Close(time.Minute)
+	text := out.String()
+	if changes, others := strings.Count(text, "what=admin-"), strings.Count(text, "by=narrow"); changes < calls || others == 0 || others >= calls {
+		t.Errorf("the log has %d of %d changes, and %d of %d other calls:\n%s", changes, calls, others, 2*calls, text)
+	}
+}

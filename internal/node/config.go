@@ -1,0 +1,186 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpserver"
+	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Config describes one node: the flags of `kvorum serve`. Zero values of limits and times mean the
+// defaults below.
+type Config struct {
+	Cluster      string
+	Node         string
+	ShardCount   uint32
+	SlotFunction store.SlotFunction
+	// Join has the peer addresses of the cluster's first nodes, in the same order for all of them;
+	// empty: a cluster of one node. ShardCount, SlotFunction and IdempotencyBytes are for a cluster
+	// that this node creates.
+	Join         []string
+	Zone         string // nodes of one zone may fail together
+	Listen       string // API address, host:port
+	PeerListen   string // peer address, host:port
+	AdvertiseAPI string // API address as clients reach it; default: the listener's
+	// AdvertisePeer is the peer address as other nodes reach it. Default: that in Join, or the
+	// listener's.
+	AdvertisePeer string
+	// Addresses are the present ones of nodes, by name. They count more than what the cluster has
+	// stored, which a cluster that starts on other ports could not correct: see Dev.
+	Addresses map[string]wire.Member
+	DataDir   string // has a folder for each replica
+	// ReplaceAfter is how long a node may be silent before its replicas are created again on
+	// others.
+	ReplaceAfter time.Duration
+	// names of the operator's under which clients may reach the node; see shardrouter.Config
+	AllowedHosts []string
+
+	MaxValueBytes int64
+	MemoryQuota   uint64 // for data, in bytes; 0: by PlanMemory
+	// for idempotency keys, beside MemoryQuota; counts when the shard is created; 0: by PlanMemory
+	IdempotencyBytes uint64
+	RequestTimeout   time.Duration
+	MaxRequests      int64          // in flight on the API
+	MaxRequestBytes  int64          // size of Budget; 0: by PlanMemory
+	Budget           *budget.Budget // of all that clients make this process hold; nil: a new one
+	DrainTime        time.Duration  // not ready, but still serving, before a graceful stop goes on
+
+	// bounds the connections of clients to this process; nil: as many as it has files for
+	Connections *httpserver.ConnectionLimiter
+
+	Timing  Timing            // zero fields: those of DefaultTiming
+	Tuning  controller.Tuning // zero: DefaultTuning; to change a field, begin with that
+	Logger  *slog.Logger
+	Metrics []prometheus.Collector // of the process, shown beside the node's own
+	Version string
+
+	Security Security
+
+	dial peer.DialFunc // see DevConfig.Network
+}
+
+// MaxShards is how many shards a cluster can have.
+const MaxShards = store.SlotCount
+
+// Defaults of Config.
+const (
+	DefaultRequestTimeout = 10 * time.Second
+	DefaultMaxRequests    = 8192
+	// load balancers need more than a second to see that a node is not ready
+	DefaultDrainTime = 1500 * time.Millisecond
+	// long enough for a machine to start again
+	DefaultReplaceAfter = 5 * time.Minute
+)
+
+func (c Config) withDefaults() Config {
+	if c.MaxValueBytes <= 0 {
+		c.MaxValueBytes = wire.MaxValueBytes
+	}
+	if c.RequestTimeout <= 0 {
+		c.RequestTimeout = DefaultRequestTimeout
+	}
+	if c.MaxRequests <= 0 {
+		c.MaxRequests = DefaultMaxRequests
+	}
+	if c.Budget == nil {
+		c.Budget = newBudget(c.MaxRequestBytes)
+	}
+	if c.DrainTime <= 0 {
+		c.DrainTime = DefaultDrainTime
+	}
+	if c.ReplaceAfter <= 0 {
+		c.ReplaceAfter = DefaultReplaceAfter
+	}
+	c.Timing = c.Timing.withDefaults()
+	if c.SlotFunction == 0 {
+		c.SlotFunction = store.LastByte
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.dial == nil {
+		c.dial = network.NewDialer().Dial
+	}
+	c = c.withMemory(PlanMemory(AvailableMemory()), 1)
+	if c.Connections == nil {
+		c.Connections = newConnectionLimiter(network.OpenFiles(), 1, c.Budget, c.Logger)
+	}
+	return c
+}
+
+// check returns all that is missing or wrong. Replicas are opened later, when nobody may be waiting
+// for their errors.
+func (c Config) check() error {
+	errs := []error{required("--cluster", c.Cluster), required("--name", c.Node), c.checkAddresses(), c.checkStorage(), c.Timing.withDefaults().Validate()}
+	if c.ShardCount < 1 || c.ShardCount > MaxShards {
+		errs = append(errs, fmt.Errorf("--shards is %d: give 1 to %d", c.ShardCount, MaxShards))
+	}
+	return errors.Join(errs...)
+}
+
+// checkStorage checks DataDir, SlotFunction and Tuning.
+func (c Config) checkStorage() error {
+	errs := []error{required("--data", c.DataDir)}
+	if _, err := ParseSlotFunction(c.SlotFunction.String()); err != nil && c.SlotFunction != 0 {
+		errs = append(errs, err)
+	}
+	if err := cmp.Or(c.Tuning, DefaultTuning()).Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("leave Tuning out, or begin with DefaultTuning: %w", err))
+	}
+	return errors.Join(errs...)
+}
+
+func required(what, value string) error {
+	if value == "" {
+		return fmt.Errorf("%s is empty: give a value", what)
+	}
+	return nil
+}
+
+// checkAddresses checks only the form of names and addresses. Whether anybody is there shows later,
+// and may change.
+func (c Config) checkAddresses() error {
+	errs := []error{checkName("--cluster", c.Cluster), checkName("--name", c.Node), checkAddress("--listen", c.Listen), checkAddress("--peer-listen", c.PeerListen), checkAddressList("--join", c.Join)}
+	if controller.NodeOf(c.Node) != c.Node {
+		errs = append(errs, fmt.Errorf("--name: %q contains ~, which the ids of replicas use: choose a name without it", c.Node))
+	}
+	if c.AdvertiseAPI != "" {
+		errs = append(errs, checkAddress("--advertise-api", c.AdvertiseAPI))
+	}
+	if c.AdvertisePeer != "" {
+		errs = append(errs, checkAddress("--advertise-peer", c.AdvertisePeer))
+	}
+	return errors.Join(append(errs, checkHosts(c.AllowedHosts))...)
+}
+
+// checkMaxValueBytes refuses a limit above what listings, watches and backups can carry.
+func checkMaxValueBytes(limit int64) error {
+	if limit > wire.HighestMaxValueBytes {
+		return fmt.Errorf("--max-value-bytes may be at most %d MiB: store larger values in parts", wire.HighestMaxValueBytes>>20)
+	}
+	return nil
+}
+
+// The flags of the program need these types. So package main need not import the packages that they
+// come from.
+type (
+	Tuning       = controller.Tuning
+	SlotFunction = store.SlotFunction
+)
+
+// ParseSlotFunction reads the flag --slot-function: last-byte or hash.
+func ParseSlotFunction(name string) (SlotFunction, error) { return store.ParseSlotFunction(name) }
+
+// DefaultTuning is what the flags default to.
+func DefaultTuning() Tuning { return controller.DefaultTuning() }

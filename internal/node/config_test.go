@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+)
+
+func TestDevWithoutTuningTakesWrites(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := &virtualCluster{t: t}
+		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: memdir.New(t), Shards: 1, Nodes: 3, Network: &c.network})
+		c.must(err)
+		defer d.Close(context.Background())
+		_, err = c.connect(client.Config{}, "127.0.0.1").Put(t.Context(), "a", nil)
+		c.must(err)
+	})
+}
+
+func TestIncompleteConfigurationsAreRefused(t *testing.T) {
+	t.Chdir(memdir.New(t))
+	const address = "127.0.0.1:0"
+	want := func(err error, parts ...string) {
+		t.Helper()
+		for _, part := range parts {
+			if !strings.Contains(fmt.Sprint(err), part) {
+				t.Errorf("no word of %s: %v", part, err)
+			}
+		}
+	}
+	_, err := Open(t.Context(), Config{Listen: address, PeerListen: address})
+	want(err, "--cluster", "--name", "--data", "--shards")
+	_, err = OpenRouter(t.Context(), RouterConfig{Listen: address, Timing: Timing{LeaderWait: -1}})
+	want(err, "--cluster", "--seeds", "leader-wait")
+	_, err = OpenDev(t.Context(), DevConfig{Shards: 1, Nodes: 1, SlotFunction: 9, Tuning: Tuning{HeartbeatTimeout: time.Second}})
+	want(err, "--listen", "--data", "slot function", "DefaultTuning", "election-timeout")
+	if written, _ := os.ReadDir("."); len(written) > 0 {
+		t.Errorf("written: %v", written)
+	}
+}

@@ -1,0 +1,270 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/httpserver"
+	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// DevConfig describes a whole cluster in one process, on loopback addresses.
+type DevConfig struct {
+	Listen       string // API of the router in front, host:port
+	DataDir      string
+	Shards       int // of a new cluster
+	Nodes        int
+	SlotFunction store.SlotFunction
+	Tuning       controller.Tuning // see Config
+	// MaxValueBytes, MemoryQuota (of the whole process), IdempotencyBytes, AllowedHosts,
+	// RequestTimeout, MaxRequests, MaxRequestBytes, Budget, DrainTime, ReplaceAfter, Timing,
+	// Metrics
+	Limits  Config
+	Logger  *slog.Logger
+	Version string
+	Network Network // default: sockets
+}
+
+// Network is where the nodes and the router of a Dev listen and dial. Its methods are like the
+// functions of package network.
+type Network interface {
+	Listen(ctx context.Context, address string) (net.Listener, error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+type sockets struct{}
+
+func (sockets) Listen(ctx context.Context, address string) (net.Listener, error) {
+	return network.Listen(ctx, address)
+}
+
+func (sockets) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return network.Dial(ctx, address)
+}
+
+// Dev is a cluster in one process: nodes that communicate over a network, and a router in front.
+type Dev struct {
+	Nodes      []*Node
+	router     *shardrouter.Router
+	server     *httpserver.Server
+	apiAddress string
+	fatal      chan error
+	stopRouter context.CancelFunc
+	joined     sync.WaitGroup
+	once       sync.Once
+	closeErr   error
+}
+
+// OpenDev starts the cluster. The same DataDir may be opened again on other ports.
+func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
+	if cfg.Shards < 1 || cfg.Shards > store.SlotCount || cfg.Nodes < 1 || cfg.Nodes > 9 {
+		return nil, fmt.Errorf("%d shards on %d nodes: give 1-%d shards and 1-9 nodes", cfg.Shards, cfg.Nodes, store.SlotCount)
+	}
+	storage := Config{DataDir: cfg.DataDir, SlotFunction: cfg.SlotFunction, Tuning: cfg.Tuning}
+	if err := errors.Join(checkAddress("--listen", cfg.Listen), storage.checkStorage(), cfg.Limits.Timing.withDefaults().Validate()); err != nil {
+		return nil, err
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Network == nil {
+		cfg.Network = sockets{}
+	}
+	cfg.Limits.dial = cfg.Network.Dial
+	nodes := cfg.Nodes + 1 // and the router
+	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkMaxValueBytes(cfg.Limits.MaxValueBytes), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
+		return nil, err
+	}
+	// before anything is written: most failed starts end here
+	front, err := cfg.Network.Listen(ctx, cfg.Listen)
+	if err != nil {
+		return nil, portError("listen", cfg.Listen, err)
+	}
+	if !isLoopback(front.Addr()) && !cfg.Limits.Security.Insecure {
+		return nil, errors.Join(fmt.Errorf("--listen %s: whoever reaches this address could read and change everything; allow it with --insecure", front.Addr()), front.Close())
+	}
+	if err := claimDevFolder(cfg.DataDir, devSize{cfg.Shards, cfg.Nodes}); err != nil {
+		return nil, errors.Join(err, front.Close())
+	}
+	if cfg.Limits.Budget == nil {
+		// one for all nodes: they share the process
+		cfg.Limits.Budget = newBudget(cfg.Limits.MaxRequestBytes)
+	}
+	if cfg.Limits.Connections == nil {
+		cfg.Limits.Connections = newConnectionLimiter(network.OpenFiles(), nodes, cfg.Limits.Budget, cfg.Logger)
+	}
+	d := &Dev{apiAddress: front.Addr().String(), fatal: make(chan error, 1)}
+	if err := d.openNodes(ctx, cfg); err != nil {
+		return nil, errors.Join(err, front.Close(), d.Close(ctx))
+	}
+	d.openRouter(cfg, front)
+	return d, nil
+}
+
+// devListeners holds the sockets of one node, opened before any node starts, so that all know all
+// addresses.
+type devListeners struct{ api, peers net.Listener }
+
+// openNodes starts the nodes. They create a cluster with each other, or go on with theirs, as those
+// of 'kvorum serve' do.
+func (d *Dev) openNodes(ctx context.Context, cfg DevConfig) error {
+	var listeners []devListeners // without those that a node has taken over
+	defer func() {
+		for _, l := range listeners {
+			l.close()
+		}
+	}()
+	addresses := map[string]wire.Member{}
+	var join []string
+	for i := range cfg.Nodes {
+		l, err := listenTwoOn(ctx, cfg.Network)
+		if err != nil {
+			return err
+		}
+		listeners = append(listeners, l)
+		name := fmt.Sprintf("n%d", i+1)
+		addresses[name] = wire.Member{ID: name, PeerAddress: l.peers.Addr().String(), APIAddress: l.api.Addr().String()}
+		join = append(join, addresses[name].PeerAddress)
+	}
+	for i, address := range join {
+		node := cfg.nodeConfig(fmt.Sprintf("n%d", i+1))
+		node.Join, node.Addresses, node.AdvertisePeer = join, addresses, address
+		own := listeners[0]
+		listeners = listeners[1:]
+		n, err := open(node, own.api, own.peers)
+		if err != nil {
+			return err
+		}
+		d.Nodes = append(d.Nodes, n)
+	}
+	return nil
+}
+
+func (l devListeners) close() { _ = errors.Join(l.api.Close(), l.peers.Close()) }
+
+func listenTwoOn(ctx context.Context, on Network) (devListeners, error) {
+	api, err := on.Listen(ctx, "127.0.0.1:0")
+	if err != nil {
+		return devListeners{}, err
+	}
+	peers, err := on.Listen(ctx, "127.0.0.1:0")
+	if err != nil {
+		return devListeners{}, errors.Join(err, api.Close())
+	}
+	return devListeners{api, peers}, nil
+}
+
+func (cfg DevConfig) nodeConfig(name string) Config {
+	node := cfg.Limits
+	node.Cluster, node.Node, node.ShardCount, node.SlotFunction = "dev", name, uint32(cfg.Shards), cfg.SlotFunction
+	node.DataDir = filepath.Join(cfg.DataDir, name)
+	node.Tuning, node.Logger, node.Version = cfg.Tuning, cfg.Logger, cfg.Version
+	node.Metrics = nil         // the process has them once, beside the router's
+	nodes := uint64(cfg.Nodes) // they share the process
+	if node.MemoryQuota > 0 {
+		node.MemoryQuota = max(node.MemoryQuota/nodes, 1)
+	}
+	return node.withMemory(PlanMemory(AvailableMemory()), nodes)
+}
+
+func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
+	limits := cfg.Limits.withDefaults()
+	gatherers := prometheus.Gatherers{}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(cfg.Limits.Metrics...)
+	gatherers = append(gatherers, withLabel(registry, "node", "router"))
+	for _, n := range d.Nodes {
+		gatherers = append(gatherers, withLabel(n.registry, "node", n.cfg.Node))
+	}
+	d.router = shardrouter.New(shardrouter.Config{
+		Self: peer.Identity{Cluster: "dev", Node: "router-dev"}, Seeds: d.Nodes[0].cfg.Join, Addresses: d.Nodes[0].cfg.Addresses, ShardCount: uint32(cfg.Shards), SlotFunction: limits.SlotFunction,
+		MaxValueBytes: limits.MaxValueBytes, MaxRequests: limits.MaxRequests, Budget: limits.Budget, RequestTimeout: limits.RequestTimeout,
+		LeaderWait: limits.Timing.LeaderWait, ReadAttempt: limits.Timing.ReadAttempt, AllowedHosts: limits.AllowedHosts, OwnHosts: Config{Listen: cfg.Listen}.ownHosts(),
+		HostsEverywhere: true, // it may run in a container whose port is published on loopback
+		Logger:          cfg.Logger, Registerer: registry, Gatherer: gatherers, ReadyWhenAll: true, Dial: limits.dial,
+	})
+	registerConnections(registry, limits.Connections)
+	d.server = newServer(d.router.Handler(), limits, limits.Connections, nil)
+	d.server.OnShutdown(d.router.EndWatches)
+	ctx, cancel := context.WithCancel(context.Background())
+	d.stopRouter = cancel
+	d.joined.Go(func() { d.Nodes[0].initCluster(ctx) })
+	for _, part := range []func() error{func() error { return d.router.Run(ctx) }, func() error { return d.server.Serve(front) }} {
+		d.joined.Add(1)
+		go func() {
+			defer d.joined.Done()
+			_ = part() // ends with Close; a broken listener shows as a cluster that is not ready
+		}()
+	}
+}
+
+// APIAddress is where the router in front listens.
+func (d *Dev) APIAddress() string { return d.apiAddress }
+
+// SetMaxRequests changes Config.MaxRequests, of each node and of the router in front.
+func (d *Dev) SetMaxRequests(requests int64) {
+	d.router.SetMaxRequests(maxRequests(requests))
+	for _, n := range d.Nodes {
+		n.SetMaxRequests(requests)
+	}
+}
+
+// Wait returns the first node's error after which the cluster must not go on, or nil when ctx ends.
+func (d *Dev) Wait(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	errs := make(chan error, len(d.Nodes))
+	for _, n := range d.Nodes {
+		go func() { errs <- n.Wait(ctx) }()
+	}
+	for range d.Nodes {
+		if err := <-errs; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Close stops the router, then all nodes at once. There is nobody left to hand leadership to, so it
+// does not wait for that.
+func (d *Dev) Close(ctx context.Context) error {
+	d.once.Do(func() { d.closeErr = d.close(ctx) })
+	return d.closeErr
+}
+
+func (d *Dev) close(ctx context.Context) error {
+	var errs []error
+	if d.server != nil {
+		if err := d.server.Shutdown(ctx); err != nil {
+			errs = append(errs, d.server.Close())
+		}
+		d.stopRouter()
+		d.joined.Wait()
+	}
+	var mu sync.Mutex
+	var closing sync.WaitGroup
+	for _, n := range d.Nodes {
+		closing.Add(1)
+		go func() {
+			defer closing.Done()
+			err := n.closeNow(ctx)
+			mu.Lock()
+			defer mu.Unlock()
+			errs = append(errs, err)
+		}()
+	}
+	closing.Wait()
+	return errors.Join(errs...)
+}

@@ -1,0 +1,135 @@
+package node
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
+)
+
+// mustRefuseDev starts a dev cluster that must not start, and returns the error's text.
+func mustRefuseDev(t *testing.T, folder, listen string, shards int) string {
+	t.Helper()
+	d, err := OpenDev(t.Context(), DevConfig{Listen: listen, DataDir: folder, Shards: shards, Nodes: 1, Tuning: devTuning()})
+	if err == nil {
+		closeDev(t, d)
+		t.Fatal("it started")
+	}
+	return err.Error()
+}
+
+func mustStartDev(t *testing.T, folder string, shards int) {
+	t.Helper()
+	d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: folder, Shards: shards, Nodes: 1, Tuning: devTuning()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	closeDev(t, d)
+}
+
+// TestDevPortInUseLeavesFolderAlone: the size of the cluster is not yet fixed after such a start.
+func TestDevPortInUseLeavesFolderAlone(t *testing.T) {
+	l, err := network.Listen(t.Context(), "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	folder := filepath.Join(memdir.New(t), "new")
+	if text := mustRefuseDev(t, folder, l.Addr().String(), 5); !strings.Contains(text, "--listen") {
+		t.Errorf("%q does not say --listen", text)
+	}
+	if _, err := os.Stat(folder); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the folder was made: %v", err)
+	}
+	mustStartDev(t, folder, 2)
+}
+
+// TestDevRefusesFolderWithOtherFiles: the folder stays unchanged, and the port is free again.
+func TestDevRefusesFolderWithOtherFiles(t *testing.T) {
+	folder := memdir.New(t)
+	thesis := filepath.Join(folder, "thesis.tex")
+	if err := os.WriteFile(thesis, []byte("years of work"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l, err := network.Listen(t.Context(), "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := l.Addr().String()
+	l.Close()
+	text := mustRefuseDev(t, folder, address, 2)
+	for _, part := range []string{"thesis.tex", folder, "--data"} {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q does not say %q", text, part)
+		}
+	}
+	if entries, err := os.ReadDir(folder); err != nil || len(entries) != 1 {
+		t.Errorf("the folder holds %v, %v", entries, err)
+	}
+	again, err := network.Listen(t.Context(), address)
+	if err != nil {
+		t.Fatalf("the port was not given back: %v", err)
+	}
+	again.Close()
+}
+
+// TestDevTakesFreshFolder: it may have lost+found of a new file system, or a temporary file from a
+// crash.
+func TestDevTakesFreshFolder(t *testing.T) {
+	folder := memdir.New(t)
+	err := errors.Join(os.Mkdir(filepath.Join(folder, "lost+found"), 0o700), os.WriteFile(filepath.Join(folder, devFile+".123456.tmp"), []byte(`{"sha`), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustStartDev(t, folder, 2)
+	mustStartDev(t, folder, 2)
+	if text := mustRefuseDev(t, folder, "127.0.0.1:0", 3); !strings.Contains(text, "--shards 2 --nodes 1") {
+		t.Error(text)
+	}
+}
+
+// TestDevFolderIsPrivate: other users lose access to a folder that existed before, and to all files
+// in it.
+func TestDevFolderIsPrivate(t *testing.T) {
+	folder := memdir.New(t)
+	if err := os.Chmod(folder, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if err := claimDevFolder(folder, devSize{1, 1}); err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range []string{folder, filepath.Join(folder, devFile)} {
+			info, err := os.Stat(path)
+			if err != nil || info.Mode()&0o077 != 0 {
+				t.Fatalf("%s: %v, %v", path, info.Mode(), err)
+			}
+			if err := os.Chmod(path, info.Mode()|0o055); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+// TestDevRefusesOldFolder: the folder stays unchanged, and the advice works with any older program.
+func TestDevRefusesOldFolder(t *testing.T) {
+	const old = `{"shards":2,"replicas":3}`
+	folder := memdir.New(t)
+	if err := os.WriteFile(filepath.Join(folder, devFile), []byte(old), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	text := mustRefuseDev(t, folder, "127.0.0.1:0", 2)
+	for _, part := range []string{"older kvorum", "kvorum backup", "kvorum restore", "kvorum list --json", "kvorum import"} {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q does not say %q", text, part)
+		}
+	}
+	if now, err := os.ReadFile(filepath.Join(folder, devFile)); err != nil || string(now) != old {
+		t.Errorf("%s holds %s, %v", devFile, now, err)
+	}
+}

@@ -1,0 +1,56 @@
+package node
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+)
+
+// leaders are the replicas that lead, by the name of their node.
+func (c *growingCluster) leaders() map[string]int {
+	leaders := map[string]int{}
+	for name, n := range c.nodes {
+		for _, r := range n.Replicas().All() {
+			if r.Controller().Leading() {
+				leaders[name]++
+			}
+		}
+	}
+	return leaders
+}
+
+// TestIdleLeadersLeaveAStalledDisk: when a write of one replica hangs, the node gives up the
+// leadership of all its shards. Those without writes would otherwise notice nothing, and the next
+// write to each would wait in vain.
+func TestIdleLeadersLeaveAStalledDisk(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newMemoryCluster(t, 3)
+		next := time.Tick(10 * time.Millisecond)
+		stalled := c.nodes["n1"]
+		for deadline := time.Now().Add(time.Minute); c.leaders()["n1"] < 2; <-next {
+			for _, name := range []string{"n2", "n3"} {
+				for _, r := range c.nodes[name].Replicas().All() {
+					if r.Controller().Leading() {
+						_ = r.Controller().TransferLeadership(t.Context(), "n1") // tried again
+					}
+				}
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("n1 does not lead both shards: %v", c.leaders())
+			}
+		}
+		release, ended := make(chan struct{}), make(chan error, 1)
+		go func() { ended <- stalled.disk.Watch(func() error { <-release; return nil }) }()
+		for deadline := time.Now().Add(time.Minute); c.leaders()["n2"]+c.leaders()["n3"] < 2; <-next {
+			if time.Now().After(deadline) {
+				t.Errorf("nobody took over from the node with the stalled disk: %v", c.leaders())
+				break
+			}
+		}
+		close(release)
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+)
+
+// newClusterWithFullDisk has three nodes. The disk of the last one is full for good. It returns a
+// client of the healthy nodes and one of the last.
+func newClusterWithFullDisk(t *testing.T) (c *virtualCluster, healthy, full *client.Client) {
+	c = newVirtualCluster(t, Security{Insecure: true}, threeMachines...)
+	for _, i := range []int{0, 1, 0} { // until the last node takes the slot table from its own replica
+		c.restart(i, Security{Insecure: true})
+	}
+	c.await(2, "got its replicas", func() bool {
+		all := c.nodes[2].replicas.All()
+		return len(all) == 2 && all[0].Controller().HasCaughtUp() && all[1].Controller().HasCaughtUp()
+	})
+	// This folder keeps the probes of the disk from succeeding.
+	c.must(os.MkdirAll(filepath.Join(c.folder, "n3", "reserve.tmp", "in the way"), 0o700))
+	_ = c.nodes[2].disk.Watch(func() error { return syscall.ENOSPC })
+	c.await(2, "given up leading", func() bool { return c.awaitLeader(0) != 2 && c.awaitLeader(1) != 2 })
+	return c, c.connect(client.Config{}, c.hosts[:2]...), c.connect(client.Config{}, c.hosts[2])
+}
+
+// The client gives up sooner than the router waits for one replica.
+func TestNodeWithFullDiskAnswersReadsAtOnce(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c, healthy, full := newClusterWithFullDisk(t)
+		_, err := healthy.Put(t.Context(), "a", []byte("new"))
+		c.must(err)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if entry, err := full.Get(ctx, "a"); err != nil || string(entry.Value) != "new" {
+			t.Errorf("read %+v, %v", entry, err)
+		}
+	})
+}
+
+func TestNodeWithFullDiskFollowsTheSlotTable(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c, healthy, full := newClusterWithFullDisk(t)
+		version := func(kv *client.Client) uint64 {
+			table, err := kv.Table(t.Context())
+			c.must(err)
+			return table.Version
+		}
+		before := max(version(healthy), version(full))
+		_, err := healthy.SplitShard(t.Context(), 1)
+		c.must(err)
+		c.await(2, "got a newer table", func() bool { return version(full) > before })
+	})
+}

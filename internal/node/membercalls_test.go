@@ -1,0 +1,196 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// memberCall is a request that one node sends to another. The fuzzer chooses what stands for each
+// of the signs in callValues, so that most requests get past the JSON decoder.
+type memberCall struct{ method, path, body string }
+
+var callValues = map[byte][]string{
+	'#': {"0", "1", "2", "3", "4", "5", "9", "16", "36", "38", "39", "40", "48", "255", "256", "1099511627776", "4294967295", "18446744073709551615", "-1"},
+	'$': {"", "n1", "n2", "n1~1", "a", "b", "00", "..", "127.0.0.1:7080", "127.0.0.2:7080", strings.Repeat("a", 300), strings.Repeat("a", 2000)},
+	'^': {"", "Yg==", "YQ==", "YWI=", strings.Repeat("YWFh", 400)}, // in base64
+	'@': {store.SlotsOf('b').String(), store.SlotsOf('a').String(), store.SlotsOf('b', 'd').String(), store.SlotSet{}.String(), store.AllSlots().String()},
+	'!': {"false", "true"},
+}
+
+const someMember = `{"id":"$","peer_address":"$","api_address":"$"}`
+
+var memberCalls = []memberCall{
+	{"POST", replica.PathChangeNode, `{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`},
+	{"POST", replica.PathPlanSplit, `{"Parent":#,"Slots":"@"}`},
+	{"POST", replica.PathAdvanceSplit, `{"NewShard":#,"State":#}`},
+	{"POST", replica.PathSplit, `{"NewShard":#,"Epoch":#,"Slots":"@"}`},
+	{"POST", replica.PathReleasePart, `{"NewShard":#}`},
+	{"POST", replica.PathRegister, `{"shard":#,"members":[` + someMember + `]}`},
+	{"POST", replica.PathMembers, `{"change":#,"id":"$","configuration":#}`},
+	{"POST", replica.PathTokens, `{"token":{"name":"$","id":"$","hash":"#0","read":["$"],"admin":!,"created":#},"revoke":!}`},
+	{"POST", wire.PathNewReplica, `{"shard":#,"configuration":#,"members":[` + someMember + `,` + someMember + `]}`},
+	{"POST", wire.PathNewReplica, `{"shard":#,"parent":#}`},
+	{"POST", "/v1/node/cluster", `{"created":!,"plan":{"id":"$","shard_count":#,"slot_function":"hash","nodes":[{"name":"$","disk":"$"}],"shards":[["$"]]},"table":{"version":#,"slots":[#]}}`},
+	{"POST", replica.PathWrites, "\x00\x07\x00\x00\x00\x01\x00b1"},
+	{"POST", replica.PathBatch, `{"op":"put","key":"$","value":"$","ttl_ms":#}` + "\n" + `{"op":"restore","key":"$","value":"","revision":#,"slot_revision":#}`},
+	{"POST", replica.PathPack, `{"op":"increment","key":"$","by":#}` + "\n" + `{"op":"get","key":"$"}`},
+	{"POST", replica.PathTransaction + "?waits", ""}, // see transactionStep
+	{"POST", replica.PathDeletePrefix, `{"prefix":"^","above":"^","slots":"@"}`},
+	{"POST", replica.PathWatch, `{"key":"^","prefix":"^","slots":"@","after":{"slots":"@","revisions":[#,#],"restored":{"#":#}}}`},
+	{"POST", replica.PathPrepareRestore, `{"slot_revision":#}`},
+	{"POST", replica.PathHoldWrites, `{"id":"$"}`},
+	{"POST", replica.PathReleaseWrites, `{"id":"$"}`},
+	{"POST", replica.PathTransfer, `{"to":"$"}`},
+	{"POST", replica.PathSnapshot, ""},
+	{"PUT", "/v1/kv/$?ttl=#ms", "$"},
+	{"GET", "/v1/kv/$?consistency=bounded&max_stale=#s", ""},
+	{"GET", replica.PathRows + "?prefix=$&after=$&limit=#&position", ""},
+	{"GET", replica.PathOperations + "$", ""},
+	{"GET", replica.PathTable + "?after=#&wait=#s", ""},
+	{"GET", replica.PathLeader + "?after=#&wait=#s", ""},
+	{"GET", replica.PathConfirmed, ""},
+	{"GET", replica.PathMembers, ""},
+	{"GET", replica.PathStatus, ""},
+	{"GET", replica.PathBackup, ""},
+	{"GET", replica.PathIndex, ""},
+	{"GET", "/v1/node", ""},
+	{"GET", "/v1/node/report", ""},
+	{"GET", "/v1/node/plan", ""},
+	{"GET", "/v1/node/details", ""},
+}
+
+// FuzzMemberCalls sends requests to the API between nodes. The node must not panic or fail, and
+// must start again from its data folder and from its snapshots.
+//
+// Each call takes from the script: its number in memberCalls, a byte for the shard, and one for
+// each value. If the byte for the shard is above 191, raw is sent as the body.
+func FuzzMemberCalls(f *testing.F) {
+	var all []byte
+	for i, call := range memberCalls {
+		all = append(all, byte(i), 0)
+		all = append(all, bytes.Repeat([]byte{1}, len(callSigns.FindAllString(call.path+call.body, -1)))...)
+		if call.path == replica.PathTransaction+"?waits" {
+			all = append(all, 1, 1, 1, 1, 1)
+		}
+		if i%8 == 7 || i == len(memberCalls)-1 {
+			f.Add(all, []byte(`{"id":"a"}`))
+			all = nil
+		}
+	}
+	f.Add([]byte{0, 0, 0}, []byte{})              // a command of an unknown kind
+	f.Add([]byte{8, 0, 2}, []byte{})              // a new replica whose members have the same name
+	f.Add([]byte{0, 0, 12}, []byte{})             // a transaction in place of a node
+	f.Add([]byte{2, 0, 2, 0}, []byte{})           // an unknown state of a split
+	f.Add([]byte{1, 0, 0, 0, 21, 0}, []byte{})    // a correct split, and a snapshot
+	f.Add([]byte{14, 192}, []byte{3, 0, 0, 0, 0}) // a log entry without commands
+	f.Fuzz(func(t *testing.T, script, raw []byte) {
+		memnet.Test(t, func(t *testing.T) { sendMemberCalls(t, script, raw) })
+	})
+}
+
+func sendMemberCalls(t *testing.T, script callScript, raw []byte) {
+	c := newVirtualCluster(t, Security{}, "127.0.0.1")
+	kv := c.connect(client.Config{})
+	for _, key := range []string{"a", "b"} { // one in each shard
+		_, err := kv.Put(t.Context(), key, []byte("1"))
+		c.must(err)
+	}
+	c.await(0, "registered", func() bool {
+		table, _ := c.nodes[0].router.Table()
+		return len(table.Nodes) == 1 && len(table.Shards) == 2
+	})
+	for n := 0; n < 8 && len(script) > 0; n++ {
+		call, shard := memberCalls[int(script.next())%len(memberCalls)], script.next()
+		call.path, call.body = script.fill(call.path), script.fill(call.body)
+		if shard >= 192 {
+			call.body = string(raw)
+		}
+		if strings.HasPrefix(call.path, replica.PathTransaction) {
+			call.body = script.transactionStep(call.body)
+		}
+		c.sendAsMember(call, shard%3)
+	}
+	c.keepsRunning(0, 2*time.Second)
+	c.restart(0, Security{})
+	c.keepsRunning(0, 2*time.Second)
+	if text := c.errors.String(); strings.Contains(text, handlerPanicMessage) {
+		t.Error(text)
+	}
+}
+
+// callScript is the input of the fuzzer. After its end it gives zeros.
+type callScript []byte
+
+func (s *callScript) next() (b byte) {
+	if len(*s) > 0 {
+		b, *s = (*s)[0], (*s)[1:]
+	}
+	return b
+}
+
+var callSigns = regexp.MustCompile(`[#$^@!]`)
+
+func (s *callScript) fill(template string) string {
+	return callSigns.ReplaceAllStringFunc(template, func(sign string) string {
+		values := callValues[sign[0]]
+		return values[int(s.next())%len(values)]
+	})
+}
+
+// transactionStep returns a log entry: raw with its checksum, or else one that the script chooses.
+func (s *callScript) transactionStep(raw string) string {
+	if raw != "" {
+		return string(binary.BigEndian.AppendUint32([]byte(raw), crc32.Checksum([]byte(raw), crc32.MakeTable(crc32.Castagnoli))))
+	}
+	keys := [][]byte{[]byte("a"), []byte("b"), []byte("d"), nil}
+	kind, home, key, other := store.CommandTransact+store.CommandKind(s.next()%6), keys[s.next()%4], keys[s.next()%4], s.next()
+	put := store.Command{Kind: store.CommandPut, Key: key, Value: []byte("2")}
+	return string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: kind, Key: home, Transaction: &store.Transaction{
+		ID: store.TransactionID{other % 2}, Decision: store.Decision(s.next() % 4), Then: slices.Repeat([]store.Command{put}, int(other%3)), Keys: keys[:other%5],
+		Deadline: uint64(other) << 20,
+	}}}}))
+}
+
+// sendAsMember sends a call to the peer port of the first node, and reads the reply.
+func (c *virtualCluster) sendAsMember(call memberCall, shard byte) {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+		conn, _, err := c.nodes[0].security.Dial(ctx, peer.Identity{Cluster: "virtual", Node: "faulty"}, peer.API, peer.Target{Address: address, Dial: c.network.Dial})
+		return conn, err
+	}}
+	wait := time.Minute // a call that is left behind may hold a mutex, which stops virtual time
+	if call.path == replica.PathWatch || strings.Contains(call.path, "wait=") {
+		wait = time.Second
+	}
+	ctx, cancel := context.WithTimeout(c.t.Context(), wait)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, call.method, "http://"+c.nodes[0].PeerAddress()+call.path, strings.NewReader(call.body))
+	c.must(err)
+	if !strings.HasPrefix(call.path, "/v1/node") {
+		request.Header.Set(wire.HeaderShard, string('0'+rune(shard)))
+	}
+	reply, err := transport.RoundTrip(request)
+	if err != nil {
+		c.t.Logf("shard %d: %.300q: %v", shard, call, err)
+		return
+	}
+	defer reply.Body.Close()
+	text, _ := io.ReadAll(reply.Body) // a watch ends with an error
+	c.t.Logf("shard %d: %.300q: %d %.200s", shard, call, reply.StatusCode, text)
+}

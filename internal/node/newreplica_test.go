@@ -1,0 +1,260 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/membership"
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// openAlone opens a node that creates a cluster of its own, and waits for it.
+func openAlone(t *testing.T) *Node { return openAloneOn(t, sockets{}, nil) }
+
+func openAloneOn(t *testing.T, on Network, logger *slog.Logger) *Node {
+	t.Helper()
+	l, err := listenTwoOn(t.Context(), on)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: memdir.New(t), Tuning: devTuning(), Logger: logger, dial: on.Dial}, l.api, l.peers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		if err := n.closeNow(ctx); err != nil {
+			t.Errorf("close: %v", err)
+		}
+	})
+	await(t, "the cluster", n.hasJoined.Load)
+	return n
+}
+
+// await returns when a condition holds, and fails the test if that takes a minute.
+func await(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	next := time.Tick(10 * time.Millisecond)
+	for end := time.Now().Add(time.Minute); !holds(); <-next {
+		if time.Now().After(end) {
+			t.Fatalf("timed out waiting for %s", what)
+		}
+	}
+}
+
+// A request for a new replica may be repeated. But once the members have changed, the replica may
+// have been one of them and been removed: then its id must not be used again.
+func TestNewReplicaIsMadeForOneConfiguration(t *testing.T) {
+	n := openAlone(t)
+	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
+	first, err := n.addReplica(wanted)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := n.addReplica(wanted); err != nil || again != first {
+		t.Errorf("repeated: replica %s and %v, want %s", again, err, first)
+	}
+	wanted.Configuration++
+	if id, err := n.addReplica(wanted); err == nil || !strings.Contains(err.Error(), first) {
+		t.Errorf("after a change of the members: replica %s and %v, want a refusal", id, err)
+	}
+}
+
+// A crash can leave the folder of a replica that the node's record does not have. It never voted,
+// so a new one takes its place.
+func TestFolderOfUnknownReplicaIsReplaced(t *testing.T) {
+	n := openAlone(t)
+	left, err := n.joinedConfig(membership.Replica{Shard: 7, ID: controller.NewReplicaID("a"), Joined: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := controller.MakeFolder(left); err != nil {
+		t.Fatal(err)
+	}
+	if id, err := n.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err != nil || id == left.ID {
+		t.Errorf("replica %s and %v", id, err)
+	}
+}
+
+// The node may never be asked for that shard again. Folders with data, or with a record, stay.
+func TestFolderOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
+	n := openAlone(t)
+	const unknown, withData, recorded = 7, 8, 9
+	for _, shard := range []uint32{unknown, withData, recorded} {
+		cfg, err := n.joinedConfig(membership.Replica{Shard: shard, ID: "a", Joined: true})
+		if err := errors.Join(err, controller.MakeFolder(cfg)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	waitsForPart := membership.Replica{Shard: recorded, ID: "a", Parent: new(uint32)}
+	err := os.WriteFile(filepath.Join(n.replicaFolder(withData), "raft.db"), nil, 0o600)
+	if err := errors.Join(err, n.member.SetMade(waitsForPart), n.reopenReplicas()); err != nil {
+		t.Fatal(err)
+	}
+	for shard, stays := range map[uint32]bool{unknown: false, withData: true, recorded: true} {
+		if _, err := os.Stat(n.replicaFolder(shard)); (err == nil) != stays {
+			t.Errorf("the folder of shard %d must stay: %t; got %v", shard, stays, err)
+		}
+	}
+}
+
+// Each attempt of a removed node to register again would be an entry in the log of shard 0.
+func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
+	n := openAlone(t)
+	other := wire.Node{Name: "b", Disk: "disk of b", PeerAddress: "127.0.0.1:1", APIAddress: "127.0.0.1:2"}
+	registering, stop := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	go func() { defer close(ended); _ = n.router.KeepNodeRegistered(registering, other) }()
+	for known := false; !known; _, known = n.router.Node("b") {
+		runtime.Gosched()
+	}
+	stop()
+	<-ended
+	status, reply := n.ask(t, http.MethodDelete, "/v1/cluster/nodes/b", "")
+	for status == http.StatusServiceUnavailable && t.Context().Err() == nil { // until all shards have leaders
+		status, reply = n.ask(t, http.MethodDelete, "/v1/cluster/nodes/b", "")
+	}
+	if status != http.StatusOK {
+		t.Fatalf("remove: %d %s", status, reply)
+	}
+	trying, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := n.router.KeepNodeRegistered(trying, other); err != nil || trying.Err() != nil {
+		t.Error("it goes on trying")
+	}
+}
+
+// An error of the disk can leave such a folder too, and the node need not start again.
+func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
+	parent := uint32(0)
+	for name, wanted := range map[string]wire.NewReplica{
+		"move":  {Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}},
+		"split": {Shard: 7, Parent: &parent},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			n := openAloneOn(t, new(memnet.Network), nil)
+			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
+			await(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
+			await(t, "the folder", func() bool {
+				if _, err := n.addReplica(wanted); err == nil {
+					t.Fatal("the replica was made without a record")
+				}
+				return raftstore.HasIdentity(n.replicaFolder(wanted.Shard))
+			})
+			if err := os.RemoveAll(obstacle); err != nil {
+				t.Fatal(err)
+			}
+			await(t, "the deletion of the folder", func() bool {
+				_, err := os.Stat(n.replicaFolder(wanted.Shard))
+				return errors.Is(err, os.ErrNotExist)
+			})
+		})
+	}
+}
+
+// A split begins only when a majority has all its files, so a repeated request must complete them.
+func TestPreparationThatFailedIsRepeated(t *testing.T) {
+	n, parent := openAlone(t), uint32(0)
+	made := splitReplica(n.replicas.Get(parent).Controller(), 7, []string{"a"})
+	cfg, err := n.joinedConfig(made)
+	if err := errors.Join(err, n.makeFolder(cfg, made)); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the preparation", func() bool {
+		_, err := n.addReplica(wire.NewReplica{Shard: 7, Parent: &parent})
+		return err == nil
+	})
+	if raftstore.IsUnused(cfg.DataDir) {
+		t.Error("the replica is reported as prepared, and has no log")
+	}
+}
+
+// Each of these errors of the disk comes after the replica was recorded. None may last.
+func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
+	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
+	record := func(t *testing.T) (*Node, string) {
+		n := openAlone(t)
+		made := membership.Replica{Shard: wanted.Shard, ID: controller.NewReplicaID("a"), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
+		cfg, err := n.joinedConfig(made)
+		if err := errors.Join(err, n.makeFolder(cfg, made)); err != nil {
+			t.Fatal(err)
+		}
+		return n, cfg.DataDir
+	}
+	t.Run("log file half written", func(t *testing.T) {
+		n, folder := record(t)
+		if err := os.WriteFile(filepath.Join(folder, "raft.db"), make([]byte, 5000), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.addReplica(wanted); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Run("identity not written", func(t *testing.T) {
+		n, folder := record(t)
+		obstacle := filepath.Join(folder, raftstore.IdentityFile+".tmp")
+		if err := os.Mkdir(obstacle, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.addReplica(wanted); err == nil {
+			t.Fatal("the replica is open, and would end the node")
+		}
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.addReplica(wanted); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var log syncBuffer
+		n := openAloneOn(t, new(memnet.Network), slog.New(slog.NewTextHandler(&log, nil)))
+		await(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
+		obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
+		await(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
+		table, _ := n.router.Table()
+		table.Version += 100
+		n.router.SetTable(table)
+		await(t, "the failed write", func() bool { return strings.Contains(log.String(), "could not be stored") })
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the newer slot table", func() bool { return n.member.Table().Version == table.Version })
+	})
+}
+
+// A record whose write has failed may be on the disk, and a node does not start without its folder.
+func TestFolderStaysWhileTheRecordCannotBeWritten(t *testing.T) {
+	n := openAlone(t)
+	await(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
+	var identities []string
+	for range 2 {
+		if _, err := n.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err == nil {
+			t.Fatal("the replica was made without a record")
+		}
+		identity, err := os.ReadFile(filepath.Join(n.replicaFolder(7), raftstore.IdentityFile))
+		if err != nil {
+			t.Fatal(err)
+		}
+		identities = append(identities, string(identity))
+	}
+	if identities[0] != identities[1] {
+		t.Errorf("the folder was replaced: %q", identities)
+	}
+}

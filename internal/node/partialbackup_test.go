@@ -1,0 +1,105 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Shard 0 loses its majority, while a transaction that it must decide holds a key of shard 1.
+func TestPartialBackupSavesTheShardsThatAnswer(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newVirtualCluster(t, Security{}, "127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6")
+		kv := c.connect(client.Config{})
+		for _, key := range []string{"a", "b", "c"} {
+			_, err := kv.Put(t.Context(), key, []byte("v"))
+			c.must(err)
+		}
+		c.must(kv.RestoreToken(t.Context(), wire.Token{Name: "app", ID: "abcdefghij", Hash: access.HashToken("x"), Rights: wire.Rights{Admin: true}}))
+		c.must(kv.PartialBackup(t.Context(), wantBackup("keys [a b c], 1 token, missing [], transactions []")))
+
+		var left []string
+		for i, n := range c.nodes {
+			if n.replicas.Get(0) != nil && i-len(left) < 2 {
+				c.must(n.closeNow(t.Context()))
+				c.nodes[i] = nil
+			} else {
+				left = append(left, c.hosts[i])
+			}
+		}
+		for _, n := range c.nodes {
+			if n != nil && n.replicas.Get(1) != nil && n.replicas.Get(1).Controller().Leading() {
+				lock := &store.Transaction{ID: store.TransactionID{1}, Then: []store.Command{{Kind: store.CommandDelete, Key: []byte("a")}}}
+				_, err := n.replicas.Get(1).Controller().Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: []byte("b"), Transaction: lock})
+				c.must(err)
+			}
+		}
+		for _, host := range left {
+			c.must(c.connect(client.Config{}, host).PartialBackup(t.Context(), wantBackup("keys [a c], 1 token, missing [0], transactions [[b a]]")))
+		}
+		if kv.Backup(t.Context(), func(io.Reader) error { return nil }) == nil {
+			t.Error("an ordinary backup begins without shard 0")
+		}
+	})
+}
+
+func wantBackup(want string) func(io.Reader) error {
+	return func(in io.Reader) error {
+		r, err := archive.NewReader(in)
+		var keys []string
+		for err == nil {
+			var row wire.Entry
+			if row, err = r.Next(); err == nil {
+				keys = append(keys, string(row.Key))
+			}
+		}
+		if err != io.EOF {
+			return err
+		}
+		slices.Sort(keys)
+		loss := r.Header.Loss
+		if got := fmt.Sprintf("keys %s, %d token, missing %d, transactions %s", keys, len(r.Header.Tokens), loss.MissingShards, loss.UncertainTransactions); got != want {
+			return fmt.Errorf("the backup has %s, want %s", got, want)
+		}
+		return nil
+	}
+}
+
+// Shard 0 is lost. A distant node keeps running transactions on the other two.
+func TestPartialBackupLetsTransactionsOfHealthyShardsEnd(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var shaper memnet.Shaper
+		hosts := slices.Concat(sixMachines, []string{"192.0.2.7", "192.0.2.8", "192.0.2.9"})
+		c := newChangedCluster(t, Security{Insecure: true}, hosts, func(from string, cfg *Config) {
+			cfg.ShardCount, cfg.dial = 3, shaped(&shaper, from, cfg.dial)
+		})
+		time.Sleep(3 * time.Second) // the nodes register
+		zero := c.holders(0)
+		c.must(errors.Join(c.nodes[zero[0]].closeNow(t.Context()), c.nodes[zero[1]].closeNow(t.Context())))
+		shaper.Set(hosts[zero[2]], memnet.Link{Delay: 20 * time.Millisecond})
+		distant := c.connect(client.Config{}, hosts[zero[2]])
+		var writing sync.WaitGroup
+		t.Cleanup(writing.Wait)
+		for i := range 3 {
+			both := wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "put", Key: fmt.Append(nil, i, "a")}, {Op: "put", Key: fmt.Append(nil, i, "b")}}}
+			writing.Go(func() {
+				for t.Context().Err() == nil {
+					_, _ = distant.Transact(t.Context(), both)
+				}
+			})
+			time.Sleep(37 * time.Millisecond) // so that one is open at all times
+		}
+		c.must(c.connect(client.Config{}, hosts[c.holders(1)[0]]).PartialBackup(t.Context(), wantBackup("keys [0a 0b 1a 1b 2a 2b], 0 token, missing [0], transactions []")))
+	})
+}

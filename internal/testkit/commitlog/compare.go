@@ -1,0 +1,173 @@
+package commitlog
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/testkit/model"
+	"github.com/kvorum/kvorum/store"
+)
+
+// CompareState compares all that a view shows with the model, and returns the first difference. It
+// leaves out index, term and members, as the model does not get Raft's own entries.
+func CompareState(got *store.View, want *model.Shard) error {
+	identity, _ := got.Identity()
+	data, requests := want.Bytes()
+	return cmp.Or(
+		differ("identity", &identity, cmp.Or(want.Identity, &store.Identity{})),
+		compareRows(got, want), compareRequests(got, want), compareTransactions(got, want),
+		compareCounts(got, want), compareTable(got, want.Table), compareParts(got, want),
+		differ("bytes of data", got.DataBytes(), data),
+		differ("bytes of idempotency rows", got.IdempotencyBytes(), requests),
+		differ("digest", got.Digest().String(), want.Digest()),
+	)
+}
+
+// compareCounts is the part of CompareState whose time does not depend on the size of the state.
+func compareCounts(got *store.View, want *model.Shard) error {
+	for i, s := range &want.Slots {
+		if slot := store.Slot(i); got.Ownership(slot) != s.Ownership || got.SlotRevision(slot) != s.Revision {
+			return fmt.Errorf("slot %d: %w", i, cmp.Or(differ("ownership", got.Ownership(slot), s.Ownership), differ("revision", got.SlotRevision(slot), s.Revision)))
+		}
+	}
+	return cmp.Or(
+		differ("elapsed time", got.Elapsed(), want.Elapsed), differ("epoch", got.Epoch(), want.Epoch),
+		differ("number of keys", int(got.Keys()), len(want.Rows)), differ("has locks", got.HasLocks(), len(want.Locks) > 0),
+		differ("number of idempotency rows", int(got.IdempotencyBytes()/store.IdempotencyRowBytes), len(want.Requests)),
+	)
+}
+
+func compareRows(got *store.View, want *model.Shard) error {
+	type keyAndRow struct {
+		Key string
+		Row store.Row
+	}
+	var listed, visible []keyAndRow
+	for _, key := range slices.Sorted(maps.Keys(want.Rows)) {
+		row, present := got.Get([]byte(key))
+		wantRow, wantPresent := want.Get(key)
+		if err := cmp.Or(differ("present", present, wantPresent), differ("row", row, wantRow)); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+		if present {
+			visible = append(visible, keyAndRow{key, row})
+		}
+	}
+	got.Scan(nil, nil, func(key []byte, row store.Row) bool {
+		listed = append(listed, keyAndRow{string(key), row})
+		return true
+	})
+	return cmp.Or(differ("listing", listed, visible), differ("number of visible keys", int(got.VisibleKeys()), len(visible)))
+}
+
+func compareRequests(got *store.View, want *model.Shard) error {
+	byKey := map[string][]store.IdempotencyRow{}
+	for id := range want.Requests {
+		byKey[id.Key] = append(byKey[id.Key], want.IdempotencyRow(id))
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		slices.SortFunc(byKey[key], func(a, b store.IdempotencyRow) int { return cmp.Compare(a.Slot, b.Slot) })
+		if rows := got.IdempotencyRows(key); !slices.Equal(rows, byKey[key]) {
+			return differ(fmt.Sprintf("idempotency key %q: rows", key), rows, byKey[key])
+		}
+	}
+	return nil
+}
+
+func compareTransactions(got *store.View, want *model.Shard) error {
+	locks := got.Locks()
+	slices.SortFunc(locks, func(a, b store.Lock) int { return bytes.Compare(a.Key, b.Key) })
+	var wantLocks []store.Lock
+	for _, l := range sortedValues(want.Locks) {
+		wantLocks = append(wantLocks, l.Lock)
+	}
+	var wantDecided []store.DecidedTransaction
+	for _, id := range slices.SortedFunc(maps.Keys(want.Decisions), func(a, b model.DecisionID) int {
+		return cmp.Or(cmp.Compare(a.Slot, b.Slot), bytes.Compare(a.ID[:], b.ID[:]))
+	}) {
+		if d := want.Decisions[id]; len(d.Keys) > 0 { // only the digest shows the others
+			wantDecided = append(wantDecided, store.DecidedTransaction{ID: d.ID, Home: d.Keys[0], Decision: d.Decision, Keys: d.Keys, Since: d.Since})
+		}
+	}
+	return cmp.Or(differ("locks", locks, wantLocks), differ("decisions", got.Decided(), wantDecided))
+}
+
+func compareTable(view *store.View, want *model.Table) error {
+	got, hasTable := view.Table()
+	if !hasTable || want == nil {
+		return differ("has the slot table", hasTable, want != nil)
+	}
+	return differ("table", got, store.Table{
+		Epoch: want.Epoch, Version: want.Version, Slots: want.Owners, Shards: want.Members,
+		Nodes: sortedValues(want.Nodes), Removed: want.Removed, Tokens: sortedValues(want.Tokens),
+		Splits: slices.DeleteFunc(sortedValues(want.Splits), func(s store.Split) bool { return s.State == store.SplitDone }),
+	})
+}
+
+func compareParts(got *store.View, want *model.Shard) error {
+	if err := differ("number of parts", len(got.Parts()), len(want.Parts)); err != nil {
+		return err
+	}
+	for i, w := range sortedValues(want.Parts) {
+		p, shard := got.Parts()[i], w.First.Identity.Shard
+		data, requests := w.First.Bytes()
+		err := cmp.Or(
+			differ("part", p, &store.Part{NewShard: shard, Slots: w.Slots, Index: w.Index, Term: w.Term, Members: p.Members}),
+			CompareState(store.NewMachineFromPart(p).View(), w.First), differ("bytes", p.Bytes(), data+requests),
+		)
+		if err != nil {
+			return fmt.Errorf("first state of shard %d: %w", shard, err)
+		}
+	}
+	return nil
+}
+
+// sortedValues returns the values of a map in the order of their keys.
+func sortedValues[K cmp.Ordered, V any](all map[K]V) (values []V) {
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		values = append(values, all[key])
+	}
+	return values
+}
+
+// CompareEntry applies an encoded entry to a machine, and returns the first difference from what
+// the model did at this step: in the results, in the changes that watchers get, or in the counts.
+// want is the model after the step.
+func CompareEntry(machine *store.Machine, encoded []byte, step *Step, want *model.Shard) error {
+	before := machine.View()
+	results, err := machine.Apply(step.Index, step.Term, encoded)
+	if err := cmp.Or(err, differ("number of results", len(results), len(step.Results))); err != nil {
+		return err
+	}
+	for i, c := range step.Commands {
+		if err := differ("result", results[i], step.Results[i]); err != nil {
+			return fmt.Errorf("command %d (kind %d, key %q): %w", i, c.Kind, c.Key, err)
+		}
+	}
+	if changes, areKept := machine.View().ChangesAfter(before); areKept {
+		if err := compareChanges(changes, step.Changes); err != nil {
+			return err
+		}
+	}
+	if compareCounts(machine.View(), want) != nil {
+		return CompareState(machine.View(), want) // it names the key
+	}
+	return nil
+}
+
+func compareChanges(changes []*store.Change, want []model.Change) error {
+	got := make([]model.Change, len(changes))
+	for i, c := range changes {
+		row, _ := c.Row()
+		got[i] = model.Change{Kind: c.Kind, Key: string(c.Key()), Revision: c.Revision, Row: row}
+	}
+	for i := range min(len(got), len(want)) {
+		if err := differ("change", got[i], want[i]); err != nil {
+			return fmt.Errorf("key %q: %w", want[i].Key, err)
+		}
+	}
+	return differ("changes", got, want)
+}

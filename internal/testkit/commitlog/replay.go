@@ -1,0 +1,192 @@
+// Package commitlog executes the committed log of a shard with the reference model, sim/model. This
+// gives the commit order for package linearizability, and the state that a replica must have at
+// each index. Package store executes the same log, and is compared with the model.
+package commitlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/testkit/model"
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/store"
+)
+
+// Entry is a committed entry of a shard's log.
+type Entry struct {
+	Index, Term uint64
+	Type        uint8 // 0: a command; others are raft's own
+	Data        []byte
+}
+
+// Step is a decoded entry, and what it did in the model.
+type Step struct {
+	Index, Term uint64
+	store.Entry
+	model.Effects
+}
+
+// Replay is a shard's log as the model executes it. It is not safe for concurrent use.
+type Replay struct {
+	Shard   uint32
+	Steps   []Step
+	Commits []lin.Commit
+	Final   *model.Shard // after the last step
+	// Parts are what the shard handed to new shards, by the number of the new one.
+	Parts map[uint32]*Part
+	// Difference is the first one between store and the model, at DifferenceIndex; nil: none.
+	Difference      error
+	DifferenceIndex uint64
+
+	first, cursor *model.Shard   // before the first step; the last result of stateAt
+	machine       *store.Machine // nil after a difference
+	compared      int            // number of steps at the last snapshot
+}
+
+// Part is the first state of a shard that a split has made.
+type Part struct {
+	model.Part
+	actual *store.Part // nil if store has made none
+}
+
+// keptChangeBytes is enough for the changes of any one entry.
+const keptChangeBytes = 16 << 20
+
+// New applies entries, which must be all that the shard committed, in order; those that are no
+// commands may be missing. part is from Replay.Parts of the parent, or nil if no split has made
+// the shard. An error says that an entry can't be applied: then no node may have applied it either.
+// What was applied before is returned with it.
+func New(shard uint32, part *Part, entries []Entry) (*Replay, error) {
+	r := &Replay{Shard: shard, Parts: map[uint32]*Part{}, first: model.New()}
+	if part == nil {
+		r.use(store.New())
+	} else if r.first = part.First; part.actual != nil {
+		r.use(store.NewMachineFromPart(part.actual))
+	}
+	r.Final = r.first.Clone()
+	return r, r.Append(entries)
+}
+
+// Append goes on with later entries. Its errors are those of New.
+func (r *Replay) Append(entries []Entry) error {
+	entries = slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return e.Type != 0 })
+	for i, e := range entries {
+		if err := r.apply(e); err != nil {
+			return fmt.Errorf("shard %d, entry %d (term %d): %w", r.Shard, e.Index, e.Term, err)
+		}
+		if r.machine == nil {
+			continue
+		}
+		if err := r.compare(e, i == len(entries)-1); err != nil {
+			r.Difference = fmt.Errorf("shard %d, entry %d (term %d): %w", r.Shard, e.Index, e.Term, err)
+			r.DifferenceIndex, r.machine = e.Index, nil
+		}
+	}
+	return nil
+}
+
+func (r *Replay) use(machine *store.Machine) {
+	machine.KeepChanges(keptChangeBytes)
+	r.machine = machine
+}
+
+// apply executes an entry with the model.
+func (r *Replay) apply(e Entry) error {
+	if e.Index <= r.Final.Index {
+		return errors.New("entries are not in order")
+	}
+	decoded, err := store.DecodeEntry(e.Data)
+	if err != nil {
+		return err
+	}
+	step := Step{e.Index, e.Term, decoded, r.Final.Apply(e.Index, e.Term, decoded)}
+	r.Steps = append(r.Steps, step)
+	for _, part := range step.Parts {
+		r.Parts[uint32(part.First.Identity.Shard)] = &Part{Part: part}
+	}
+	return r.addCommits(&step)
+}
+
+// compare executes the last step with store. The whole state is compared after a split, at the end,
+// and at distances that grow with its size, so that the time for each entry stays constant.
+func (r *Replay) compare(e Entry, isLast bool) error {
+	step := &r.Steps[len(r.Steps)-1]
+	if err := CompareEntry(r.machine, e.Data, step, r.Final); err != nil {
+		return err
+	}
+	view := r.machine.View()
+	size := len(r.Final.Rows) + len(r.Final.Requests) + int(view.DataBytes()>>10)
+	if !isLast && len(step.Parts) == 0 && len(r.Steps)-r.compared < 50+size/4 {
+		return nil
+	}
+	if err := CompareState(view, r.Final); err != nil {
+		return err
+	}
+	for _, part := range view.Parts() {
+		if p := r.Parts[uint32(part.NewShard)]; p.actual == nil {
+			p.actual = part
+		}
+	}
+	r.compared = len(r.Steps)
+	replaced := r.machine
+	if err := r.continueFromSnapshot(); err != nil {
+		return fmt.Errorf("after a snapshot was written and read: %w", err)
+	}
+	if err := compareFuture(replaced, r.Final.Clone()); err != nil {
+		return fmt.Errorf("if the next entry came after all expiries: %w", err)
+	}
+	return nil
+}
+
+// compareFuture lets centuries pass for a machine and its model. No view shows whether a row is
+// scheduled for expiry, and most expiries lie beyond the end of a run.
+func compareFuture(machine *store.Machine, want *model.Shard) error {
+	const centuries = 1 << 43 // ms
+	step := Step{Index: want.Index + 1, Term: want.Term + 1}
+	step.Entry = store.Entry{Time: centuries, Stopwatch: store.Reading{Term: step.Term, Elapsed: centuries}}
+	step.Effects = want.Apply(step.Index, step.Term, step.Entry)
+	return CompareEntry(machine, store.AppendEntry(nil, step.Entry), &step, want)
+}
+
+// continueFromSnapshot does what a replica may do after any entry.
+func (r *Replay) continueFromSnapshot() error {
+	var snapshot bytes.Buffer
+	if err := r.machine.View().WriteSnapshot(&snapshot); err != nil {
+		return err
+	}
+	r.use(store.New())
+	if err := r.machine.Restore(&snapshot); err != nil {
+		return err
+	}
+	return CompareState(r.machine.View(), r.Final)
+}
+
+// StateAt returns a copy of the model after the entry at the index. It is fastest for ascending
+// indexes.
+func (r *Replay) StateAt(index uint64) *model.Shard { return r.stateAt(index).Clone() }
+
+// DigestAt returns the digest that a replica must report with this applied index; "" before the
+// first state.
+func (r *Replay) DigestAt(index uint64) string {
+	if state := r.stateAt(index); state.Index > 0 && state.Index <= index {
+		return state.Digest()
+	}
+	return ""
+}
+
+func (r *Replay) stateAt(index uint64) *model.Shard {
+	if index >= r.Final.Index {
+		return r.Final
+	}
+	if r.cursor == nil || r.cursor.Index > index {
+		r.cursor = r.first.Clone()
+	}
+	for i := range r.Steps {
+		if step := &r.Steps[i]; r.cursor.Index < step.Index && step.Index <= index {
+			r.cursor.Apply(step.Index, step.Term, step.Entry)
+		}
+	}
+	return r.cursor
+}

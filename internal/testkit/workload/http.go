@@ -1,0 +1,97 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// httpRequest is a request that does not use the Go client. It goes to one node, and only once.
+type httpRequest struct {
+	method, target, body string
+	header               []string // names and values in turn
+}
+
+func (r httpRequest) String() string {
+	return fmt.Sprintf("%s %.100s %q %.200q", r.method, r.target, r.header, r.body)
+}
+
+// httpReply has the status 0 if no whole reply came.
+type httpReply struct {
+	status  int
+	header  http.Header
+	body    string
+	problem wire.Problem
+}
+
+func (r httpReply) String() string { return fmt.Sprintf("%d %.200q", r.status, r.body) }
+
+// isFinal is false for replies that faults can cause.
+func (r httpReply) isFinal() bool {
+	return r.status != 0 && r.status <= http.StatusInternalServerError && r.status != http.StatusTooManyRequests && r.problem.Code != wire.CodeTransactionConflict
+}
+
+func (a Applications) dial(ctx context.Context, address string) (net.Conn, error) {
+	if a.Dial != nil {
+		return a.Dial(ctx, address)
+	}
+	return network.Dial(ctx, address)
+}
+
+func (a Applications) newTransport() *http.Transport {
+	return &http.Transport{TLSClientConfig: a.TLS, DisableCompression: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return a.dial(ctx, address) }}
+}
+
+// request stays with a node as long as that answers.
+func (p *application) request(r httpRequest) httpReply {
+	reply := p.requestAt(p.Endpoints[(p.number+p.httpFailures)%len(p.Endpoints)], p.Token, r)
+	if !reply.isFinal() {
+		p.httpFailures++
+	}
+	return reply
+}
+
+// requestAt also checks what all replies have in common. It does not read the events of a watch.
+func (p *application) requestAt(endpoint, token string, r httpRequest) httpReply {
+	ctx, cancel := context.WithTimeout(context.Background(), 700*time.Millisecond)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.target, strings.NewReader(r.body))
+	if err != nil {
+		panic(err) // the programs escape their keys
+	}
+	for i := 0; i < len(r.header); i += 2 {
+		request.Header.Add(r.header[i], r.header[i+1])
+	}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	id := fmt.Sprint("program-", p.number)
+	request.Header.Set(wire.HeaderRequestID, id)
+	response, err := p.transport.RoundTrip(request)
+	if err != nil {
+		return httpReply{}
+	}
+	defer response.Body.Close()
+	var body []byte
+	if !strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
+		if body, err = io.ReadAll(response.Body); err != nil {
+			return httpReply{}
+		}
+	}
+	reply := httpReply{status: response.StatusCode, header: response.Header, body: string(body)}
+	isProblem := reply.status >= http.StatusBadRequest && r.method != http.MethodHead
+	outcome := wire.Outcome(reply.header.Get(wire.HeaderOutcome))
+	if isProblem && (json.Unmarshal(body, &reply.problem) != nil || reply.problem.Status != reply.status || reply.problem.Outcome != outcome) ||
+		reply.isFinal() && strings.HasPrefix(r.target, "/v1/") && (!outcome.Valid() || reply.header.Get(wire.HeaderRequestID) != id) {
+		p.Broken(HTTPReply.errorf("%s got %s with the headers %v", r, reply, reply.header))
+	}
+	return reply
+}
