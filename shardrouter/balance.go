@@ -134,7 +134,7 @@ func (r *Router) isSplitting(shard uint32) bool {
 // counts: the old one keeps its replicas until the moves of the new one have ended.
 func (o *observed) replacesNode() bool {
 	return slices.ContainsFunc(o.cluster.Nodes, func(n placement.Node) bool {
-		leaves := n.SilentFor >= o.cluster.ReplaceAfter || n.Draining
+		leaves := n.UnreachableFor >= o.cluster.ReplaceAfter || n.Draining
 		for _, leader := range o.leaders {
 			if leaves && memberOn(leader, n.Name) != "" {
 				return true

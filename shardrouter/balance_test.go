@@ -147,7 +147,7 @@ func TestNewNodeHasRoomForItsQuotaOnly(t *testing.T) {
 	o := observed{reports: map[string]*wire.NodeReport{"n4": {Quota: 1000}}}
 	o.addNode(wire.Node{Name: "n4"}, o.reports["n4"], 0)
 	o.reserveForLearners(placement.Shard{Bytes: 300, Learners: []string{"n4"}})
-	if room := o.cluster.Nodes[0].Room; room != 700 {
+	if room := o.cluster.Nodes[0].FreeBytes; room != 700 {
 		t.Errorf("room for %d bytes, want 700", room)
 	}
 }
@@ -160,14 +160,14 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 		1: {Configuration: wire.ShardMembers{Voters: []string{"voter~a"}, Learners: []string{"learner~a"}}},
 	}
 	for node, want := range map[placement.Node]bool{
-		{Name: "voter"}:                         false,
-		{Name: "voter", SilentFor: time.Second}: false,
-		{Name: "voter", SilentFor: time.Hour}:   true,
-		{Name: "voter", Draining: true}:         true,
-		{Name: "learner", Draining: true}:       true,
-		{Name: "other", Draining: true}:         true,
-		{Name: "empty", Draining: true}:         false,
-		{Name: "empty", SilentFor: time.Hour}:   false,
+		{Name: "voter"}: false,
+		{Name: "voter", UnreachableFor: time.Second}: false,
+		{Name: "voter", UnreachableFor: time.Hour}:   true,
+		{Name: "voter", Draining: true}:              true,
+		{Name: "learner", Draining: true}:            true,
+		{Name: "other", Draining: true}:              true,
+		{Name: "empty", Draining: true}:              false,
+		{Name: "empty", UnreachableFor: time.Hour}:   false,
 	} {
 		o := observed{leaders: leaders, cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{node}}}
 		if got := o.replacesNode(); got != want {

@@ -62,7 +62,7 @@ func (o *observed) isUrgent(leader wire.NodeStatus) bool {
 	}
 	voters, working := o.shard(leader).Voters, 0
 	for _, n := range o.cluster.Nodes {
-		if slices.Contains(voters, n.Name) && n.SilentFor == 0 && !n.DiskFails {
+		if slices.Contains(voters, n.Name) && n.UnreachableFor == 0 && !n.DiskFails {
 			working++
 		}
 	}

@@ -24,7 +24,7 @@ func TestLargeCopiesToOneNodeWait(t *testing.T) {
 		"no copy":                    {large, func(_ *observed, s *placement.Step) { s.Kind = placement.RemoveReplica }, true},
 		"the first has caught up":    {large, func(o *observed, _ *placement.Step) { o.reports["n4"].Replicas[0].Ready = true }, true},
 		"the first is lost":          {large, func(o *observed, _ *placement.Step) { o.reports["n4"].Has = nil }, true},
-		"a voter is silent":          {large, func(o *observed, _ *placement.Step) { o.cluster.Nodes[2].SilentFor = 1 }, true},
+		"a voter is silent":          {large, func(o *observed, _ *placement.Step) { o.cluster.Nodes[2].UnreachableFor = 1 }, true},
 		"the disk of a voter fails":  {large, func(o *observed, _ *placement.Step) { o.cluster.Nodes[2].DiskFails = true }, true},
 		"a voter is lost":            {large, func(o *observed, _ *placement.Step) { o.reports["n3"].Has = nil }, true},
 		"the shard is being split":   {large, func(o *observed, _ *placement.Step) { o.parents = map[uint32]uint32{3: 2} }, true},

@@ -124,7 +124,7 @@ func (r *Router) diskFails(node string, report *wire.NodeReport) bool {
 func (o *observed) reserveForLearners(s placement.Shard) {
 	for i := range o.cluster.Nodes {
 		if n := &o.cluster.Nodes[i]; slices.Contains(s.Learners, n.Name) {
-			n.Room -= max(0, s.Bytes-int64(o.replicaOn(n.Name, uint32(s.Number)).Bytes))
+			n.FreeBytes -= max(0, s.Bytes-int64(o.replicaOn(n.Name, uint32(s.Number)).Bytes))
 		}
 	}
 }
@@ -181,20 +181,20 @@ func (r *Router) nodeTarget(n wire.Node) target {
 }
 
 func (o *observed) addNode(n wire.Node, report *wire.NodeReport, silent time.Duration) {
-	node := placement.Node{Name: n.Name, Zone: n.Zone, SilentFor: silent, Draining: n.Draining}
+	node := placement.Node{Name: n.Name, Zone: n.Zone, UnreachableFor: silent, Draining: n.Draining}
 	if report != nil {
 		for _, s := range report.Replicas {
-			node.Room = int64(s.Quota)
+			node.FreeBytes = int64(s.Quota)
 			// A leader that has not applied its log yet does not know the members of its shard.
 			if known, has := o.leaders[s.Shard]; s.Role == "leader" && s.Configuration.Index > 0 && (!has || s.Term > known.Term) {
 				o.leaders[s.Shard] = s
 			}
 		}
 		for _, s := range report.Replicas {
-			node.Room -= int64(s.Bytes)
+			node.FreeBytes -= int64(s.Bytes)
 		}
 		if len(report.Replicas) == 0 {
-			node.Room = int64(cmp.Or(report.Quota, 1<<50)) // an older release does not say it
+			node.FreeBytes = int64(cmp.Or(report.Quota, 1<<50)) // an older release does not say it
 		}
 	}
 	o.cluster.Nodes = append(o.cluster.Nodes, node)

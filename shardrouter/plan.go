@@ -56,7 +56,7 @@ func (r *Router) plan(ctx context.Context) wire.PlacementPlan {
 		}
 	}
 	for _, n := range o.cluster.Nodes {
-		node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, SilentSeconds: n.SilentFor.Seconds()}
+		node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, SilentSeconds: n.UnreachableFor.Seconds()}
 		if report := o.reports[n.Name]; report != nil {
 			node.Version, node.Started, node.StaleJoin = report.Version, &report.Started, report.StaleJoin
 			node.LacksJoin = report.LacksJoin

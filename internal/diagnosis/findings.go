@@ -74,8 +74,8 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Fin
 			continue
 		}
 		switch n.Ready {
-		case Silent:
-			all = append(all, ofSilentNode(n, plan))
+		case Unreachable:
+			all = append(all, ofUnreachableNode(n, plan))
 		case Starting:
 			all = append(all, Finding{ID: "starting/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s is starting: its log says what it waits for", n.Name)})
 		case NotReady:
@@ -102,8 +102,8 @@ func ofLostData(n *Node, hasLeaders bool) Finding {
 	return Finding{ID: "lost-data/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s runs without its data: %s", n.Name, advice)}
 }
 
-func ofSilentNode(n *Node, plan wire.PlacementPlan) Finding {
-	why := strings.TrimPrefix(n.whySilent, "node "+n.Name+" could not be reached: ")
+func ofUnreachableNode(n *Node, plan wire.PlacementPlan) Finding {
+	why := strings.TrimPrefix(n.whyUnreachable, "node "+n.Name+" could not be reached: ")
 	f := Finding{ID: "silent/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s does not answer: start it, or repair the network (%s)", n.Name, why)}
 	// If the leader of shard 0 still reaches the node, only a link is broken.
 	for _, planned := range plan.Nodes {
@@ -115,11 +115,11 @@ func ofSilentNode(n *Node, plan wire.PlacementPlan) Finding {
 	return f
 }
 
-// ofLinks finds nodes that are silent only for the leader of shard 0, which will replace them.
+// ofLinks finds nodes that are unreachable only for the leader of shard 0, which will replace them.
 func ofLinks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	for _, planned := range plan.Nodes {
-		isSilent := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && (n.Ready == Silent || n.lostData) })
-		if planned.SilentSeconds > 0 && !isSilent {
+		isUnreachable := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && (n.Ready == Unreachable || n.lostData) })
+		if planned.SilentSeconds > 0 && !isUnreachable {
 			text := fmt.Sprintf("node %s does not answer the leader of shard 0: check the network between them", planned.Name)
 			all = append(all, Finding{ID: "silent/" + planned.Name, Severity: Warning, Text: text, Seconds: planned.SilentSeconds})
 		}

@@ -13,10 +13,10 @@ type Readiness string
 
 // The values of Readiness, as people read them.
 const (
-	Ready    Readiness = "yes"
-	NotReady Readiness = "no"
-	Starting Readiness = "starting" // it answers, but has not opened its replicas
-	Silent   Readiness = "no answer"
+	Ready       Readiness = "yes"
+	NotReady    Readiness = "no"
+	Starting    Readiness = "starting" // it answers, but has not opened its replicas
+	Unreachable Readiness = "no answer"
 )
 
 // Node sums up one node and its replicas.
@@ -33,10 +33,10 @@ type Node struct {
 	Disk      string    `json:"disk"`  // ok, full or stalled
 	Version   string    `json:"version"`
 
-	whySilent  string
-	lostData   bool
-	ownReasons []string // why the node as a whole is not ready
-	reasons    byReason // why replicas are not ready, or could not be asked
+	whyUnreachable string
+	lostData       bool
+	ownReasons     []string // why the node as a whole is not ready
+	reasons        byReason // why replicas are not ready, or could not be asked
 }
 
 // Nodes lists the nodes of a cluster by name: those of its table, and members of shards that are
@@ -63,7 +63,7 @@ func Nodes(status wire.ClusterStatus) []*Node {
 		n.lostData = state.LostData
 		switch {
 		case state.Error != "":
-			n.Ready, n.whySilent = Silent, state.Error
+			n.Ready, n.whyUnreachable = Unreachable, state.Error
 		case !state.Joined:
 			n.Ready = Starting
 		case len(state.NotReady) > 0:

@@ -27,14 +27,14 @@ func TestAddressesInThePlanCanBeDialed(t *testing.T) {
 	}
 }
 
-// TestNodeAloneIsReachedByTheMachinesName: a node without --join has no address on a list.
-func TestNodeAloneIsReachedByTheMachinesName(t *testing.T) {
-	machine, err := os.Hostname()
+// TestNodeAloneIsReachedByItsHostName: a node without --join has no address on a list.
+func TestNodeAloneIsReachedByItsHostName(t *testing.T) {
+	hostname, err := os.Hostname()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ api, peers, wantAPI, wantPeers string }{
-		{"[::]:8080", "0.0.0.0:7080", machine + ":8080", machine + ":7080"},
+		{"[::]:8080", "0.0.0.0:7080", hostname + ":8080", hostname + ":7080"},
 		{"kv.example.org:80", "127.0.0.1:7080", "kv.example.org:80", "127.0.0.1:7080"},
 	} {
 		m, err := Open(Config{Folder: memdir.New(t), Cluster: "test", Name: "n1", APIAddress: test.api, PeerAddress: test.peers,

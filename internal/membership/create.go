@@ -19,7 +19,7 @@ type InitResult struct {
 }
 
 // initTimeout allows for the proposer's three rounds of messages, and for its disk.
-const initTimeout = 5 * askTimeout
+const initTimeout = 5 * callTimeout
 
 var errNotAccepted = errors.New("not all nodes have accepted the cluster")
 
@@ -76,7 +76,7 @@ func (m *Member) survey(ctx context.Context) (InitResult, []Node) {
 	if len(m.cfg.Join) == 0 {
 		return InitResult{Refusal: "a node without --join creates its cluster by itself"}, nil
 	}
-	next := decide(m.record(), m.askAll(ctx))
+	next := decide(m.record(), m.probeAll(ctx))
 	if next.adopt != nil {
 		return InitResult{ID: next.adopt.ID}, nil
 	}
@@ -96,20 +96,20 @@ func (m *Member) create(ctx context.Context, nodes []Node) error {
 	if err := m.Accept(Proposal{Plan: plan}); err != nil {
 		return err
 	}
-	if err := m.tellAll(ctx, Proposal{Plan: plan}); err != nil {
+	if err := m.proposeToAll(ctx, Proposal{Plan: plan}); err != nil {
 		return fmt.Errorf("%w: %w", errNotAccepted, err)
 	}
 	if err := m.Accept(Proposal{Plan: plan, Created: true}); err != nil {
 		return err
 	}
 	m.cfg.Logger.Info("created a cluster", "cluster", m.cfg.Cluster, "id", plan.ID, "nodes", len(nodes), "shards", plan.ShardCount)
-	_ = m.tellAll(ctx, Proposal{Plan: plan, Created: true}) // those that miss it ask
+	_ = m.proposeToAll(ctx, Proposal{Plan: plan, Created: true}) // those that miss it ask
 	return nil
 }
 
-// tellAll sends a proposal to all other nodes, and returns the errors of those that did not accept.
-func (m *Member) tellAll(ctx context.Context, proposal Proposal) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// proposeToAll sends a proposal to all other nodes, and returns the errors of those that did not accept.
+func (m *Member) proposeToAll(ctx context.Context, proposal Proposal) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	others := proposal.Plan.Nodes[1:] // the first one is this node
 	errs := make([]error, len(others))

@@ -22,7 +22,7 @@ type step struct {
 }
 
 // decide is the whole protocol of one node: from its record and what the nodes at the addresses of
-// --join said, to the next step. See the package comment.
+// --join said, to the next step. See README.md.
 func decide(self record, answers []answer) step {
 	if plan, wait := createdCluster(answers); plan != nil || wait != "" {
 		if plan != nil && self.Plan != nil && self.Plan.ID != plan.ID && !plan.hasDisk(self.Disk) && isPromised(self, answers) {

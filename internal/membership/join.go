@@ -23,9 +23,9 @@ func (m *Member) missedBy(clusterID string) string {
 }
 
 const (
-	askTimeout = time.Second
-	firstPause = 50 * time.Millisecond
-	lastPause  = time.Second
+	callTimeout = time.Second
+	firstPause  = 50 * time.Millisecond
+	lastPause   = time.Second
 	// between two lines in the log about what the node waits for
 	noticeInterval = 30 * time.Second
 )
@@ -76,11 +76,11 @@ func (m *Member) Waiting() string {
 func (m *Member) advance(ctx context.Context) (wait string, err error) {
 	if len(m.cfg.Join) == 0 {
 		self := m.Info()
-		machine, _ := os.Hostname() // without a name the addresses stay as they are
-		return "", m.create(ctx, []Node{{Name: self.Name, Disk: self.Disk, Zone: self.Zone, PeerAddress: WithHost(m.cfg.PeerAddress, machine), APIAddress: WithHost(self.APIAddress, machine)}})
+		hostname, _ := os.Hostname() // without a name the addresses stay as they are
+		return "", m.create(ctx, []Node{{Name: self.Name, Disk: self.Disk, Zone: self.Zone, PeerAddress: WithHost(m.cfg.PeerAddress, hostname), APIAddress: WithHost(self.APIAddress, hostname)}})
 	}
 	before := m.record()
-	next := decide(before, m.askAll(ctx))
+	next := decide(before, m.probeAll(ctx))
 	// Another node may have proposed something in the meantime.
 	unchanged := func(r *record) bool { return r.Plan == before.Plan && r.Created == before.Created }
 	switch {
@@ -116,10 +116,10 @@ func (m *Member) advance(ctx context.Context) (wait string, err error) {
 func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	plan, _ := m.Plan()
 	// Mostly it is the address in the plan. Then the node need not wait for others that are down.
-	if first, _ := plan.node(m.cfg.Name); slices.Contains(m.cfg.Join, first.PeerAddress) && m.ask(ctx, first.PeerAddress)[0].info.Disk == m.Disk() {
+	if first, _ := plan.node(m.cfg.Name); slices.Contains(m.cfg.Join, first.PeerAddress) && m.probe(ctx, first.PeerAddress)[0].info.Disk == m.Disk() {
 		return first.PeerAddress
 	}
-	for _, a := range m.askAll(ctx) {
+	for _, a := range m.probeAll(ctx) {
 		switch {
 		case a.err != nil:
 		case a.info.Disk == m.Disk():
@@ -131,19 +131,19 @@ func (m *Member) OwnAddress(ctx context.Context) (own string) {
 	return own
 }
 
-func (m *Member) askAll(ctx context.Context) []answer { return m.ask(ctx, m.cfg.Join...) }
+func (m *Member) probeAll(ctx context.Context) []answer { return m.probe(ctx, m.cfg.Join...) }
 
-func (m *Member) ask(ctx context.Context, addresses ...string) []answer {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (m *Member) probe(ctx context.Context, addresses ...string) []answer {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	answers := make([]answer, len(addresses))
-	var asking sync.WaitGroup
+	var calls sync.WaitGroup
 	for i, address := range addresses {
-		asking.Go(func() {
+		calls.Go(func() {
 			info, err := m.cfg.Network.Info(ctx, address)
 			answers[i] = answer{address, info, err}
 		})
 	}
-	asking.Wait()
+	calls.Wait()
 	return answers
 }

@@ -31,7 +31,7 @@ type Config struct {
 	Network  Network
 }
 
-// Network asks the node at a peer address.
+// Network calls the node at a peer address.
 type Network interface {
 	// Info asks who is there.
 	Info(ctx context.Context, address string) (Info, error)

@@ -253,9 +253,9 @@ func TestOnlyOneOfManyInitsCreates(t *testing.T) {
 		t.Fatalf("after a refused init: clusters %v, %v", n.created(), err)
 	}
 	var created atomic.Int32
-	var asking sync.WaitGroup
+	var calls sync.WaitGroup
 	for i := range 12 {
-		asking.Go(func() {
+		calls.Go(func() {
 			reply, err := n.network.members[n.join[i%3]].Init(t.Context())
 			if plan, _ := first.Plan(); err != nil || reply.ID != plan.ID {
 				t.Errorf("init: %+v, %v; want cluster %s", reply, err, plan.ID)
@@ -265,7 +265,7 @@ func TestOnlyOneOfManyInitsCreates(t *testing.T) {
 			}
 		})
 	}
-	asking.Wait()
+	calls.Wait()
 	n.wipe(0)
 	if reply, err := n.start(0).Init(t.Context()); err != nil || reply.Created || n.created()[reply.ID] != 2 || created.Load() != 1 {
 		t.Errorf("%d calls created a cluster; then init at a wiped node: %+v, %v", created.Load(), reply, err)

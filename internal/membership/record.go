@@ -19,11 +19,6 @@ const recordFile = "node.json"
 
 const recordVersion = 1
 
-// OldFolderAdvice says how to keep the data of a folder with an older layout. The oldest programs
-// cannot make a backup.
-const OldFolderAdvice = "start that version, save the data with 'kvorum backup', and load it into a new cluster with 'kvorum restore'; " +
-	"if that version has no backup command, stop all writes and use 'kvorum list --json' and 'kvorum import'"
-
 // record is what a node knows of itself and its cluster, on disk.
 type record struct {
 	Version int    `json:"version"`
@@ -127,8 +122,6 @@ func newRecord(folder, cluster, name string) (record, error) {
 	for _, e := range entries {
 		switch e.Name() {
 		case "lost+found", recordFile + ".tmp":
-		case raftstore.IdentityFile:
-			return record{}, fmt.Errorf("data folder %s was made by an older kvorum, with one folder for each replica: %s", folder, OldFolderAdvice)
 		default:
 			return record{}, fmt.Errorf("data folder %s holds %q but no %s: it is not a kvorum folder, or lost its record; give an empty folder with --data", folder, e.Name(), recordFile)
 		}

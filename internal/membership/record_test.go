@@ -10,8 +10,7 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// TestOldFolderIsRefused: the folder stays unchanged, and the advice works with any older program.
-func TestOldFolderIsRefused(t *testing.T) {
+func TestUnknownDirectoryIsRefusedAndUnchanged(t *testing.T) {
 	folder := memdir.New(t)
 	for _, name := range []string{raftstore.IdentityFile, "raft.db"} {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte("old"), 0o600); err != nil {
@@ -19,10 +18,8 @@ func TestOldFolderIsRefused(t *testing.T) {
 		}
 	}
 	_, err := openRecord(folder, "c", "n1")
-	for _, part := range []string{"older kvorum", "kvorum backup", "kvorum restore", "kvorum list --json", "kvorum import"} {
-		if err == nil || !strings.Contains(err.Error(), part) {
-			t.Errorf("%v: does not say %q", err, part)
-		}
+	if err == nil || !strings.Contains(err.Error(), "but no "+recordFile) {
+		t.Errorf("got %v", err)
 	}
 	if entries, err := os.ReadDir(folder); err != nil || len(entries) != 2 {
 		t.Errorf("the folder holds %v, %v", entries, err)

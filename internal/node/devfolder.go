@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/kvorum/kvorum/internal/atomicfile"
-	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -18,7 +17,7 @@ const devFile = "dev.json"
 
 type devSize struct {
 	Shards int `json:"shards"` // when the cluster was created
-	Nodes  int `json:"nodes"`  // 0: made by an older kvorum, with a node for each replica
+	Nodes  int `json:"nodes"`
 }
 
 // claimDevFolder checks that the folder holds a cluster of the size want, or makes an empty or
@@ -46,7 +45,7 @@ func checkDevFolder(folder string, want devSize) error {
 		return fmt.Errorf("%s is corrupt: %w; give another folder with --data", path, err)
 	}
 	if have.Nodes == 0 {
-		return fmt.Errorf("data folder %s was made by an older kvorum, with another layout: %s", folder, membership.OldFolderAdvice)
+		return fmt.Errorf("%s has an unknown format: give another folder with --data", path)
 	}
 	if have.Shards != want.Shards || have.Nodes > want.Nodes {
 		return fmt.Errorf("data folder %s was made with --shards %d --nodes %d: start it with these, or give another folder with --data; 'kvorum cluster split' makes more shards", folder, have.Shards, have.Nodes)

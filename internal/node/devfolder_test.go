@@ -116,18 +116,15 @@ func TestDevFolderIsPrivate(t *testing.T) {
 	}
 }
 
-// TestDevRefusesOldFolder: the folder stays unchanged, and the advice works with any older program.
-func TestDevRefusesOldFolder(t *testing.T) {
+func TestDevRefusesUnknownFormat(t *testing.T) {
 	const old = `{"shards":2,"replicas":3}`
 	folder := memdir.New(t)
 	if err := os.WriteFile(filepath.Join(folder, devFile), []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	text := mustRefuseDev(t, folder, "127.0.0.1:0", 2)
-	for _, part := range []string{"older kvorum", "kvorum backup", "kvorum restore", "kvorum list --json", "kvorum import"} {
-		if !strings.Contains(text, part) {
-			t.Errorf("%q does not say %q", text, part)
-		}
+	if !strings.Contains(text, "unknown format") {
+		t.Errorf("got %q", text)
 	}
 	if now, err := os.ReadFile(filepath.Join(folder, devFile)); err != nil || string(now) != old {
 		t.Errorf("%s holds %s, %v", devFile, now, err)

@@ -1,5 +1,7 @@
 package placement
 
+import "slices"
+
 // item is something that needs places: the replicas of a shard, or its leadership.
 type item struct {
 	copies  int
@@ -12,20 +14,6 @@ type choice struct {
 	place int
 	cost  cost
 }
-
-// cost is compared from left to right: a lower part counts only if all parts before it are equal.
-type cost [7]int64
-
-// The parts of a cost.
-const (
-	unplaced = iota // copies without a place
-	leaving         // copies on places that shall become empty
-	sameZone        // pairs of copies of an item in one zone
-	uneven          // sum of the squares of the numbers of copies on each place
-	bytes           // that are copied
-	moves           // copies that are not where they were
-	fullness        // weight that the places had before
-)
 
 func (a cost) plus(b cost, times int64) cost {
 	for i := range a {
@@ -84,4 +72,52 @@ func assign(items []item, zones []int) [][]int {
 		}
 	}
 	return places
+}
+
+// assignWithCapacity is assign without more bytes for a place than it has capacity for. Each shard
+// alone fits, or it would have no such choice. Where several do not fit together, one loses the
+// choice, and all is assigned again. So it may miss a placement where the capacity is hardly
+// enough.
+func assignWithCapacity(items []item, zones []int, capacity []int64) [][]int {
+	for {
+		at := assign(items, zones)
+		i, place := tooMuch(items, at, capacity)
+		if i < 0 {
+			return at
+		}
+		items[i].choices = slices.DeleteFunc(items[i].choices, func(c choice) bool { return c.place == place })
+	}
+}
+
+// tooMuch finds a copy that does not fit on its place beside the others: the smallest that frees
+// enough capacity, or else the largest. It returns -1 if all fit.
+func tooMuch(items []item, at [][]int, capacity []int64) (index, place int) {
+	copied := make([]int64, len(capacity))
+	each(items, at, func(_ int, c choice) { copied[c.place] += c.cost[bytes] })
+	for place, sum := range copied {
+		excess := sum - max(capacity[place], 0)
+		if excess <= 0 {
+			continue
+		}
+		index, size := -1, int64(0)
+		each(items, at, func(i int, c choice) {
+			b := c.cost[bytes]
+			if c.place == place && b > 0 && (index < 0 || b >= excess && (size < excess || b < size) || b < excess && b > size) {
+				index, size = i, b
+			}
+		})
+		return index, place
+	}
+	return -1, -1
+}
+
+// each calls f for each copy, with the choice that it has.
+func each(items []item, at [][]int, f func(i int, c choice)) {
+	for i, it := range items {
+		for _, c := range it.choices {
+			if slices.Contains(at[i], c.place) {
+				f(i, c)
+			}
+		}
+	}
 }

@@ -9,7 +9,7 @@ import (
 func BenchmarkRebalance(b *testing.B) {
 	var nodes []Node
 	for i := range 100 {
-		nodes = append(nodes, Node{Name: fmt.Sprintf("n%02d", i), Zone: fmt.Sprint(i % 5), Room: 1000 * gigabyte})
+		nodes = append(nodes, Node{Name: fmt.Sprintf("n%02d", i), Zone: fmt.Sprint(i % 5), FreeBytes: 1000 * gigabyte})
 	}
 	grown := Cluster{Nodes: nodes, Shards: Create(nodes[:50], 300, 3)}
 	for i := range grown.Shards {

@@ -1,17 +1,3 @@
-// Package placement decides which node holds which replicas, and which of them lead. It only
-// computes: the same input gives the same plan, in whatever order nodes and shards are listed.
-//
-// A placement is good if, in this order of importance,
-//
-//  1. each shard has as many replicas as the replication factor asks for, or as there are nodes,
-//  2. no replica is on a node that is drained or has been silent for too long,
-//  3. the replicas of a shard are in different zones,
-//  4. the nodes have the same number of replicas, or one more or less,
-//  5. no node has much more data than another (see exchange).
-//
-// [Rebalance] finds such a placement near the present one. While no exchange for the fifth rule is
-// needed and no node runs out of room, no placement that is as good by rules 1 to 4 can be reached
-// by copying fewer bytes (see assign). Leaders are spread in the same way, by number and by load.
 package placement
 
 import (
@@ -29,18 +15,18 @@ type Cluster struct {
 	Nodes        []Node
 	Shards       []Shard
 	Factor       int           // replicas of each shard; 0 is DefaultFactor
-	ReplaceAfter time.Duration // a node that is silent for so long gets no more time to come back
+	ReplaceAfter time.Duration // a node that is unreachable for so long gets no more time to come back
 }
 
 // Node is a member of the cluster.
 type Node struct {
-	Name      string        // unique
-	Zone      string        // nodes of one zone may fail together
-	Room      int64         // bytes that it can store in addition to what it has
-	SilentFor time.Duration // 0 if it answers
-	Draining  bool          // it shall have no replicas
-	DiskFails bool          // it loses only spare replicas, gets no new ones, and leads only if it must
-	SlowLink  bool          // it becomes a leader only if it must
+	Name           string        // unique
+	Zone           string        // nodes of one zone may fail together
+	FreeBytes      int64         // bytes that it can store in addition to what it has
+	UnreachableFor time.Duration // 0 if it answers
+	Draining       bool          // it shall have no replicas
+	DiskFails      bool          // it loses only spare replicas, gets no new ones, and leads only if it must
+	SlowLink       bool          // it becomes a leader only if it must
 }
 
 // Shard says where a shard is now.
@@ -53,7 +39,7 @@ type Shard struct {
 	Leader   string   // "" if there is none
 }
 
-// notListed is for how long a node is silent that has replicas but is not in Cluster.Nodes.
+// notListed is for how long a node is unreachable that has replicas but is not in Cluster.Nodes.
 const notListed = time.Duration(math.MaxInt64)
 
 // normal is a copy of the cluster that may be changed: sorted, with all nodes and a factor.
@@ -66,7 +52,7 @@ func (c Cluster) normal() Cluster {
 	for i, s := range c.Shards {
 		for _, name := range slices.Concat(s.Voters, s.Learners) {
 			if c.node(name) == nil {
-				c.Nodes = append(c.Nodes, Node{Name: name, SilentFor: notListed})
+				c.Nodes = append(c.Nodes, Node{Name: name, UnreachableFor: notListed})
 			}
 		}
 		c.Shards[i].Voters = slices.Sorted(slices.Values(s.Voters))
@@ -97,20 +83,20 @@ func (c *Cluster) shard(number int) *Shard {
 	return nil
 }
 
-func (n *Node) answers() bool { return n.SilentFor == 0 }
+func (n *Node) isReachable() bool { return n.UnreachableFor == 0 }
 
 // usable reports whether the node can take replicas.
-func (n *Node) usable() bool { return n.answers() && !n.Draining && !n.DiskFails }
+func (n *Node) usable() bool { return n.isReachable() && !n.Draining && !n.DiskFails }
 
 // leaves reports whether the replicas of the node shall go to others.
 func (c *Cluster) leaves(n *Node) bool {
-	return n.Draining || !n.answers() && n.SilentFor >= c.ReplaceAfter
+	return n.Draining || !n.isReachable() && n.UnreachableFor >= c.ReplaceAfter
 }
 
-// answering lists the voters of a shard whose nodes answer.
-func (c *Cluster) answering(s *Shard) (names []string) {
+// reachableVoters lists the voters of a shard whose nodes answer.
+func (c *Cluster) reachableVoters(s *Shard) (names []string) {
 	for _, name := range s.Voters {
-		if c.node(name).answers() {
+		if c.node(name).isReachable() {
 			names = append(names, name)
 		}
 	}

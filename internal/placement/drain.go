@@ -20,8 +20,8 @@ func Drain(c Cluster, node string) (Plan, error) {
 		return Plan{}, fmt.Errorf("drain %s: %w", node, ErrNoNode)
 	}
 	otherwise, _ := c.rebalance()
-	// A silent node stops other drains for a while, which hides what they need.
-	otherwiseLater, _ := withSilentNodesBack(otherwise).rebalance()
+	// An unreachable node stops other drains for a while, which hides what they need.
+	otherwiseLater, _ := withUnreachableNodesBack(otherwise).rebalance()
 	n.Draining = true
 	after, plan := c.rebalance()
 	if replicas, _ := after.held(node); replicas > 0 {
@@ -29,7 +29,7 @@ func Drain(c Cluster, node string) (Plan, error) {
 		why := strings.ReplaceAll(strings.Join(plan.Blocked, "; "), whyLeaves(n)+", but ", "")
 		return plan, fmt.Errorf("drain %s: %s cannot leave it: %s", node, count(replicas, "replica"), why)
 	}
-	later, _ := withSilentNodesBack(after).rebalance()
+	later, _ := withUnreachableNodesBack(after).rebalance()
 	for _, other := range c.Nodes {
 		left := func(c Cluster) int {
 			replicas, _ := c.held(other.Name)
@@ -42,12 +42,13 @@ func Drain(c Cluster, node string) (Plan, error) {
 	return plan, nil
 }
 
-// withSilentNodesBack is the cluster after all nodes that do not count as lost yet have answered.
-func withSilentNodesBack(c Cluster) Cluster {
+// withUnreachableNodesBack is the cluster after all nodes that do not count as lost yet have
+// answered.
+func withUnreachableNodesBack(c Cluster) Cluster {
 	c.Nodes = slices.Clone(c.Nodes)
 	for i, n := range c.Nodes {
-		if n.SilentFor < c.ReplaceAfter {
-			c.Nodes[i].SilentFor = 0
+		if n.UnreachableFor < c.ReplaceAfter {
+			c.Nodes[i].UnreachableFor = 0
 		}
 	}
 	return c
@@ -60,22 +61,22 @@ func MayStop(c Cluster, node string) error {
 	if c.node(node) == nil {
 		return fmt.Errorf("stop %s: %w", node, ErrNoNode)
 	}
-	var shards, silent []string
+	var shards, unreachable []string
 	for i := range c.Shards {
 		s := &c.Shards[i]
-		if !slices.Contains(s.Voters, node) || 2*len(without(c.answering(s), []string{node})) > len(s.Voters) {
+		if !slices.Contains(s.Voters, node) || 2*len(without(c.reachableVoters(s), []string{node})) > len(s.Voters) {
 			continue
 		}
 		shards = append(shards, fmt.Sprint(s.Number))
-		silent = append(silent, without(without(s.Voters, c.answering(s)), []string{node})...)
+		unreachable = append(unreachable, without(without(s.Voters, c.reachableVoters(s)), []string{node})...)
 	}
 	if len(shards) == 0 {
 		return nil
 	}
-	slices.Sort(silent)
+	slices.Sort(unreachable)
 	first := "drain node " + node
-	if len(silent) > 0 {
-		first = "start " + named("node", slices.Compact(silent))
+	if len(unreachable) > 0 {
+		first = "start " + named("node", slices.Compact(unreachable))
 	} else if len(c.Nodes) == 1 {
 		first = "add nodes"
 	}

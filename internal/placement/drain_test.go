@@ -16,7 +16,7 @@ func TestDrainAndStop(t *testing.T) {
 		drain, stop   string // the error, or how much is copied
 	}{
 		{
-			name:  "another node has room",
+			name:  "another node has capacity",
 			nodes: four, shards: three, node: "n2",
 			drain: "2 GB", stop: "0 GB",
 		},
@@ -27,14 +27,14 @@ func TestDrainAndStop(t *testing.T) {
 			stop:  "0 GB",
 		},
 		{
-			name:  "no node has room",
-			nodes: []string{"n1", "n2", "n3", "n4 room=1"}, shards: three, node: "n2",
+			name:  "no node has capacity",
+			nodes: []string{"n1", "n2", "n3", "n4 free=1"}, shards: three, node: "n2",
 			drain: "drain n2: 1 replica cannot leave it: no node has room for shard 0: add a node",
 			stop:  "0 GB",
 		},
 		{
-			name:  "another node is silent",
-			nodes: []string{"n1", "n2", "n3 silent=1s", "n4"}, shards: three, node: "n2",
+			name:  "another node is unreachable",
+			nodes: []string{"n1", "n2", "n3 unreachable=1s", "n4"}, shards: three, node: "n2",
 			drain: "drain n2: 2 replicas cannot leave it: no replica is moved in shards 0 and 1 until node n3 answers or has been silent for 5m0s",
 			stop:  "without node n2 there is no majority of shards 0 and 1: first start node n3",
 		},
@@ -51,20 +51,20 @@ func TestDrainAndStop(t *testing.T) {
 			stop:  "without node n%d there is no majority of shard 0: first add nodes",
 		},
 		{
-			name:  "it is silent, and another drain needs the only free node",
-			nodes: []string{"n1", "n2 drained", "n3 silent=1s", "n4"}, shards: three, node: "n3",
+			name:  "it is unreachable, and another drain needs the only free node",
+			nodes: []string{"n1", "n2 drained", "n3 unreachable=1s", "n4"}, shards: three, node: "n3",
 			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
 			stop:  "0 GB",
 		},
 		{
-			name:  "another drain needs it when a silent node is back",
-			nodes: []string{"n1", "n2 drained", "n3 silent=1s", "n4"}, shards: three, node: "n4",
+			name:  "another drain needs it when an unreachable node is back",
+			nodes: []string{"n1", "n2 drained", "n3 unreachable=1s", "n4"}, shards: three, node: "n4",
 			drain: "drain n4: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
 			stop:  "0 GB",
 		},
 		{
-			name:  "another drain would depend on a silent node",
-			nodes: []string{"n1", "n2 drained", "n3", "n4", "n5 silent=4m"}, shards: three[:1], node: "n3",
+			name:  "another drain would depend on an unreachable node",
+			nodes: []string{"n1", "n2 drained", "n3", "n4", "n5 unreachable=4m"}, shards: three[:1], node: "n3",
 			drain: "drain n3: the replicas of node n2, which is being drained, would have nowhere to go: add a node, or cancel that drain",
 			stop:  "0 GB",
 		},
@@ -76,7 +76,7 @@ func TestDrainAndStop(t *testing.T) {
 		},
 		{
 			name:  "it is dead",
-			nodes: []string{"n1", "n2 silent=1h", "n3", "n4"}, shards: []string{"n1* n2 n3"}, node: "n2",
+			nodes: []string{"n1", "n2 unreachable=1h", "n3", "n4"}, shards: []string{"n1* n2 n3"}, node: "n2",
 			drain: "1 GB", stop: "0 GB",
 		},
 		{

@@ -4,16 +4,16 @@ import "slices"
 
 // spread says where the copies of items are, and evens out the weight of the places.
 type spread struct {
-	zones   []int
-	weights []int64   // of a copy of each item
-	on      [][]int   // items on each place
-	held    []int64   // weight on each place
-	prices  [][]int64 // of each item on each place: what is copied there, or -1 if it may not be there
-	room    []int64   // how much may be copied to each place
+	zones    []int
+	weights  []int64   // of a copy of each item
+	on       [][]int   // items on each place
+	held     []int64   // weight on each place
+	prices   [][]int64 // of each item on each place: what is copied there, or -1 if it may not be there
+	capacity []int64   // how much may be copied to each place
 }
 
-func newSpread(items []item, at [][]int, zones []int, room []int64) *spread {
-	s := &spread{zones: zones, on: make([][]int, len(zones)), held: make([]int64, len(zones)), room: slices.Clone(room)}
+func newSpread(items []item, at [][]int, zones []int, capacity []int64) *spread {
+	s := &spread{zones: zones, on: make([][]int, len(zones)), held: make([]int64, len(zones)), capacity: slices.Clone(capacity)}
 	for i, it := range items {
 		prices := slices.Repeat([]int64{-1}, len(zones))
 		for _, c := range it.choices {
@@ -26,7 +26,7 @@ func newSpread(items []item, at [][]int, zones []int, room []int64) *spread {
 		for _, place := range at[i] {
 			s.on[place] = append(s.on[place], i)
 			s.held[place] += it.weight
-			s.room[place] -= max(prices[place], 0)
+			s.capacity[place] -= max(prices[place], 0)
 		}
 	}
 	return s
@@ -43,15 +43,15 @@ func newSpread(items []item, at [][]int, zones []int, room []int64) *spread {
 // It ends, because each exchange lowers the sum of the squares of the places' weights.
 func (s *spread) exchange(begin, end int64) {
 	for _, copied := range []int64{1, 2, 4} {
-		for part := begin; s.exchangeAll(part, copied); part = end {
+		for percent := begin; s.exchangeAll(percent, copied); percent = end {
 		}
 	}
 }
 
-func (s *spread) exchangeAll(part, copied int64) (changed bool) {
+func (s *spread) exchangeAll(percent, copied int64) (changed bool) {
 	for a := range s.on {
 		for b := range s.on {
-			for s.held[a] > s.held[b] && s.exchangeBetween(a, b, part, copied) {
+			for s.held[a] > s.held[b] && s.exchangeBetween(a, b, percent, copied) {
 				changed = true
 			}
 		}
@@ -63,9 +63,9 @@ func (s *spread) exchangeAll(part, copied int64) (changed bool) {
 const none = -1
 
 // exchangeBetween does the cheapest exchange between two places that makes the heavier one, a,
-// lighter by part/100. Of equally cheap ones it takes the one that evens out most.
-func (s *spread) exchangeBetween(a, b int, part, copied int64) bool {
-	most := s.held[a] - s.held[a]*part/100
+// lighter by percent/100. Of equally cheap ones it takes the one that evens out most.
+func (s *spread) exchangeBetween(a, b int, percent, copied int64) bool {
+	most := s.held[a] - s.held[a]*percent/100
 	back := s.on[b]
 	if len(s.on[a]) == len(s.on[b])+1 {
 		back = append(slices.Clone(back), none)
@@ -85,7 +85,7 @@ func (s *spread) exchangeBetween(a, b int, part, copied int64) bool {
 				continue
 			}
 			toA, toB := s.copied(x, y, a, b)
-			if toA+toB > copied*(s.held[a]-held) || toA > max(s.room[a], 0) || toB > max(s.room[b], 0) {
+			if toA+toB > copied*(s.held[a]-held) || toA > max(s.capacity[a], 0) || toB > max(s.capacity[b], 0) {
 				continue
 			}
 			if price := toA + toB; give == none || price < leastPrice || price == leastPrice && held < leastHeld {
@@ -133,8 +133,8 @@ func (s *spread) mayMove(x, from, to int) bool {
 
 func (s *spread) swap(x, y, a, b int) {
 	toA, toB := s.copied(x, y, a, b)
-	s.room[a] -= toA
-	s.room[b] -= toB
+	s.capacity[a] -= toA
+	s.capacity[b] -= toB
 	s.move(x, a, b)
 	if y != none {
 		s.move(y, b, a)

@@ -17,7 +17,7 @@ type model struct {
 type modelShard struct {
 	now              Shard
 	voters, learners map[string]bool
-	answering, zones int // at the beginning
+	reachable, zones int // at the beginning
 }
 
 func newModel(c Cluster) *model {
@@ -36,17 +36,17 @@ func newModel(c Cluster) *model {
 		for _, name := range s.Learners {
 			one.learners[name] = true
 		}
-		one.answering, one.zones = m.answering(one)
+		one.reachable, one.zones = m.reachableVoters(one)
 		m.shards[s.Number] = one
 	}
 	return m
 }
 
-// answering counts the voters that answer, and the zones of those that need not leave their nodes.
-func (m *model) answering(s *modelShard) (voters, zones int) {
+// reachable counts the voters that answer, and the zones of those that need not leave their nodes.
+func (m *model) reachableVoters(s *modelShard) (voters, zones int) {
 	seen := map[string]bool{}
 	for name := range s.voters {
-		if n := m.nodes[name]; n.SilentFor == 0 {
+		if n := m.nodes[name]; n.UnreachableFor == 0 {
 			voters++
 			if !n.Draining {
 				seen[n.Zone] = true
@@ -66,12 +66,12 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 	}
 	switch step.Kind {
 	case AddReplica:
-		if n.SilentFor > 0 || n.Draining || s.voters[step.Node] {
+		if n.UnreachableFor > 0 || n.Draining || s.voters[step.Node] {
 			t.Errorf("the node has a replica already, or cannot take one")
 		}
 		if !s.learners[step.Node] {
-			if n.Room -= s.now.Bytes; n.Room < 0 && s.now.Bytes > 0 || step.Bytes != s.now.Bytes {
-				t.Errorf("the replica has %d bytes, the step says %d, and %d are left on the node", s.now.Bytes, step.Bytes, n.Room)
+			if n.FreeBytes -= s.now.Bytes; n.FreeBytes < 0 && s.now.Bytes > 0 || step.Bytes != s.now.Bytes {
+				t.Errorf("the replica has %d bytes, the step says %d, and %d are left on the node", s.now.Bytes, step.Bytes, n.FreeBytes)
 			}
 		}
 		delete(s.learners, step.Node)
@@ -80,19 +80,19 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 		if s.now.Leader == step.Node || !s.voters[step.Node] && !s.learners[step.Node] {
 			t.Errorf("the node leads the shard, or has no replica")
 		}
-		n.Room += s.now.Bytes
+		n.FreeBytes += s.now.Bytes
 		delete(s.learners, step.Node)
 		delete(s.voters, step.Node)
 	case MoveLeader:
-		if !s.voters[step.Node] || n.SilentFor > 0 || s.now.Leader == step.Node {
+		if !s.voters[step.Node] || n.UnreachableFor > 0 || s.now.Leader == step.Node {
 			t.Errorf("the node cannot take over")
 		}
 		s.now.Leader = step.Node
 	}
 	m.nodes[step.Node] = n
-	answering, zones := m.answering(s)
-	if answering < min(s.answering, m.start.Factor) || 2*answering <= len(s.voters) {
-		t.Errorf("%d of %d voters answer; before the plan %d did", answering, len(s.voters), s.answering)
+	reachable, zones := m.reachableVoters(s)
+	if reachable < min(s.reachable, m.start.Factor) || 2*reachable <= len(s.voters) {
+		t.Errorf("%d of %d voters answer; before the plan %d did", reachable, len(s.voters), s.reachable)
 	}
 	if len(s.voters) > m.start.Factor+1 && step.Kind == AddReplica {
 		t.Errorf("the shard has %d voters", len(s.voters))
@@ -103,12 +103,12 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 }
 
 // checkLearners: where all voters answer, no replica remains that does not vote, unless its node
-// has only just become silent.
+// has only just become unreachable.
 func (m *model) checkLearners(t *rapid.T) {
 	for _, s := range m.shards {
 		for name := range s.learners {
-			silent := m.nodes[name].SilentFor
-			if len(s.now.Voters) == s.answering && (silent == 0 || silent >= learnerPatience) {
+			unreachable := m.nodes[name].UnreachableFor
+			if len(s.now.Voters) == s.reachable && (unreachable == 0 || unreachable >= learnerTimeout) {
 				t.Errorf("shard %d still has a learner on node %s", s.now.Number, name)
 			}
 		}

@@ -9,17 +9,17 @@ import (
 
 const gigabyte = 1 << 30
 
-// parse reads clusters as the tests write them. Shards have 1 GB, and nodes room for 100, unless
-// something else is said:
+// parse reads clusters as the tests write them. Shards have 1 GB, and nodes capacity for 100,
+// unless something else is said:
 //
-//	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 disk-fails", "n1 silent=7m", "n1 room=3" (in GB)
+//	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 disk-fails", "n1 unreachable=7m", "n1 free=3" (in GB)
 //	shards: "n1* n2 n3" (n1 leads), "n1* n2 n3 +n4" (n4 learns), "n1* n2 n3 bytes=5 load=900" (in GB)
 func parse(t testing.TB, nodes, shards []string) Cluster {
 	t.Helper()
 	c := Cluster{ReplaceAfter: 5 * time.Minute}
 	for _, text := range nodes {
 		words := strings.Fields(text)
-		n := Node{Name: words[0], Room: 100 * gigabyte}
+		n := Node{Name: words[0], FreeBytes: 100 * gigabyte}
 		for _, word := range words[1:] {
 			name, value, _ := strings.Cut(word, "=")
 			switch name {
@@ -29,10 +29,10 @@ func parse(t testing.TB, nodes, shards []string) Cluster {
 				n.Draining = true
 			case "disk-fails":
 				n.DiskFails = true
-			case "silent":
-				n.SilentFor, _ = time.ParseDuration(value)
-			case "room":
-				n.Room = number(t, value) * gigabyte
+			case "unreachable":
+				n.UnreachableFor, _ = time.ParseDuration(value)
+			case "free":
+				n.FreeBytes = number(t, value) * gigabyte
 			default:
 				t.Fatalf("%q: what is %q?", text, word)
 			}

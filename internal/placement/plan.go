@@ -70,8 +70,8 @@ func Create(nodes []Node, shards, factor int) []Shard {
 // carried out, and nothing else has changed, the next plan has no steps.
 //
 // It copies the fewest bytes that are possible, with two exceptions. Where a node has hardly enough
-// room, or shards differ so much in size that replicas are exchanged, nothing is proved. In small
-// clusters with such shards, 9 of 10 plans copied the fewest bytes, and all together 3 % more
+// capacity, or shards differ so much in size that replicas are exchanged, nothing is proved. In
+// small clusters with such shards, 9 of 10 plans copied the fewest bytes, and all together 3 % more
 // (TestBytesWithLargeShards).
 func Rebalance(c Cluster) Plan {
 	_, plan := c.rebalance()
@@ -81,10 +81,11 @@ func Rebalance(c Cluster) Plan {
 // rebalance also returns the cluster as it is when the plan has been carried out.
 func (c Cluster) rebalance() (after Cluster, plan Plan) {
 	p := planner{cluster: c.normal()}
-	// Room becomes free only when a replica has been removed. What needs it is planned afterwards.
+	// Capacity becomes free only when a replica has been removed. What needs it is planned
+	// afterwards.
 	for more := true; more; {
 		before := len(p.steps)
-		p.round()
+		p.pass()
 		more = len(p.steps) > before
 	}
 	return p.cluster, Plan{Steps: p.steps, Blocked: p.cluster.blocked()}
@@ -96,7 +97,7 @@ type planner struct {
 	steps   []Step
 }
 
-func (p *planner) round() {
+func (p *planner) pass() {
 	voters, leaders := p.cluster.target()
 	for _, i := range p.cluster.urgent() {
 		s := &p.cluster.Shards[i]
@@ -113,11 +114,11 @@ func (p *planner) round() {
 
 // urgent lists the indexes of the shards, those with the fewest voters that answer first.
 func (c *Cluster) urgent() []int {
-	order, answering := make([]int, len(c.Shards)), make([]int, len(c.Shards))
+	order, reachable := make([]int, len(c.Shards)), make([]int, len(c.Shards))
 	for i := range order {
-		order[i], answering[i] = i, len(c.answering(&c.Shards[i]))
+		order[i], reachable[i] = i, len(c.reachableVoters(&c.Shards[i]))
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(answering[a], answering[b]) })
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(reachable[a], reachable[b]) })
 	return order
 }
 
@@ -157,7 +158,7 @@ func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
 // successor is who takes over if the replica on node from leads: the planned leader, or while that
 // has no replica yet, another voter. One that stays is preferred.
 func (c *Cluster) successor(s *Shard, from string, target []string, leader string) string {
-	others := without(c.answering(s), []string{from})
+	others := without(c.reachableVoters(s), []string{from})
 	for _, name := range slices.Concat([]string{leader}, target, others) {
 		if slices.Contains(others, name) {
 			return name
@@ -187,10 +188,10 @@ func (c *Cluster) apply(step Step) {
 	case AddReplica:
 		s.Voters = slices.Sorted(slices.Values(append(without(s.Voters, only), step.Node)))
 		s.Learners = without(s.Learners, only)
-		n.Room -= step.Bytes
+		n.FreeBytes -= step.Bytes
 	case RemoveReplica:
 		s.Voters, s.Learners = without(s.Voters, only), without(s.Learners, only)
-		n.Room += s.Bytes
+		n.FreeBytes += s.Bytes
 	case MoveLeader:
 		s.Leader = step.Node
 	}
@@ -200,13 +201,13 @@ func (c *Cluster) apply(step Step) {
 // that does not answer; then one that its zone can do without; then one whose zone has most
 // others; the leader last.
 func (c *Cluster) nextRemoved(s *Shard, removed []string, added string) string {
-	voters := c.answering(s)
+	voters := c.reachableVoters(s)
 	if added != "" {
 		voters = append(voters, added)
 	}
 	staying := c.staying(voters) // a drained node does not count for its zone
 	rank := func(name string) (r [4]int) {
-		if c.node(name).answers() {
+		if c.node(name).isReachable() {
 			r[0] = 1
 		}
 		if slices.Contains(staying, name) && c.othersInZone(staying, name) == 0 {

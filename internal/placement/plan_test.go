@@ -17,7 +17,7 @@ func TestNewShardsAreSpreadOverNodesAndZones(t *testing.T) {
 		{"one node", []string{"n1"}, 3, 3, []string{"n1*", "n1*", "n1*"}},
 		{"six nodes", []string{"n1", "n2", "n3", "n4", "n5", "n6"}, 3, 3, []string{"n1* n2 n3", "n4* n5 n6", "n1 n2* n3"}},
 		{"one zone has most nodes", []string{"n1 zone=a", "n2 zone=a", "n3 zone=a", "n4 zone=b", "n5 zone=c"}, 3, 3, []string{"n1* n4 n5", "n2* n4 n5", "n3* n4 n5"}},
-		{"a node that does not answer", []string{"n1", "n2 silent=1s", "n3", "n4"}, 2, 3, []string{"n1* n3 n4", "n1 n3* n4"}},
+		{"a node that does not answer", []string{"n1", "n2 unreachable=1s", "n3", "n4"}, 2, 3, []string{"n1* n3 n4", "n1 n3* n4"}},
 		{"one replica of each shard", []string{"n1", "n2", "n3"}, 3, 1, []string{"n1*", "n2*", "n3*"}},
 	}
 	for _, test := range tests {
@@ -48,7 +48,7 @@ func TestRebalance(t *testing.T) {
 		},
 		{
 			name:   "a node whose disk fails gets nothing",
-			nodes:  []string{"n1", "n2", "n3 silent=7m", "n4 disk-fails", "n5"},
+			nodes:  []string{"n1", "n2", "n3 unreachable=7m", "n4 disk-fails", "n5"},
 			shards: []string{"n1* n2 n3 +n4"},
 			want: []string{
 				"remove the replica of shard 0 from node n4: it was begun for an earlier plan",
@@ -63,7 +63,7 @@ func TestRebalance(t *testing.T) {
 		},
 		{
 			name:    "a copy goes on although its node has missed a question",
-			nodes:   []string{"n1", "n2", "n3 drained", "n4 silent=1s", "n5"},
+			nodes:   []string{"n1", "n2", "n3 drained", "n4 unreachable=1s", "n5"},
 			shards:  []string{"n1* n2 n3 +n4"},
 			blocked: []string{"no replica is moved in shard 0 until node n4 answers or has been silent for 10s"},
 		},
@@ -143,8 +143,8 @@ func TestRebalance(t *testing.T) {
 			},
 		},
 		{
-			name:   "a node is silent for a moment",
-			nodes:  []string{"n1", "n2", "n3 silent=20s", "n4"},
+			name:   "a node is unreachable for a moment",
+			nodes:  []string{"n1", "n2", "n3 unreachable=20s", "n4"},
 			shards: []string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n4*"},
 			blocked: []string{
 				"no replica is moved in shards 0 and 1 until node n3 answers or has been silent for 5m0s",
@@ -152,7 +152,7 @@ func TestRebalance(t *testing.T) {
 		},
 		{
 			name:   "a node is dead",
-			nodes:  []string{"n1", "n2", "n3 silent=7m", "n4"},
+			nodes:  []string{"n1", "n2", "n3 unreachable=7m", "n4"},
 			shards: []string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n4*"},
 			want: []string{
 				"add a replica of shard 0 on node n4: node n3 has been silent for 7m0s",
@@ -163,7 +163,7 @@ func TestRebalance(t *testing.T) {
 		},
 		{
 			name:   "a node is dead, and there is no other",
-			nodes:  []string{"n1", "n2", "n3 silent=7m"},
+			nodes:  []string{"n1", "n2", "n3 unreachable=7m"},
 			shards: []string{"n1* n2 n3", "n1 n2* n3"},
 			blocked: []string{
 				"node n3 has been silent for 7m0s, but there is no other node for shards 0 and 1: add a node",
@@ -171,7 +171,7 @@ func TestRebalance(t *testing.T) {
 		},
 		{
 			name:   "a node is dead, and the others are full",
-			nodes:  []string{"n1", "n2", "n3 silent=7m", "n4 room=3"},
+			nodes:  []string{"n1", "n2", "n3 unreachable=7m", "n4 free=3"},
 			shards: []string{"n1* n2 n3 bytes=2", "n1 n2* n3 bytes=5"},
 			want: []string{
 				"add a replica of shard 0 on node n4: node n3 has been silent for 7m0s",
@@ -192,7 +192,7 @@ func TestRebalance(t *testing.T) {
 		},
 		{
 			name:   "two nodes are dead",
-			nodes:  []string{"n1", "n2 silent=7m", "n3 silent=7m", "n4"},
+			nodes:  []string{"n1", "n2 unreachable=7m", "n3 unreachable=7m", "n4"},
 			shards: []string{"n1 n2 n3", "n1* n2 n4"},
 			blocked: []string{
 				"there is no majority of shard 0: start nodes n2 and n3",

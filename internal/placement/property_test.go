@@ -11,21 +11,21 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawCluster draws any cluster: nodes that are silent, drained or nearly full, replicas anywhere,
-// and what is left of plans that did not end.
+// drawCluster draws any cluster: nodes that are unreachable, drained or nearly full, replicas
+// anywhere, and what is left of plans that did not end.
 func drawCluster(t *rapid.T) Cluster {
 	c := Cluster{ReplaceAfter: 5 * time.Minute, Factor: rapid.IntRange(0, 5).Draw(t, "factor")}
 	var names []string
 	for i := range rapid.IntRange(1, 8).Draw(t, "nodes") {
 		names = append(names, fmt.Sprint("n", i+1))
 		c.Nodes = append(c.Nodes, Node{
-			Name:      names[i],
-			Zone:      rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "zone"),
-			Room:      rapid.SampledFrom([]int64{-1, 0, 3, 10, 1000}).Draw(t, "room") * gigabyte,
-			SilentFor: rapid.SampledFrom([]time.Duration{0, 0, 0, 0, 0, 0, 0, time.Second, 5 * time.Minute}).Draw(t, "silent"),
-			Draining:  rapid.IntRange(0, 5).Draw(t, "drained") == 0,
-			DiskFails: rapid.IntRange(0, 9).Draw(t, "disk fails") == 9,
-			SlowLink:  rapid.IntRange(0, 9).Draw(t, "slow link") == 9,
+			Name:           names[i],
+			Zone:           rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "zone"),
+			FreeBytes:      rapid.SampledFrom([]int64{-1, 0, 3, 10, 1000}).Draw(t, "free") * gigabyte,
+			UnreachableFor: rapid.SampledFrom([]time.Duration{0, 0, 0, 0, 0, 0, 0, time.Second, 5 * time.Minute}).Draw(t, "unreachable"),
+			Draining:       rapid.IntRange(0, 5).Draw(t, "drained") == 0,
+			DiskFails:      rapid.IntRange(0, 9).Draw(t, "disk fails") == 9,
+			SlowLink:       rapid.IntRange(0, 9).Draw(t, "slow link") == 9,
 		})
 	}
 	for i := range rapid.IntRange(1, 8).Draw(t, "shards") {
@@ -39,7 +39,7 @@ func drawCluster(t *rapid.T) Cluster {
 			Voters:   order[:voters],
 			Learners: order[voters : voters+learners],
 		}
-		if led := c.answering(&s); 2*len(led) > voters {
+		if led := c.reachableVoters(&s); 2*len(led) > voters {
 			s.Leader = rapid.SampledFrom(led).Draw(t, "leader")
 		}
 		c.Shards = append(c.Shards, s)
@@ -98,7 +98,7 @@ func TestSmallChangesOfLoadMoveNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var nodes []Node
 		for i := range rapid.IntRange(2, 6).Draw(t, "nodes") {
-			nodes = append(nodes, Node{Name: fmt.Sprint("n", i+1), Room: 1000 * gigabyte})
+			nodes = append(nodes, Node{Name: fmt.Sprint("n", i+1), FreeBytes: 1000 * gigabyte})
 		}
 		c := Cluster{Nodes: nodes, Shards: Create(nodes, rapid.IntRange(1, 12).Draw(t, "shards"), 3)}
 		loads := make([]int64, len(c.Shards))

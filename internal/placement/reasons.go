@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// reason says why shards cannot be as they should: the text before and after their numbers.
+type reason struct{ before, after string }
+
 // whyAdd says why a shard gets a replica on node to, which replaces the one on node from, if that
 // is not "".
 func (c *Cluster) whyAdd(s *Shard, from, to string) string {
@@ -43,12 +46,12 @@ func (c *Cluster) whyAdd(s *Shard, from, to string) string {
 
 func whyLeaves(n *Node) string {
 	switch {
-	case n.SilentFor == notListed:
+	case n.UnreachableFor == notListed:
 		return "node " + n.Name + " is not a member"
 	case n.Draining:
 		return "node " + n.Name + " is drained"
 	default:
-		return fmt.Sprintf("node %s has been silent for %v", n.Name, n.SilentFor)
+		return fmt.Sprintf("node %s has been silent for %v", n.Name, n.UnreachableFor)
 	}
 }
 

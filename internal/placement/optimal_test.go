@@ -69,9 +69,9 @@ func value(c Cluster, at sets) []int64 {
 			n := c.Nodes[i]
 			moved := before>>i&1 == 0
 			switch {
-			case moved && (n.Draining || n.SilentFor > 0):
+			case moved && (n.Draining || n.UnreachableFor > 0):
 				return nil
-			case n.SilentFor > 0:
+			case n.UnreachableFor > 0:
 				v[1] += 2
 			case n.Draining:
 				v[1]++
@@ -99,17 +99,17 @@ func TestFewestBytes(t *testing.T) {
 		var names []string
 		for i := range rapid.IntRange(3, 5).Draw(t, "nodes") {
 			names = append(names, fmt.Sprint("n", i+1))
-			c.Nodes = append(c.Nodes, Node{Name: names[i], Room: gigabyte, Zone: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "zone")})
+			c.Nodes = append(c.Nodes, Node{Name: names[i], FreeBytes: gigabyte, Zone: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "zone")})
 		}
 		c.Nodes[0].Draining = rapid.Bool().Draw(t, "first node is drained")
 		if rapid.Bool().Draw(t, "last node is dead") {
-			c.Nodes[len(names)-1].SilentFor = time.Minute
+			c.Nodes[len(names)-1].UnreachableFor = time.Minute
 		}
 		for i := range rapid.IntRange(1, 3).Draw(t, "shards") {
 			s := Shard{Number: i, Bytes: rapid.Int64Range(1, 6<<20).Draw(t, "size")}
 			s.Voters = rapid.Permutation(names).Draw(t, "order")[:rapid.IntRange(1, 3).Draw(t, "voters")]
-			if answering := c.answering(&s); 2*len(answering) > len(s.Voters) {
-				s.Leader = answering[0]
+			if reachable := c.reachableVoters(&s); 2*len(reachable) > len(s.Voters) {
+				s.Leader = reachable[0]
 			} else {
 				s.Voters, s.Leader = names[:1], names[0]
 			}
@@ -177,7 +177,7 @@ func TestBytesWithLargeShards(t *testing.T) {
 	for range clusters {
 		var nodes []Node
 		for i := range 4 + random.IntN(2) {
-			nodes = append(nodes, Node{Name: fmt.Sprint("n", i+1), Room: 1000 * gigabyte})
+			nodes = append(nodes, Node{Name: fmt.Sprint("n", i+1), FreeBytes: 1000 * gigabyte})
 		}
 		c := Cluster{Nodes: nodes, Factor: 3, Shards: Create(nodes[:3+random.IntN(len(nodes)-3)], 2+random.IntN(3), 3)}
 		for i := range c.Shards {

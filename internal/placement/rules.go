@@ -7,6 +7,21 @@ import (
 	"time"
 )
 
+// cost is compared from left to right: a component counts only if all before it are equal.
+type cost [costComponents]int64
+
+// The components of a cost, the most important first.
+const (
+	unplaced = iota // copies without a place
+	leaving         // copies on places that shall become empty
+	sameZone        // pairs of copies of an item in one zone
+	uneven          // sum of the squares of the numbers of copies on each place
+	bytes           // that are copied
+	moves           // copies that are not where they were
+	fullness        // weight that the places had before
+	costComponents
+)
+
 const (
 	// smallShard: differences of so many bytes between shards are no reason to move a replica.
 	smallShard = 64 << 20
@@ -22,50 +37,47 @@ const (
 	leaderExchange, leaderExchangeEnd = 25, 5
 )
 
-// reason says why shards cannot be as they should: the text before and after their numbers.
-type reason struct{ before, after string }
-
 // waits says why a shard has to stay as it is; the reason is empty if it has not. Only a leader can
-// change the replicas. While one of them is silent for a moment, each change would add a risk.
+// change the replicas. While one of them is unreachable for a moment, each change would add a risk.
 func (c *Cluster) waits(s *Shard) reason {
-	answering := c.answering(s)
-	silent := without(s.Voters, answering)
+	reachable := c.reachableVoters(s)
+	unreachable := without(s.Voters, reachable)
 	switch {
 	case len(s.Voters) == 0:
 		return reason{} // Create will place it
-	case 2*len(answering) <= len(s.Voters):
-		return reason{"there is no majority of ", ": start " + named("node", silent)}
-	case !slices.Contains(answering, s.Leader):
+	case 2*len(reachable) <= len(s.Voters):
+		return reason{"there is no majority of ", ": start " + named("node", unreachable)}
+	case !slices.Contains(reachable, s.Leader):
 		return reason{"there is no leader of ", " at the moment: try again"}
 	}
-	for _, name := range silent {
+	for _, name := range unreachable {
 		if !c.leaves(c.node(name)) {
 			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, c.ReplaceAfter)}
 		}
 	}
 	for _, name := range s.Learners {
-		if n := c.node(name); !n.answers() && !c.leaves(n) && n.SilentFor < learnerPatience {
-			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, learnerPatience)}
+		if n := c.node(name); !n.isReachable() && !c.leaves(n) && n.UnreachableFor < learnerTimeout {
+			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, learnerTimeout)}
 		}
 	}
 	return reason{}
 }
 
-// learnerPatience is how long a node may be silent before the copies to it are given up. One that
-// receives large snapshots may well miss a question.
-const learnerPatience = 10 * time.Second
+// learnerTimeout is how long a node may be unreachable before the copies to it are given up. One
+// that receives large snapshots may well miss a call.
+const learnerTimeout = 10 * time.Second
 
 // target is where the replicas and leaders shall be: for each shard the names of nodes, and one of
 // them, "" if none can lead.
 func (c *Cluster) target() (voters [][]string, leaders []string) {
 	zones := c.zones()
-	room := make([]int64, len(c.Nodes))
+	capacity := make([]int64, len(c.Nodes))
 	for i, n := range c.Nodes {
-		room[i] = n.Room
+		capacity[i] = n.FreeBytes
 	}
 	items := c.replicaItems()
-	at := assignWithRoom(items, zones, room)
-	replicas := newSpread(items, at, zones, room)
+	at := assignWithCapacity(items, zones, capacity)
+	replicas := newSpread(items, at, zones, capacity)
 	replicas.exchange(replicaExchange, replicaExchange)
 	at = replicas.places()
 
@@ -119,13 +131,13 @@ func (c *Cluster) replicaItems() []item {
 			votes, learns := slices.Contains(s.Voters, n.Name), slices.Contains(s.Learners, n.Name)
 			switch {
 			case slices.Contains(spare, n.Name):
-			case votes && c.leaves(n) && !n.answers():
+			case votes && c.leaves(n) && !n.isReachable():
 				it.choices = append(it.choices, choice{place, cost{leaving: 2}})
 			case votes && c.leaves(n):
 				it.choices = append(it.choices, choice{place, cost{leaving: 1}})
 			case votes, learns && n.usable() && !waits:
 				it.choices = append(it.choices, choice{place, cost{fullness: full[place]}})
-			case n.usable() && s.Bytes <= n.Room && !waits:
+			case n.usable() && s.Bytes <= n.FreeBytes && !waits:
 				it.choices = append(it.choices, choice{place, cost{bytes: s.Bytes, moves: 1, fullness: full[place]}})
 			}
 		}
@@ -172,7 +184,7 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 				price[leaving] = 1
 			}
 			switch {
-			case !n.answers() || c.waits(s) != reason{} && n.Name != s.Leader:
+			case !n.isReachable() || c.waits(s) != reason{} && n.Name != s.Leader:
 			case (n.DiskFails || n.SlowLink) && n.Name != s.Leader:
 				failing = append(failing, choice{place, price})
 			default:
@@ -185,51 +197,4 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 		items[i] = it
 	}
 	return items
-}
-
-// assignWithRoom is assign without more bytes for a place than it has room for. Each shard alone
-// fits, or it would have no such choice. Where several do not fit together, one loses the choice,
-// and all is assigned again. So it may miss a placement where the room is hardly enough.
-func assignWithRoom(items []item, zones []int, room []int64) [][]int {
-	for {
-		at := assign(items, zones)
-		i, place := tooMuch(items, at, room)
-		if i < 0 {
-			return at
-		}
-		items[i].choices = slices.DeleteFunc(items[i].choices, func(c choice) bool { return c.place == place })
-	}
-}
-
-// tooMuch finds a copy that does not fit on its place beside the others: the smallest that makes
-// enough room, or else the largest. It returns -1 if all fit.
-func tooMuch(items []item, at [][]int, room []int64) (index, place int) {
-	copied := make([]int64, len(room))
-	each(items, at, func(_ int, c choice) { copied[c.place] += c.cost[bytes] })
-	for place, sum := range copied {
-		excess := sum - max(room[place], 0)
-		if excess <= 0 {
-			continue
-		}
-		index, size := -1, int64(0)
-		each(items, at, func(i int, c choice) {
-			b := c.cost[bytes]
-			if c.place == place && b > 0 && (index < 0 || b >= excess && (size < excess || b < size) || b < excess && b > size) {
-				index, size = i, b
-			}
-		})
-		return index, place
-	}
-	return -1, -1
-}
-
-// each calls f for each copy, with the choice that it has.
-func each(items []item, at [][]int, f func(i int, c choice)) {
-	for i, it := range items {
-		for _, c := range it.choices {
-			if slices.Contains(at[i], c.place) {
-				f(i, c)
-			}
-		}
-	}
 }
