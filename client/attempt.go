@@ -37,8 +37,8 @@ type request struct {
 	unknown func()
 	// nil, or called when there is a connection, before the body is read
 	connected func()
-	// the same operation as a line of a pack; without Op it must go alone
-	packed wire.BatchOperation
+	// the same operation as a line of a batch; without Op it must go alone
+	line wire.BatchOperation
 }
 
 type reply struct {
@@ -61,11 +61,20 @@ const (
 
 var errNotKvorum = errors.New("the reply carries no " + wire.HeaderOutcome + ": no kvorum node, or a proxy that drops headers")
 
+// sender makes single HTTP requests, and keeps what their replies say about cluster and session.
+type sender struct {
+	config    *Config
+	transport *http.Transport
+	cluster   knownCluster
+	session   session
+	probes    *prober
+}
+
 // attempt sends r once. Its error tells the outcome of this attempt only, not of earlier ones.
-func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*reply, *Error) {
+func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*reply, *Error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := watchdog.New(c.config.AttemptTimeout, cancel)
+	silence := watchdog.New(s.config.AttemptTimeout, cancel)
 	silence.Start()
 	defer silence.Stop()
 
@@ -75,17 +84,17 @@ func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 
 	connected := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = true }})
-	response, err := c.transport.RoundTrip(c.newRequest(ctx, r, endpoint))
+	response, err := s.transport.RoundTrip(s.newRequest(ctx, r, endpoint))
 	if err != nil {
 		return nil, r.noReply(cause(ctx, err), endpoint, connected)
 	}
 	defer response.Body.Close()
-	c.probes.noteReply(endpoint, response.StatusCode)
-	if !c.cluster.accepts(response) {
+	s.probes.noteReply(endpoint, response.StatusCode)
+	if !s.cluster.accepts(response) {
 		return nil, r.noReply(ErrWrongCluster, endpoint, true)
 	}
-	if c.config.Session {
-		c.session.merge(response.Header.Get(wire.HeaderSession))
+	if s.config.Session {
+		s.session.merge(response.Header.Get(wire.HeaderSession))
 	}
 	if response.StatusCode/100 != 2 {
 		return nil, r.problem(response, endpoint)
@@ -113,10 +122,10 @@ func (c *Client) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	return result, nil
 }
 
-func (c *Client) newRequest(ctx context.Context, r *request, endpoint *url.URL) *http.Request {
-	h := http.Header{"User-Agent": {c.config.UserAgent}}
-	c.config.authorize(h, endpoint)
-	c.cluster.addTo(h)
+func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) *http.Request {
+	h := http.Header{"User-Agent": {s.config.UserAgent}}
+	s.config.authorize(h, endpoint)
+	s.cluster.addTo(h)
 	for _, line := range r.header {
 		h.Set(line[0], line[1])
 	}
@@ -130,8 +139,8 @@ func (c *Client) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 		// Not sent. It lets http.Transport replace a kept connection that has died, as for a GET.
 		h[wire.HeaderIdempotencyKey] = nil
 	}
-	if c.config.Session {
-		if token := c.session.header(); token != "" {
+	if s.config.Session {
+		if token := s.session.header(); token != "" {
 			h.Set(wire.HeaderSession, token)
 		}
 	}
@@ -179,4 +188,17 @@ func (r *request) checkOutcome(response *http.Response, endpoint *url.URL) *Erro
 		e.Err = fmt.Errorf("the reply says %d and yet %s", response.StatusCode, outcome)
 	}
 	return e
+}
+
+// askReady returns the HTTP status of an endpoint's readiness check, or 0 without a reply.
+func (s *sender) askReady(endpoint *url.URL) (status int) {
+	ctx, cancel := context.WithTimeout(context.Background(), min(s.config.ConnectTimeout, s.config.AttemptTimeout))
+	defer cancel()
+	response, err := s.transport.RoundTrip(s.newRequest(ctx, &request{method: http.MethodGet, path: "/v1/health/ready"}, endpoint))
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, maxProblem) // only to keep the connection
+	return response.StatusCode
 }

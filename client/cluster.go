@@ -99,7 +99,7 @@ func (c *Client) Health(ctx context.Context, check string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	r := &request{operation: "health", key: check, method: http.MethodGet, path: "/v1/health/" + check}
-	_, failure := c.attempt(ctx, r, c.candidates(ctx, r)[0])
+	_, failure := c.sender.attempt(ctx, r, c.routes.candidates(ctx, r)[0])
 	if failure != nil {
 		failure.Attempts = 1
 		return failure

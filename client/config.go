@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/network"
@@ -88,15 +87,10 @@ type RetryPolicy struct {
 // A Client stays with the first cluster that answers it. If its endpoints lead only to another one,
 // as after a restore, calls fail with ErrWrongCluster: make a new Client to use that cluster.
 type Client struct {
-	config    Config
-	endpoints []*url.URL
-	transport *http.Transport
-	preferred atomic.Uint32 // endpoint that answered last, or the one after one that failed
-	routes    routes
-	cluster   knownCluster
-	session   session
-	packer    packer
-	probes    *prober
+	config  Config
+	routes  routes
+	batcher batcher
+	sender  sender
 }
 
 // New checks config and makes a Client. It does not connect.
@@ -108,7 +102,10 @@ func New(config Config) (*Client, error) {
 	if err := checkConsistency(config.Consistency, config.MaxStale); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
-	c := &Client{config: config, packer: packer{maxWait: maxPackWait, queues: map[queueKey]*queue{}}}
+	c := &Client{config: config}
+	c.routes = routes{config: &c.config, fetchTable: c.Table}
+	c.sender = sender{config: &c.config, transport: newTransport(config), probes: newProber(c.sender.askReady)}
+	c.batcher = batcher{sender: &c.sender, routes: &c.routes, maxWait: maxBatchWait, queues: map[queueKey]*queue{}}
 	for _, text := range config.Endpoints {
 		u, err := parseEndpoint(text)
 		if err != nil {
@@ -117,16 +114,14 @@ func New(config Config) (*Client, error) {
 		if err := config.mayReceive(u); err != nil {
 			return nil, err
 		}
-		c.endpoints = append(c.endpoints, u)
+		c.routes.endpoints = append(c.routes.endpoints, u)
 	}
-	c.transport = newTransport(config)
-	c.probes = newProber(c.askReady)
 	return c, nil
 }
 
 // Close lets go of idle connections. Calls under way go on.
 func (c *Client) Close() error {
-	c.transport.CloseIdleConnections()
+	c.sender.transport.CloseIdleConnections()
 	return nil
 }
 

@@ -2,7 +2,6 @@ package client
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -46,13 +45,4 @@ func IsProtected(endpoint string) bool {
 func isLoopback(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && address.Unmap().IsLoopback()
-}
-
-// at is the URL of a node, which is reached in the same way as the endpoints; nil if it may not be.
-func (c *Client) at(address string) *url.URL {
-	u := &url.URL{Scheme: c.endpoints[0].Scheme, Host: address, User: c.endpoints[0].User}
-	if _, _, err := net.SplitHostPort(address); err != nil || c.config.mayReceive(u) != nil {
-		return nil
-	}
-	return u
 }

@@ -55,7 +55,7 @@ func TestRequestsCarryWhoTheClientIs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		request := kv.newRequest(t.Context(), &request{method: http.MethodGet, path: "/"}, kv.endpoints[0])
+		request := kv.sender.newRequest(t.Context(), &request{method: http.MethodGet, path: "/"}, kv.routes.endpoints[0])
 		if got := request.Header.Get(test.name); got != test.is {
 			t.Errorf("%s: the header %s is %q, want %q", name, test.name, got, test.is)
 		}

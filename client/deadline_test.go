@@ -35,7 +35,7 @@ func testWatchShowsDeadlines(t *testing.T) {
 	}
 }
 
-// In a pack the zero time would mean that the key never expires.
+// In a batch the zero time would mean that the key never expires.
 func TestBadDeadlinesAreNotSent(t *testing.T) {
 	c := testcluster.Connect(t, client.Config{Endpoints: []string{"http://127.0.0.1:1"}, Dial: new(memnet.Network).Dial, Timeout: time.Second})
 	for i, options := range [][]client.Option{{client.ExpiresAt(time.Time{})}, {client.ExpiresAt(time.Now()), client.TTL(time.Hour)}} {

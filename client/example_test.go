@@ -4,28 +4,45 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
+	"log"
+	"os"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/wire"
 )
 
-func Example() {
-	// stands for a cluster: use http://127.0.0.1:8080 with `kvorum dev`
-	node := httptest.NewServer(tinyStore())
-	defer node.Close()
+// newCluster starts an empty cluster, and returns a client of it.
+func newCluster() (ctx context.Context, c *client.Client, stop func()) {
+	config, stopCluster, err := testcluster.Open(nil)
+	check(err)
+	c, err = client.New(config)
+	check(err)
+	return context.Background(), c, func() { check(errors.Join(c.Close(), stopCluster())) }
+}
 
-	c, err := client.New(client.Config{Endpoints: []string{node.URL}, AutoIdempotency: true})
+func check(err error) {
 	if err != nil {
-		fmt.Println(err)
-		return
+		log.Fatal(err)
 	}
+}
+
+// Start `kvorum dev` first. In the other examples, newCluster stands for these lines.
+func ExampleNew() {
+	c, err := client.New(client.Config{
+		Endpoints:       []string{"http://127.0.0.1:8080"},
+		Token:           os.Getenv("KVORUM_TOKEN"),
+		AutoIdempotency: true, // each write can be retried safely
+	})
+	check(err)
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
+}
+
+// A write has three outcomes.
+func ExampleClient_Put() {
+	ctx, c, stop := newCluster()
+	defer stop()
 
 	written, err := c.Put(ctx, "user:a", []byte("Ada"))
 	switch {
@@ -36,32 +53,163 @@ func Example() {
 	default:
 		fmt.Println("not stored:", err)
 	}
-	item, err := c.Get(ctx, "user:a")
-	fmt.Println(string(item.Value), item.Receipt.Node, err)
-	_, err = c.Get(ctx, "user:b")
-	fmt.Println(errors.Is(err, client.ErrNotFound))
-	// Output:
-	// stored at revision 1
-	// Ada s1n0 <nil>
-	// true
+	// Output: stored at revision 1
 }
 
-// tinyStore keeps one key.
-func tinyStore() http.Handler {
-	var value []byte
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
-		w.Header().Set(wire.HeaderNode, "s1n0")
-		w.Header().Set("ETag", `"1"`)
-		switch {
-		case r.Method == http.MethodPut:
-			value, _ = io.ReadAll(r.Body)
-		case r.URL.Path == "/v1/kv/user:a":
-			_, _ = w.Write(value)
-		default:
-			p := wire.NewProblem(wire.CodeNotFound, "there is no such key")
-			p.Outcome = wire.Applied
-			p.Write(w)
-		}
+func ExampleClient_Get() {
+	ctx, c, stop := newCluster()
+	defer stop()
+	_, err := c.Put(ctx, "user:a", []byte("Ada"))
+	check(err)
+
+	item, err := c.Get(ctx, "user:a")
+	fmt.Println(string(item.Value), err)
+	// Output: Ada <nil>
+}
+
+func ExampleClient_Create() {
+	ctx, c, stop := newCluster()
+	defer stop()
+
+	_, first := c.Create(ctx, "user:a", []byte("Ada"))
+	_, second := c.Create(ctx, "user:a", []byte("Alan"))
+	fmt.Println(first, errors.Is(second, client.ErrPreconditionFailed))
+	// Output: <nil> true
+}
+
+func ExampleClient_Update() {
+	ctx, c, stop := newCluster()
+	defer stop()
+
+	_, err := c.Update(ctx, "user:a", []byte("Ada"))
+	fmt.Println("the key is absent:", errors.Is(err, client.ErrPreconditionFailed))
+	// Output: the key is absent: true
+}
+
+// Of two writers that know the same revision, only the first succeeds.
+func ExampleClient_CompareAndSet() {
+	ctx, c, stop := newCluster()
+	defer stop()
+	written, err := c.Put(ctx, "seat:7", []byte("free"))
+	check(err)
+
+	_, first := c.CompareAndSet(ctx, "seat:7", []byte("Ada"), written.Revision)
+	_, second := c.CompareAndSet(ctx, "seat:7", []byte("Alan"), written.Revision)
+	fmt.Println(first, errors.Is(second, client.ErrPreconditionFailed))
+	// Output: <nil> true
+}
+
+func ExampleClient_Delete() {
+	ctx, c, stop := newCluster()
+	defer stop()
+	_, err := c.Put(ctx, "user:a", []byte("Ada"))
+	check(err)
+
+	_, err = c.Delete(ctx, "user:a")
+	check(err)
+	_, err = c.Get(ctx, "user:a")
+	fmt.Println(errors.Is(err, client.ErrNotFound))
+	// Output: true
+}
+
+func ExampleClient_DeletePrefix() {
+	ctx, c, stop := newCluster()
+	defer stop()
+	for _, key := range []string{"cache:a", "cache:b", "user:a"} {
+		_, err := c.Put(ctx, key, nil)
+		check(err)
+	}
+
+	fmt.Println(c.DeletePrefix(ctx, "cache:", nil))
+	// Output: 2 <nil>
+}
+
+// A rate limit: the counter expires an hour after its first increment.
+func ExampleClient_Increment() {
+	ctx, c, stop := newCluster()
+	defer stop()
+
+	for range 3 {
+		count, _, err := c.Increment(ctx, "requests:ada", 1, client.TTL(time.Hour))
+		check(err)
+		fmt.Println("allowed:", count <= 2)
+	}
+	// Output:
+	// allowed: true
+	// allowed: true
+	// allowed: false
+}
+
+func ExampleClient_SetExpiry() {
+	ctx, c, stop := newCluster()
+	defer stop()
+	_, err := c.Put(ctx, "session:a", []byte("Ada"), client.TTL(time.Hour))
+	check(err)
+
+	written, err := c.SetExpiry(ctx, "session:a", 24*time.Hour)
+	fmt.Println(written.ExpiresIn.Round(time.Hour), err)
+	// Output: 24h0m0s <nil>
+}
+
+func ExampleClient_List() {
+	ctx, c, stop := newCluster()
+	defer stop()
+	for _, key := range []string{"user:b", "user:a", "order:1"} {
+		_, err := c.Put(ctx, key, nil)
+		check(err)
+	}
+
+	for item, err := range c.List(ctx, client.ListOptions{Prefix: "user:"}) {
+		check(err)
+		fmt.Println(item.Key)
+	}
+	// Output:
+	// user:a
+	// user:b
+}
+
+// A batch is not atomic: each operation has its own outcome.
+func ExampleClient_Batch() {
+	ctx, c, stop := newCluster()
+	defer stop()
+
+	results, err := c.Batch(ctx, []wire.BatchOperation{
+		{Op: "put", Key: []byte("user:a"), Value: []byte("Ada")},
+		{Op: "put", Key: []byte("user:b"), Value: []byte("Bob"), IfPresent: true},
 	})
+	check(err)
+	fmt.Println(results[0].Outcome, results[1].Outcome)
+	// Output: applied not-applied
+}
+
+// Both keys are written, or none.
+func ExampleClient_Transact() {
+	ctx, c, stop := newCluster()
+	defer stop()
+
+	reply, err := c.Transact(ctx, wire.TransactionRequest{
+		Compare: []wire.Comparison{{Key: []byte("name:ada"), Absent: true}},
+		Then: []wire.BatchOperation{
+			{Op: "put", Key: []byte("name:ada"), Value: []byte("user:2")},
+			{Op: "put", Key: []byte("user:2"), Value: []byte("Ada")},
+		},
+	})
+	fmt.Println(reply.Succeeded, err)
+	// Output: true <nil>
+}
+
+func ExampleClient_Watch() {
+	ctx, c, stop := newCluster()
+	defer stop()
+
+	for event, err := range c.Watch(ctx, client.WatchOptions{Prefix: "settings:"}) {
+		check(err)
+		if event.Kind != wire.EventReady {
+			fmt.Println(event.Kind, event.Item.Key, string(event.Item.Value))
+			break
+		}
+		_, err = c.Put(ctx, "settings:theme", []byte("dark")) // usually by another program
+		check(err)
+	}
+	// Output: put settings:theme dark
 }

@@ -2,25 +2,25 @@ package client
 
 import "context"
 
-// QueueAlways makes all calls wait in packs until SendQueued, as if requests were under way.
+// QueueAlways makes all calls wait in batches until SendQueued, as if requests were under way.
 func (c *Client) QueueAlways() {
-	table, e := c.freshTable(context.Background()), c.endpoints[0]
+	table, e := c.routes.freshTable(context.Background()), c.routes.endpoints[0]
 	for _, shard := range table.Slots {
 		for _, write := range []bool{false, true} {
-			c.packer.queues[queueKey{e.Scheme, e.Host, e.User, int(shard), write}] = &queue{underWay: queueDepth}
+			c.batcher.queues[queueKey{e.Scheme, e.Host, e.User, int(shard), write}] = &queue{underWay: queueDepth}
 		}
 	}
 }
 
-// SendQueued sends all packs whose calls wait, and returns their number.
-func (c *Client) SendQueued() (packs int) {
-	c.packer.mu.Lock()
-	defer c.packer.mu.Unlock()
-	for _, q := range c.packer.queues {
+// SendQueued sends all batches whose calls wait, and returns their number.
+func (c *Client) SendQueued() (batches int) {
+	c.batcher.mu.Lock()
+	defer c.batcher.mu.Unlock()
+	for _, q := range c.batcher.queues {
 		if q.open != nil {
-			c.sendOpenPack(q)
-			packs++
+			c.batcher.sendOpenBatch(q)
+			batches++
 		}
 	}
-	return packs
+	return batches
 }

@@ -3,15 +3,13 @@ package client
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"time"
 )
 
-// The rules are under "An endpoint that hangs" in ARCHITECTURE.md.
+// The rules are under "An endpoint that hangs" in README.md.
 const (
 	// writeTrust is for how long after a reply an endpoint gets writes without a probe.
 	writeTrust = time.Second
@@ -29,11 +27,11 @@ func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*ur
 	if len(endpoints) == 1 {
 		return 0
 	}
-	last := c.probes.lastReply(endpoints[0])
+	last := c.sender.probes.lastReply(endpoints[0])
 	if !last.IsZero() && (!r.write || time.Since(last) < writeTrust) {
 		return 0
 	}
-	best := c.probes.best(ctx, endpoints)
+	best := c.sender.probes.best(ctx, endpoints)
 	if best != 0 {
 		c.leave(endpoints[0])
 	}
@@ -44,7 +42,7 @@ func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*ur
 // at another one, and with mayEnd this attempt ends as one without a reply.
 func (c *Client) attemptMonitored(ctx context.Context, r *request, endpoints []*url.URL, mayEnd bool) (*reply, *Error) {
 	if len(endpoints) == 1 {
-		return c.attemptShared(ctx, r, endpoints[0])
+		return c.batcher.attemptShared(ctx, r, endpoints[0])
 	}
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -64,21 +62,21 @@ func (c *Client) attemptMonitored(ctx context.Context, r *request, endpoints []*
 		}
 	})
 	defer monitor.Stop()
-	return c.attemptShared(ctx, r, endpoints[0])
+	return c.batcher.attemptShared(ctx, r, endpoints[0])
 }
 
 // awaitHang returns true when the first endpoint serves nothing while another one answers, and
 // false when ctx ends. A slow reply alone is no reason: the node may be waiting for an election.
 func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 	for {
-		last := c.probes.lastReply(endpoints[0])
-		isSuspect := time.Since(last) >= suspectAfter && c.probes.best(ctx, endpoints) != 0
+		last := c.sender.probes.lastReply(endpoints[0])
+		isSuspect := time.Since(last) >= suspectAfter && c.sender.probes.best(ctx, endpoints) != 0
 		select {
 		case <-time.After(leaveAfter):
 		case <-ctx.Done():
 			return false
 		}
-		if isSuspect && !c.probes.lastReply(endpoints[0]).After(last) {
+		if isSuspect && !c.sender.probes.lastReply(endpoints[0]).After(last) {
 			return true
 		}
 	}
@@ -86,21 +84,8 @@ func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 
 // leave avoids an endpoint, and has it probed before it is used again.
 func (c *Client) leave(endpoint *url.URL) {
-	c.probes.forget(endpoint)
-	c.avoid(endpoint)
-}
-
-// askReady returns the HTTP status of an endpoint's readiness check, or 0 without a reply.
-func (c *Client) askReady(endpoint *url.URL) (status int) {
-	ctx, cancel := context.WithTimeout(context.Background(), min(c.config.ConnectTimeout, c.config.AttemptTimeout))
-	defer cancel()
-	response, err := c.transport.RoundTrip(c.newRequest(ctx, &request{method: http.MethodGet, path: "/v1/health/ready"}, endpoint))
-	if err != nil {
-		return 0
-	}
-	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, maxProblem) // only to keep the connection
-	return response.StatusCode
+	c.sender.probes.forget(endpoint)
+	c.routes.avoid(endpoint)
 }
 
 // startingAt returns the endpoints in the same cyclic order, from the one at index first.

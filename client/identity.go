@@ -17,7 +17,7 @@ type knownCluster struct {
 // that keeps revisions across restarts should keep it too, and send it in Config.Header as
 // wire.HeaderCluster.
 func (c *Client) ClusterID() string {
-	if id := c.cluster.id.Load(); id != nil {
+	if id := c.sender.cluster.id.Load(); id != nil {
 		return *id
 	}
 	return ""

@@ -51,7 +51,7 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	}
 	r := &request{operation: operation, key: key, method: http.MethodGet, path: keyPath + EscapeKey(key), query: query.Encode(), header: o.conditionHeader(), receipted: true}
 	if r.query == "" && o.condition == always {
-		r.packed = wire.BatchOperation{Op: "get", Key: []byte(key)}
+		r.line = wire.BatchOperation{Op: "get", Key: []byte(key)}
 	}
 	reply, failure := c.do(ctx, r)
 	if failure != nil {
@@ -125,7 +125,7 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 	w.query = o.withExpiry(w.query)
 	r := &request{operation: w.operation, key: w.key, method: w.method, path: keyPath + EscapeKey(w.key) + w.action, query: w.query.Encode(), body: w.value,
 		write: true, receipted: true, needsBody: w.needsBody, header: o.conditionHeader(), idempotencyKey: o.idempotencyKey, repeatable: o.idempotencyKey != ""}
-	r.packed = w.packed(o)
+	r.line = w.line(o)
 	reply, failure := c.do(ctx, r)
 	if failure != nil {
 		return nil, Written{}, o.withEarlierCalls(failure)
@@ -134,8 +134,8 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 		Replayed: reply.replayed, Receipt: reply.receipt}, nil
 }
 
-// packed returns the write as a line of a pack; one without Op if it must go alone.
-func (w keyWrite) packed(o options) wire.BatchOperation {
+// line returns the write as a line of a batch; one without Op if it must go alone.
+func (w keyWrite) line(o options) wire.BatchOperation {
 	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, TTL: uint64(o.ttl.Milliseconds()), ExpiresAt: o.deadline,
 		IfAbsent: o.condition == ifAbsent, IfPresent: o.condition == ifPresent, IdempotencyKey: o.idempotencyKey}
 	if o.condition == ifRevision {

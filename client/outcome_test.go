@@ -121,7 +121,7 @@ func TestUnknownStaysUnknown(t *testing.T) {
 func TestUnconnectedWriteIsRetried(t *testing.T) {
 	const nobody = "127.0.0.1:1" // a port that the system gives to no other listener
 	c, s := serve(t, nil, done(201))
-	both := connect(t, nil, "http://"+nobody, c.endpoints[0].String())
+	both := connect(t, nil, "http://"+nobody, c.routes.endpoints[0].String())
 	if err := put(testContext(t), both); err != nil || len(s.requests()) != 1 {
 		t.Fatalf("%d requests, %v", len(s.requests()), err)
 	}

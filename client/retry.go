@@ -39,7 +39,7 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 	untried, triedAll := 0, false // of this round; in any round
 	for n := 0; ; n++ {
 		if untried <= 0 { // by now another may be the best
-			endpoints = c.candidates(ctx, r)
+			endpoints = c.routes.candidates(ctx, r)
 			untried = len(endpoints)
 		} else {
 			endpoints = startingAt(endpoints, 1)
@@ -52,13 +52,13 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 		mayRepeat := (!r.write || r.repeatable) && n+1 != c.config.Retry.MaxAttempts
 		result, failure := c.attemptMonitored(ctx, r, endpoints, mayRepeat)
 		if failure == nil {
-			c.answered(r, endpoint, result.receipt)
+			c.routes.answered(r, endpoint, result.receipt)
 			return result, nil
 		}
 		failure.Attempts = n + 1
-		c.failed(failure)
+		c.routes.failed(failure)
 		if (failure.Status == 0 || failure.Status == http.StatusServiceUnavailable) && hadTime && ctx.Err() != context.Canceled {
-			c.avoid(endpoint) // or calls with a short deadline would never get to another one
+			c.routes.avoid(endpoint) // or calls with a short deadline would never get to another one
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
 			failure: failure, took: time.Since(begun), otherNext: len(endpoints) > 1, triedAll: triedAll, endpoints: len(endpoints),

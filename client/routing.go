@@ -3,8 +3,7 @@ package client
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
-	"net/http"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -21,9 +20,14 @@ const refreshPause = time.Second
 // tableTimeout bounds one fetch of the slot table.
 const tableTimeout = 2 * time.Second
 
-// routes is what direct routing and packing know: the slot table, and the last known leaders. It
-// may be out of date: then the nodes forward requests.
+// routes chooses the endpoints for a request. Its slot table and its leaders may be out of date:
+// then the nodes forward requests.
 type routes struct {
+	config     *Config
+	endpoints  []*url.URL
+	preferred  atomic.Uint32 // endpoint that answered last, or the one after one that failed
+	fetchTable func(context.Context) (wire.Table, error)
+
 	table   atomic.Pointer[wire.Table]
 	stale   atomic.Bool // something did not go by the table: fetch it again
 	mu      sync.Mutex  // held while fetching
@@ -32,30 +36,30 @@ type routes struct {
 }
 
 // candidates lists the endpoints for r, best first. It is never empty.
-func (c *Client) candidates(ctx context.Context, r *request) []*url.URL {
+func (rs *routes) candidates(ctx context.Context, r *request) []*url.URL {
 	var list []*url.URL
-	if c.config.DirectRouting && r.receipted {
-		list = c.directCandidates(ctx, r)
+	if rs.config.DirectRouting && r.receipted {
+		list = rs.directCandidates(ctx, r)
 	}
-	preferred := int(c.preferred.Load())
-	for i := range c.endpoints {
-		list = append(list, c.endpoints[(preferred+i)%len(c.endpoints)])
+	preferred := int(rs.preferred.Load())
+	for i := range rs.endpoints {
+		list = append(list, rs.endpoints[(preferred+i)%len(rs.endpoints)])
 	}
 	return list
 }
 
 // directCandidates lists the members of the key's shard, the last known leader first.
-func (c *Client) directCandidates(ctx context.Context, r *request) []*url.URL {
-	table := c.freshTable(ctx)
+func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
+	table := rs.freshTable(ctx)
 	slot, ok := slotOf(table, r.key)
 	if !ok {
 		return nil
 	}
 	shard := table.Slots[slot]
-	leader, _ := c.routes.leaders.Load(shard)
+	leader, _ := rs.leaders.Load(shard)
 	var list []*url.URL
 	for _, member := range table.Shards[shard] {
-		u := c.at(member.APIAddress)
+		u := rs.at(member.APIAddress)
 		if u == nil {
 			continue
 		}
@@ -85,89 +89,89 @@ func slotOf(table *wire.Table, key string) (slot int, ok bool) {
 
 // freshTable returns the slot table, and fetches it again first if it was found out of date. While
 // one caller fetches, the others use the old one.
-func (c *Client) freshTable(ctx context.Context) *wire.Table {
-	table := c.routes.table.Load()
-	if table != nil && !c.routes.stale.Load() {
+func (rs *routes) freshTable(ctx context.Context) *wire.Table {
+	table := rs.table.Load()
+	if table != nil && !rs.stale.Load() {
 		return table
 	}
-	if table != nil && !c.routes.mu.TryLock() {
+	if table != nil && !rs.mu.TryLock() {
 		return table
 	} else if table == nil {
-		c.routes.mu.Lock()
+		rs.mu.Lock()
 	}
-	defer c.routes.mu.Unlock()
-	if time.Since(c.routes.fetched) < refreshPause {
-		return c.routes.table.Load()
+	defer rs.mu.Unlock()
+	if time.Since(rs.fetched) < refreshPause {
+		return rs.table.Load()
 	}
-	c.routes.fetched = time.Now()
-	c.routes.stale.Store(false)
-	fetched, err := c.fetchTable(ctx)
-	if err != nil { // a hint: without it the endpoints forward
-		c.routes.stale.Store(true)
-		return c.routes.table.Load()
-	}
-	c.routes.table.Store(fetched)
-	return fetched
-}
-
-func (c *Client) fetchTable(ctx context.Context) (*wire.Table, error) {
+	rs.fetched = time.Now()
+	rs.stale.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, tableTimeout)
 	defer cancel()
-	reply, failure := c.doUnbounded(ctx, &request{operation: "fetch the slot table", method: http.MethodGet, path: "/v1/cluster/table"})
-	if failure != nil {
-		return nil, failure
+	fetched, err := rs.fetchTable(ctx)
+	if err != nil { // a hint: without it the endpoints forward
+		rs.stale.Store(true)
+		return rs.table.Load()
 	}
-	table := new(wire.Table)
-	return table, json.Unmarshal(reply.body, table)
+	rs.table.Store(&fetched)
+	return &fetched
 }
 
 // answered learns from a reply which endpoint works, who leads, and whether the table is out of
 // date.
-func (c *Client) answered(r *request, endpoint *url.URL, receipt Receipt) {
-	for i, e := range c.endpoints {
+func (rs *routes) answered(r *request, endpoint *url.URL, receipt Receipt) {
+	for i, e := range rs.endpoints {
 		if e == endpoint {
-			c.preferred.Store(uint32(i))
+			rs.preferred.Store(uint32(i))
 		}
 	}
 	if receipt.Node == "" {
 		return
 	}
-	if c.config.DirectRouting && (r.write || strings.HasSuffix(receipt.Consistency, "; leader")) {
-		if known, _ := c.routes.leaders.Load(receipt.Shard); known != receipt.Node {
-			c.routes.leaders.Store(receipt.Shard, receipt.Node)
+	if rs.config.DirectRouting && (r.write || strings.HasSuffix(receipt.Consistency, "; leader")) {
+		if known, _ := rs.leaders.Load(receipt.Shard); known != receipt.Node {
+			rs.leaders.Store(receipt.Shard, receipt.Node)
 		}
 	}
-	if table := c.routes.table.Load(); table != nil && receipt.Epoch > table.Epoch {
-		c.routes.stale.Store(true)
+	if table := rs.table.Load(); table != nil && receipt.Epoch > table.Epoch {
+		rs.stale.Store(true)
 	}
 }
 
 // failed learns from a failed attempt that the table may be out of date.
-func (c *Client) failed(e *Error) {
+func (rs *routes) failed(e *Error) {
 	if e.notConnected || e.Code == wire.CodeWrongCluster || e.Code == wire.CodeNoLeader || e.Code == wire.CodeMisdirected {
-		c.routes.stale.Store(true)
+		rs.stale.Store(true)
 	}
 }
 
 // avoid lets later calls begin at the next endpoint, if they would begin at this one.
-func (c *Client) avoid(endpoint *url.URL) {
-	if i := c.preferred.Load(); c.endpoints[i] == endpoint {
-		c.preferred.CompareAndSwap(i, (i+1)%uint32(len(c.endpoints)))
+func (rs *routes) avoid(endpoint *url.URL) {
+	if i := rs.preferred.Load(); rs.endpoints[i] == endpoint {
+		rs.preferred.CompareAndSwap(i, (i+1)%uint32(len(rs.endpoints)))
 	}
-	if table := c.routes.table.Load(); table != nil && c.config.DirectRouting {
+	if table := rs.table.Load(); table != nil && rs.config.DirectRouting {
 		for shard, members := range table.Shards {
-			c.avoidMember(shard, members, endpoint.Host)
+			rs.avoidMember(shard, members, endpoint.Host)
 		}
 	}
 }
 
 // avoidMember takes the next member for the leader of a shard, if calls would begin at address. The
 // next write learns who really leads.
-func (c *Client) avoidMember(shard uint32, members []wire.Member, address string) {
-	leader, _ := c.routes.leaders.Load(shard)
-	members = slices.DeleteFunc(slices.Clone(members), func(m wire.Member) bool { return c.at(m.APIAddress) == nil })
+func (rs *routes) avoidMember(shard uint32, members []wire.Member, address string) {
+	leader, _ := rs.leaders.Load(shard)
+	members = slices.DeleteFunc(slices.Clone(members), func(m wire.Member) bool { return rs.at(m.APIAddress) == nil })
 	first := max(0, slices.IndexFunc(members, func(m wire.Member) bool { return m.ID == leader }))
 	if len(members) > 0 && members[first].APIAddress == address {
-		c.routes.leaders.Store(shard, members[(first+1)%len(members)].ID)
+		rs.leaders.Store(shard, members[(first+1)%len(members)].ID)
 	}
+}
+
+// at is the URL of a node, which is reached in the same way as the endpoints; nil if it may not be.
+func (rs *routes) at(address string) *url.URL {
+	u := &url.URL{Scheme: rs.endpoints[0].Scheme, Host: address, User: rs.endpoints[0].User}
+	if _, _, err := net.SplitHostPort(address); err != nil || rs.config.mayReceive(u) != nil {
+		return nil
+	}
+	return u
 }

@@ -239,7 +239,7 @@ func TestShortCallsLeaveASilentEndpoint(t *testing.T) {
 			t.Fatal("the silent endpoint has answered")
 		}
 	}
-	if first := c.candidates(t.Context(), &request{})[0]; first.Host != good.Listener.Addr().String() {
+	if first := c.routes.candidates(t.Context(), &request{})[0]; first.Host != good.Listener.Addr().String() {
 		t.Errorf("the next call begins at %s", first)
 	}
 }

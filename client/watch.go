@@ -83,7 +83,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 				return
 			}
 			if w.broke && ctx.Err() == nil { // a node that has fallen silent would cost another timeout
-				c.avoid(c.endpoints[c.preferred.Load()])
+				c.routes.avoid(c.routes.endpoints[c.routes.preferred.Load()])
 			}
 			c.pauseIfRefused(ctx, &w)
 			if err := context.Cause(ctx); err != nil && !w.stopped {
@@ -103,7 +103,7 @@ func (c *Client) pauseIfRefused(ctx context.Context, w *watcher) {
 		w.refusals = 0
 		return
 	}
-	c.avoid(c.endpoints[c.preferred.Load()])
+	c.routes.avoid(c.routes.endpoints[c.routes.preferred.Load()])
 	_ = sleep(ctx, c.config.Retry.wait(w.refusals, &Error{}, false), 0) // the caller looks at ctx
 	w.refusals++
 }

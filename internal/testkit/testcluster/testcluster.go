@@ -3,6 +3,8 @@ package testcluster
 
 import (
 	"context"
+	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -17,42 +19,67 @@ import (
 // API.
 func Start(t testing.TB) string {
 	t.Helper()
-	return start(t, nil, client.Config{}).Endpoints[0]
+	return start(t, nil).Endpoints[0]
 }
 
 // StartInMemory is Start for a test under memnet.Test, where keys expire only while the test waits.
 // It returns the Endpoints and the Dial that a client needs.
 func StartInMemory(t testing.TB) client.Config {
 	t.Helper()
-	memory := new(memnet.Network)
-	return start(t, memory, client.Config{Dial: memory.Dial})
+	return start(t, new(memnet.Network))
 }
 
-// start returns config with the cluster's endpoint.
-func start(t testing.TB, on node.Network, config client.Config) client.Config {
+func start(t testing.TB, on node.Network) client.Config {
 	t.Helper()
-	tuning := controller.DefaultTuning()
-	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
-	tuning.DiskReserveBytes = 64 << 10
-	dev, err := node.OpenDev(t.Context(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: memdir.New(t), Shards: 2, Nodes: 1, Tuning: tuning, Version: "test", Network: on})
+	config, stop, err := Open(on)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatal("starting the cluster:", err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		if err := dev.Close(ctx); err != nil {
+		if err := stop(); err != nil {
 			t.Error("closing the cluster:", err)
 		}
 	})
-	config.Endpoints = []string{"http://" + dev.APIAddress()}
-	// A read of each shard waits until it has a leader.
-	for _, err := range Connect(t, config).List(t.Context(), client.ListOptions{}) {
-		if err != nil {
-			t.Fatal("the cluster does not get ready:", err)
-		}
-	}
 	return config
+}
+
+// Open is Start for an Example, which has no testing.TB. A nil network means real sockets.
+func Open(on node.Network) (config client.Config, stop func() error, err error) {
+	data, err := os.MkdirTemp(memdir.Parent(), "kvorum-test-")
+	if err != nil {
+		return config, nil, err
+	}
+	tuning := controller.DefaultTuning()
+	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
+	tuning.DiskReserveBytes = 64 << 10
+	dev, err := node.OpenDev(context.Background(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: data, Shards: 2, Nodes: 1, Tuning: tuning, Version: "test", Network: on})
+	if err != nil {
+		return config, nil, errors.Join(err, os.RemoveAll(data))
+	}
+	stop = func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		defer cancel()
+		return errors.Join(dev.Close(ctx), os.RemoveAll(data))
+	}
+	if config.Endpoints = []string{"http://" + dev.APIAddress()}; on != nil {
+		config.Dial = on.Dial
+	}
+	if err := awaitLeaders(config); err != nil {
+		return config, nil, errors.Join(err, stop())
+	}
+	return config, stop, nil
+}
+
+// awaitLeaders lists all keys: a read of a shard waits until it has a leader.
+func awaitLeaders(config client.Config) error {
+	c, err := client.New(config)
+	if err != nil {
+		return err
+	}
+	for _, failure := range c.List(context.Background(), client.ListOptions{}) {
+		err = errors.Join(err, failure)
+	}
+	return errors.Join(err, c.Close())
 }
 
 // Connect returns a client that is closed when the test ends.

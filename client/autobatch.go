@@ -14,12 +14,12 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// pack is one request for one attempt of several calls. It is never repeated: each call decides by
-// itself what follows its attempt.
-type pack struct {
+// autoBatch is one request for one attempt of several calls. It is never repeated: each call
+// decides by itself what follows its attempt.
+type autoBatch struct {
 	endpoint *url.URL
 	write    bool
-	calls    []*packedCall
+	calls    []*batchedCall
 	body     []byte // has copies of keys and values: a caller that gives up may change its own
 
 	ctx     context.Context // ends when nobody waits any more
@@ -31,11 +31,11 @@ type pack struct {
 	requestID string
 }
 
-// packedCall is the attempt of one call in a pack.
-type packedCall struct {
+// batchedCall is the attempt of one call in a batch.
+type batchedCall struct {
 	ctx      context.Context
 	request  *request
-	pack     *pack
+	batch    *autoBatch
 	from, to int // its line in the body
 	state    atomic.Int32
 	result   wire.BatchResult // without an outcome: none came
@@ -48,38 +48,38 @@ const (
 	callSent
 )
 
-func newPack(endpoint *url.URL, write bool, bodyBytes int) *pack {
-	p := &pack{endpoint: endpoint, write: write, body: make([]byte, 0, bodyBytes), done: make(chan struct{})}
+func newAutoBatch(endpoint *url.URL, write bool, bodyBytes int) *autoBatch {
+	p := &autoBatch{endpoint: endpoint, write: write, body: make([]byte, 0, bodyBytes), done: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.waiting.Store(1)
 	return p
 }
 
-func (p *pack) add(ctx context.Context, r *request) *packedCall {
-	call := &packedCall{ctx: ctx, request: r, pack: p, from: len(p.body)}
-	p.body = r.packed.AppendLine(p.body)
+func (p *autoBatch) add(ctx context.Context, r *request) *batchedCall {
+	call := &batchedCall{ctx: ctx, request: r, batch: p, from: len(p.body)}
+	p.body = r.line.AppendLine(p.body)
 	call.to = len(p.body)
 	p.calls = append(p.calls, call)
 	p.waiting.Add(1)
 	return call
 }
 
-func (p *pack) leave() {
+func (p *autoBatch) leave() {
 	if p.waiting.Add(-1) == 0 {
 		p.cancel()
 	}
 }
 
-func (p *pack) send(c *Client) {
+func (p *autoBatch) send(s *sender) {
 	r := batchRequest(p.body, p.write)
 	r.query, r.connected, r.consume = wire.PackQuery, sync.OnceFunc(p.dropWithdrawn), p.consume
-	_, p.failure = c.attempt(p.ctx, r, p.endpoint)
+	_, p.failure = s.attempt(p.ctx, r, p.endpoint)
 }
 
 // dropWithdrawn settles which calls are sent. This is done as late as possible, since it may take
 // long to get a connection. The length of the body is fixed by then, so the lines of the others
 // become empty ones, which servers skip.
-func (p *pack) dropWithdrawn() {
+func (p *autoBatch) dropWithdrawn() {
 	sent := p.calls[:0]
 	for _, call := range p.calls {
 		if call.ctx.Err() == nil && call.state.CompareAndSwap(callQueued, callSent) {
@@ -94,7 +94,7 @@ func (p *pack) dropWithdrawn() {
 	p.calls = sent
 }
 
-func (p *pack) consume(response *http.Response, silence *watchdog.Watchdog) error {
+func (p *autoBatch) consume(response *http.Response, silence *watchdog.Watchdog) error {
 	p.requestID = response.Header.Get(wire.HeaderRequestID)
 	next := 0
 	err := eachResult(response.Body, silence, len(p.calls), func(result wire.BatchResult) {
@@ -104,20 +104,20 @@ func (p *pack) consume(response *http.Response, silence *watchdog.Watchdog) erro
 		}
 	})
 	if err == nil && next < len(p.calls) {
-		err = fmt.Errorf("operation %d of the pack got no result", next)
+		err = fmt.Errorf("operation %d of the batch got no result", next)
 	}
 	return err
 }
 
-// isRefusedAsPack reports whether single requests may get another answer than the pack did, for
+// isRefusedAsBatch reports whether single requests may get another answer than the batch did, for
 // example from a proxy that limits paths or sizes.
-func (p *pack) isRefusedAsPack() bool {
+func (p *autoBatch) isRefusedAsBatch() bool {
 	return p.failure != nil && p.failure.Status/100 == 4 && p.failure.Status != http.StatusTooManyRequests
 }
 
 // wait returns what attempt would. If both are nil, nothing was applied and the call must go alone.
-func (call *packedCall) wait() (*reply, *Error) {
-	p := call.pack
+func (call *batchedCall) wait() (*reply, *Error) {
+	p := call.batch
 	defer p.leave()
 	select {
 	case <-p.done:
@@ -130,7 +130,7 @@ func (call *packedCall) wait() (*reply, *Error) {
 		return nil, call.cancelled()
 	case call.result.Outcome != "":
 		return call.answer()
-	case p.isRefusedAsPack() && p.failure.Outcome == wire.NotApplied:
+	case p.isRefusedAsBatch() && p.failure.Outcome == wire.NotApplied:
 		return nil, nil
 	}
 	own := *p.failure
@@ -138,18 +138,18 @@ func (call *packedCall) wait() (*reply, *Error) {
 	if own.Problem != nil {
 		own.Problem = new(*own.Problem)
 	}
-	if own.Status == http.StatusOK { // of the pack: this call got none
+	if own.Status == http.StatusOK { // of the batch: this call got none
 		own.Status = 0
 	}
 	return nil, &own
 }
 
-func (call *packedCall) cancelled() *Error {
-	return call.request.noReply(context.Cause(call.ctx), call.pack.endpoint, call.state.Load() == callSent)
+func (call *batchedCall) cancelled() *Error {
+	return call.request.noReply(context.Cause(call.ctx), call.batch.endpoint, call.state.Load() == callSent)
 }
 
 // answer turns the call's result into what the reply to a single request gives.
-func (call *packedCall) answer() (*reply, *Error) {
+func (call *batchedCall) answer() (*reply, *Error) {
 	r, result, problem := call.request, &call.result, call.result.Problem
 	var receipt Receipt
 	if result.Receipt != nil {
@@ -160,14 +160,14 @@ func (call *packedCall) answer() (*reply, *Error) {
 		return &reply{status: result.Status, body: result.Value, receipt: receipt, revision: result.Revision,
 			expiresIn: wire.TimeLeft(result.TTL, result.ExpiresAt), expiresAt: result.ExpiresAt, replayed: result.Replayed}, nil
 	case problem == nil:
-		return nil, r.noReply(fmt.Errorf("the result says %s without a reason", result.Outcome), call.pack.endpoint, true)
+		return nil, r.noReply(fmt.Errorf("the result says %s without a reason", result.Outcome), call.batch.endpoint, true)
 	case problem.Code == wire.CodeSendAlone && result.Outcome == wire.NotApplied:
 		return nil, nil
 	}
-	problem.Request = call.pack.requestID
+	problem.Request = call.batch.requestID
 	return nil, &Error{
 		Operation: r.operation, Key: r.key, Outcome: r.outcome(result.Outcome, result.Status), Code: problem.Code, Status: result.Status,
 		Detail: cmp.Or(problem.Detail, problem.Title), Problem: problem, Receipt: receipt,
-		endpoint: call.pack.endpoint.Host, write: r.write, retryAfter: time.Duration(wire.Codes[problem.Code].RetryAfter) * time.Second,
+		endpoint: call.batch.endpoint.Host, write: r.write, retryAfter: time.Duration(wire.Codes[problem.Code].RetryAfter) * time.Second,
 	}
 }

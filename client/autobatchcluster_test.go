@@ -57,17 +57,17 @@ var deadline = time.Now().Add(5 * time.Hour)
 
 func TestPackedCallsTellWhatSingleOnesDo(t *testing.T) {
 	config := client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true}
-	alone, packing := testcluster.Connect(t, config), testcluster.Connect(t, config)
-	packing.QueueAlways()
+	alone, batching := testcluster.Connect(t, config), testcluster.Connect(t, config)
+	batching.QueueAlways()
 	want, told := describeCalls(t, alone, "\xfea"), make(chan []string, 1)
-	go func() { told <- describeCalls(t, packing, "\xfec") }()
-	packs := 0
+	go func() { told <- describeCalls(t, batching, "\xfec") }()
+	batches := 0
 	var packed []string
 	for packed == nil {
 		select {
 		case packed = <-told:
 		case <-time.After(time.Millisecond):
-			packs += packing.SendQueued()
+			batches += batching.SendQueued()
 		}
 	}
 	for i, got := range packed {
@@ -75,7 +75,7 @@ func TestPackedCallsTellWhatSingleOnesDo(t *testing.T) {
 			t.Errorf("call %d:\npacked %salone  %s", i, got, want[i])
 		}
 	}
-	if w, err := alone.Put(t.Context(), "\xfec", []byte(`"é"`), client.IdempotencyKey(`k<`)); !w.Replayed || packs == 0 {
-		t.Errorf("after %d packs, a packed write that is repeated alone gives %+v, %v", packs, w, err)
+	if w, err := alone.Put(t.Context(), "\xfec", []byte(`"é"`), client.IdempotencyKey(`k<`)); !w.Replayed || batches == 0 {
+		t.Errorf("after %d batches, a packed write that is repeated alone gives %+v, %v", batches, w, err)
 	}
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// servePacks is serve with a known slot table. Keys that end in z have a shard of their own.
-func servePacks(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Client, *script) {
+// serveBatches is serve with a known slot table. Keys that end in z have a shard of their own.
+func serveBatches(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Client, *script) {
 	c, s := serve(t, change, steps...)
 	table := &wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256)}
 	table.Slots['z'] = 1
 	c.routes.table.Store(table)
-	c.packer.maxWait, c.config.Timeout, c.config.AttemptTimeout = time.Hour, time.Hour, time.Hour
+	c.batcher.maxWait, c.config.Timeout, c.config.AttemptTimeout = time.Hour, time.Hour, time.Hour
 	return c, s
 }
 
@@ -41,9 +41,9 @@ func (s *script) waitFor(t *testing.T, requests int) {
 }
 
 func (c *Client) queuedCalls() (n int) {
-	c.packer.mu.Lock()
-	defer c.packer.mu.Unlock()
-	for _, q := range c.packer.queues {
+	c.batcher.mu.Lock()
+	defer c.batcher.mu.Unlock()
+	for _, q := range c.batcher.queues {
 		if q.open != nil {
 			n += len(q.open.calls)
 		}
@@ -51,7 +51,7 @@ func (c *Client) queuedCalls() (n int) {
 	return n
 }
 
-// queuePut begins a put and returns when it waits in a pack.
+// queuePut begins a put and returns when it waits in a batch.
 func queuePut(ctx context.Context, t *testing.T, c *Client, key string, list ...Option) <-chan error {
 	t.Helper()
 	before, ended := c.queuedCalls(), make(chan error, 1)
@@ -67,8 +67,8 @@ func wantEnd(t *testing.T, ended <-chan error, want error) {
 	}
 }
 
-// packReply answers a pack with these codes, "" for success, and without the last line.
-func packReply(codes ...wire.Code) http.HandlerFunc {
+// autoBatchReply answers a batch with these codes, "" for success, and without the last line.
+func autoBatchReply(codes ...wire.Code) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		for i, code := range codes {
 			result := wire.BatchResult{Index: i, Status: http.StatusOK, Outcome: wire.Applied}
@@ -92,7 +92,7 @@ func heldUntil(release <-chan struct{}, step http.HandlerFunc) http.HandlerFunc 
 
 func TestCallsWaitOnlyForTheirOwnQueue(t *testing.T) {
 	release, ctx := make(chan struct{}), testContext(t)
-	c, s := servePacks(t, nil, heldUntil(release, done(200)), heldUntil(nil, nil), done(200), value("v"), packReply("", ""))
+	c, s := serveBatches(t, nil, heldUntil(release, done(200)), heldUntil(nil, nil), done(200), value("v"), autoBatchReply("", ""))
 	for range queueDepth {
 		go c.Put(ctx, "slow", nil)
 	}
@@ -108,9 +108,9 @@ func TestCallsWaitOnlyForTheirOwnQueue(t *testing.T) {
 
 func TestRequestsThatHangHoldNobodyUp(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
-		c, s := servePacks(t, func(c *Config) { c.DisablePacking = disabled }, heldUntil(nil, nil))
+		c, s := serveBatches(t, func(c *Config) { c.DisablePacking = disabled }, heldUntil(nil, nil))
 		if !disabled {
-			c.packer.maxWait = maxPackWait
+			c.batcher.maxWait = maxBatchWait
 		}
 		for i := range 3 * queueDepth { // nor does a get share a request that was sent before it began
 			go c.Get(t.Context(), "a")
@@ -119,14 +119,14 @@ func TestRequestsThatHangHoldNobodyUp(t *testing.T) {
 	}
 }
 
-func TestCancelledCallsOfAPack(t *testing.T) {
+func TestCancelledCallsOfABatch(t *testing.T) {
 	connect, answer := make(chan struct{}), make(chan struct{})
-	c, s := servePacks(t, func(c *Config) {
+	c, s := serveBatches(t, func(c *Config) {
 		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			<-connect
 			return network.Dial(ctx, address)
 		}
-	}, heldUntil(answer, packReply(wire.CodeForbidden, "")))
+	}, heldUntil(answer, autoBatchReply(wire.CodeForbidden, "")))
 	c.QueueAlways()
 	begin := func(key string) func(want error) {
 		ctx, cancel := context.WithCancel(testContext(t))
@@ -148,21 +148,21 @@ func TestCancelledCallsOfAPack(t *testing.T) {
 	}
 }
 
-func TestEachCallOfAPackHasItsOwnOutcome(t *testing.T) {
+func TestEachCallOfABatchHasItsOwnOutcome(t *testing.T) {
 	for name, test := range map[string]struct {
 		reply    http.HandlerFunc
 		want     [2]error
 		requests int
 	}{
-		"one is forbidden":   {packReply(wire.CodeForbidden, ""), [2]error{ErrNotAllowed, nil}, 1},
-		"one must go alone":  {packReply(wire.CodeSendAlone, wire.CodeUnknownOutcome), [2]error{nil, ErrUnknownOutcome}, 2},
-		"the reply is cut":   {packReply(""), [2]error{nil, ErrUnknownOutcome}, 1},
+		"one is forbidden":   {autoBatchReply(wire.CodeForbidden, ""), [2]error{ErrNotAllowed, nil}, 1},
+		"one must go alone":  {autoBatchReply(wire.CodeSendAlone, wire.CodeUnknownOutcome), [2]error{nil, ErrUnknownOutcome}, 2},
+		"the reply is cut":   {autoBatchReply(""), [2]error{nil, ErrUnknownOutcome}, 1},
 		"the reply is lost":  {hangUp, [2]error{ErrUnknownOutcome, ErrUnknownOutcome}, 1},
 		"a proxy refuses it": {bare(http.StatusRequestEntityTooLarge), [2]error{}, 3},
 		"a proxy gives up":   {bare(http.StatusRequestTimeout), [2]error{ErrUnknownOutcome, ErrUnknownOutcome}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, s := servePacks(t, nil, test.reply, done(200))
+			c, s := serveBatches(t, nil, test.reply, done(200))
 			c.QueueAlways()
 			a, b := queuePut(testContext(t), t, c, "a"), queuePut(testContext(t), t, c, "b")
 			c.SendQueued()
@@ -173,8 +173,8 @@ func TestEachCallOfAPackHasItsOwnOutcome(t *testing.T) {
 	}
 }
 
-func TestLostPackIsRepeatedOnlyUnderIdempotencyKeys(t *testing.T) {
-	c, s := servePacks(t, nil, hangUp, packReply(""))
+func TestLostBatchIsRepeatedOnlyUnderIdempotencyKeys(t *testing.T) {
+	c, s := serveBatches(t, nil, hangUp, autoBatchReply(""))
 	c.QueueAlways()
 	without, with := queuePut(testContext(t), t, c, "a"), queuePut(testContext(t), t, c, "b", IdempotencyKey("once"))
 	waitUntil(t, "the repeat", func() bool { c.SendQueued(); return len(s.requests()) == 2 })
