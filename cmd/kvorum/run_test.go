@@ -262,7 +262,7 @@ func TestByteSizesHaveUnits(t *testing.T) {
 			t.Errorf("%q: %d, %v", text, b, err)
 		}
 	}
-	for _, text := range []string{"", "MiB", "-1", "1.5GiB", "lots", "99999999TiB"} {
+	for _, text := range []string{"", "MiB", "-1", "1.5GiB", "1,5GiB", "lots", "99999999TiB"} {
 		var b byteSize
 		if err := b.UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q was taken as %d", text, b)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 // byteSize is a number of bytes that reads and prints as 512MiB, 2GiB, 100MB or 4096.
@@ -12,40 +14,22 @@ type byteSize uint64
 
 // UnmarshalText reads a size.
 func (b *byteSize) UnmarshalText(text []byte) error {
-	units := []struct {
-		suffix string
-		factor uint64
-	}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"Ki", 1 << 10}, {"Mi", 1 << 20}, {"Gi", 1 << 30}, {"Ti", 1 << 40}, {"kB", 1e3}, {"KB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12}, {"B", 1}, {"", 1}}
-	for _, unit := range units {
-		digits, ok := strings.CutSuffix(string(text), unit.suffix)
-		if !ok {
-			continue
+	if _, err := strconv.ParseFloat(string(text), 64); err == nil {
+		if _, err := wholeNumber(string(text), 64); err != nil {
+			return err // it says how to write this number
 		}
-		n, err := wholeNumber(strings.TrimSpace(digits), 64)
-		if _, isNumber := strconv.ParseFloat(string(text), 64); err != nil && isNumber == nil {
-			return err // it says how to write this one
-		}
-		if err != nil || n > (1<<62)/unit.factor {
-			break
-		}
-		*b = byteSize(n * unit.factor)
-		return nil
 	}
-	return errors.New("want a number of bytes such as 4096, 512MiB or 2GB")
+	// ParseBytes ignores commas, so it would take 1,5GB for 15GB.
+	n, err := humanize.ParseBytes(string(text))
+	if err != nil || n > 1<<62 || strings.ContainsAny(string(text), ".,") {
+		return errors.New("want a number of bytes such as 4096, 512MiB or 2GB")
+	}
+	*b = byteSize(n)
+	return nil
 }
 
-// String prints a size with three digits at most after rounding.
-func (b byteSize) String() string {
-	value, unit := float64(b), 0
-	for value >= 1024 && unit < 4 {
-		value, unit = value/1024, unit+1
-	}
-	name := []string{"B", "KiB", "MiB", "GiB", "TiB"}[unit]
-	if unit == 0 || value >= 100 {
-		return fmt.Sprintf("%.0f%s", value, name)
-	}
-	return fmt.Sprintf("%.1f%s", value, name)
-}
+// String prints a rounded size as one word.
+func (b byteSize) String() string { return strings.ReplaceAll(humanize.IBytes(uint64(b)), " ", "") }
 
 // counted returns a number with its noun, such as 1 shard or 2 shards. The default plural is the
 // singular with an s.

@@ -70,7 +70,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/film":      {[]string{"internal/testkit/testrun", "linearizability"}, none},
 		"internal/testkit/wasmbuild": {[]string{"internal/atomicfile"}, none},
 		"internal/archtest":          {none, none},
-		"internal/atomicfile":        {none, none},
+		"internal/atomicfile":        {none, []string{"github.com/google/renameio/v2"}},
 		// for the command lines of all programs
 		"internal/cli":                 {none, []string{"github.com/alecthomas/kong"}},
 		"internal/budget":              {none, none},

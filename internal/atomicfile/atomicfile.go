@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/google/renameio/v2"
 )
 
 // ErrNotDurable is wrapped by the error of a write whose content is in place, but may be lost in a
@@ -30,22 +32,15 @@ func Write(path string, content []byte, permissions fs.FileMode) error {
 // WriteFrom is Write for content that write gives piece by piece. Its error leaves the old content.
 func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) error) error {
 	folder := filepath.Dir(path)
-	f, err := os.CreateTemp(folder, filepath.Base(path)+".*.tmp") // IsTemporary knows this pattern
+	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(folder), renameio.WithStaticPermissions(permissions))
 	if err != nil {
 		return err
 	}
-	err = write(f)
-	if err == nil {
-		err = f.Chmod(permissions)
-	}
-	if err == nil {
-		err = f.Sync() // before the rename: else a power cut could leave an empty file of this name
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+	if err = write(file); err == nil {
+		err = file.CloseAtomicallyReplace()
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+		return errors.Join(err, file.Cleanup())
 	}
 	if err := syncFolder(folder); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotDurable, err)
@@ -56,12 +51,11 @@ func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) 
 // IsTemporary reports whether name, without a folder, is what a Write of path leaves behind if the
 // program is killed during it. Such a file can be deleted.
 func IsTemporary(name, path string) bool {
-	random, found := strings.CutPrefix(name, filepath.Base(path)+".")
-	random, ended := strings.CutSuffix(random, ".tmp")
-	return found && ended && random != "" && strings.Trim(random, "0123456789") == ""
+	random, found := strings.CutPrefix(name, "."+filepath.Base(path))
+	return found && random != "" && strings.Trim(random, "0123456789") == ""
 }
 
-// syncFolder makes a rename in the folder durable.
+// syncFolder makes a rename in the folder durable, which renameio does not do.
 func syncFolder(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

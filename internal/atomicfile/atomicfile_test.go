@@ -64,15 +64,16 @@ func TestConcurrentWritesNeverMix(t *testing.T) {
 
 func TestTemporaryFilesAreKnownByName(t *testing.T) {
 	folder := t.TempDir()
-	f, err := os.CreateTemp(folder, "state.json.*.tmp") // as Write does
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
+	var during []os.DirEntry
+	err := WriteFrom(filepath.Join(folder, "state.json"), 0o600, func(io.Writer) (err error) {
+		during, err = os.ReadDir(folder)
+		return err
+	})
+	if err != nil || len(during) != 1 {
+		t.Fatal(during, err)
 	}
 	for name, want := range map[string]bool{
-		filepath.Base(f.Name()): true, "state.json": false, "state.json.tmp": false, "state.json.my.tmp": false, "other.json.123.tmp": false,
+		during[0].Name(): true, "state.json": false, ".state.json": false, ".state.json.swp": false, ".other.json123": false,
 	} {
 		if IsTemporary(name, filepath.Join(folder, "state.json")) != want {
 			t.Errorf("%s: want %v", name, want)

@@ -82,7 +82,7 @@ func TestDevRefusesFolderWithOtherFiles(t *testing.T) {
 // crash.
 func TestDevTakesFreshFolder(t *testing.T) {
 	folder := memdir.New(t)
-	err := errors.Join(os.Mkdir(filepath.Join(folder, "lost+found"), 0o700), os.WriteFile(filepath.Join(folder, devFile+".123456.tmp"), []byte(`{"sha`), 0o600))
+	err := errors.Join(os.Mkdir(filepath.Join(folder, "lost+found"), 0o700), os.WriteFile(filepath.Join(folder, "."+devFile+"123456"), []byte(`{"sha`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
