@@ -21,52 +21,53 @@ NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
 .PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
 
-help: ## this list
-	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
+help:
+	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
+	@echo "The Makefile describes the targets that are rarely needed."
 
 build: ## all programs, into bin/
 	$(GO) build -o bin/ ./cmd/...
 	@if command -v cc >/dev/null; then $(MAKE) --no-print-directory kvsim; fi # the fast one, where there is a C compiler
 
-check: ## before a commit: gofmt, go mod tidy, vet, staticcheck, go test ./...
+check: ## before a commit: gofmt, vet, staticcheck, go test ./...
 	.ci/run format vet staticcheck
 	$(GO) test ./...
 
-nightly: ## the long forms of all tests (hours; root); .ci/nightly NAME... for some
+nightly: ## the long forms of all tests (hours; root)
 	.ci/nightly
 
-sim: ## one simulated run: make sim SEED=42
+sim: ## one simulated run; SEED=42
 	$(GO) run ./cmd/kvsim run --seed $(SEED)
 
 # Wasmtime comes with its C headers in a module, whose folder is known once it is downloaded; the same traces as with wazero, in half the time.
 wasmtime = cd sim/wasmtime && $(GO) mod download github.com/bytecodealliance/wasmtime-go/v39 && CGO_CFLAGS="-O2 -I$$($(GO) list -m -f '{{.Dir}}' github.com/bytecodealliance/wasmtime-go/v39)/build/include" $(GO)
 
-kvsim: ## bin/kvsim whose machines Wasmtime runs: twice as fast, needs a C compiler
+kvsim: ## a faster simulator, bin/kvsim (needs a C compiler)
 	$(wasmtime) build -o ../../bin/ ./kvsim
 
-test-wasmtime: ## both engines must give the same runs, bit for bit (needs a C compiler)
+test-wasmtime: # both engines must give the same runs, bit for bit (needs a C compiler)
 	$(wasmtime) vet ./...
 	$(wasmtime) test -tags integration ./... $(TESTFLAGS)
 
-test-sim-wasmtime: ## all tests of the package sim; Wasmtime runs their clusters (needs a C compiler)
+test-sim-wasmtime: # all tests of the package sim; Wasmtime runs their clusters (needs a C compiler)
 	$(wasmtime) test -tags integration -overlay testdata/overlay.json -vet=off -timeout 20m $(TESTFLAGS) github.com/kvorum/kvorum/sim
 
-campaign: kvsim ## run and record many seeds, by default 200 new ones: make campaign SEEDS=1-200
+campaign: kvsim ## run and record 200 new seeds; SEEDS=1-200
 	bin/kvsim campaign --seeds $(SEEDS) --record --out kvsim-failing
 
-mutants: kvsim ## try to kill each mutant, and record the results (hours); fails if a recorded kill is lost; ONLY=name for some
+mutants: kvsim ## try to kill each mutant (hours); ONLY=name
 	bin/kvsim mutants --only "$(ONLY)" --budget 5m --record
 
-jepsen: ## break real processes and judge what clients saw: make jepsen TIME=2m SEED=7 JEPSEN="--nemesis kill"
+jepsen: ## faults on real processes; TIME=2m SEED=7
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	bin/jepsen-lite run --time $(TIME) --seed $(SEED) $(JEPSEN)
 
 # A million keys of 100 bytes in each of three or six shards, three times in memory: up to 8 GB.
-grow: ## what clients notice while a cluster grows, shrinks, heals and restarts, in 10 runs with 1,000,000 keys in a shard (hours); GROW= for flags
+grow: ## what clients notice while a cluster changes (hours)
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --kvorum bin/kvorum --keys 1000000 --clients 64 --many-clients 1024 --baseline 20s --runs 10 $(GROW)
 
-upgrade: ## a rolling upgrade from the commit or tag PREVIOUS, under load and with a checked history (minutes; needs git's history)
+upgrade: ## a rolling upgrade under load; PREVIOUS=commit
 	rm -rf bin/previous && mkdir -p bin/previous/source && git archive -o bin/previous/source.tar $(PREVIOUS)
 	tar -x -f bin/previous/source.tar -C bin/previous/source
 	$(GO) build -C bin/previous/source -buildvcs=false -ldflags "-X main.builtFrom=$(PREVIOUS)" -o ../kvorum ./cmd/kvorum
@@ -76,54 +77,54 @@ upgrade: ## a rolling upgrade from the commit or tag PREVIOUS, under load and wi
 
 # Six new clusters, so that both methods can check each run completely. A failed run does not stop
 # the others: sum sets the exit code, also if a run left no result.
-soak: ## an hour of jepsen-lite: four runs with all faults but disk and grow, two with disk faults; ends with one table. SOAK=1m for six minutes, JEPSEN= for flags
+soak: ## an hour of jepsen-lite; SOAK=1m for six minutes
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-soak; mkdir jepsen-lite-soak; for n in 1 2 3 4 5 6; do \
 		case $$n in 3|6) nemesis=$(DISKS);; *) nemesis=$(NODISKS);; esac; \
 		bin/jepsen-lite run --nemesis $$nemesis --time $(SOAK) --seed $$(($(SEED) + n - 1)) --kvorum bin/kvorum --out jepsen-lite-soak/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
 	done; bin/jepsen-lite sum jepsen-lite-soak/1 jepsen-lite-soak/2 jepsen-lite-soak/3 jepsen-lite-soak/4 jepsen-lite-soak/5 jepsen-lite-soak/6
 
-jepsen-compose: ## break the containers of docker-compose.yml and judge what clients saw: make jepsen-compose TIME=2m SEED=7 (docker)
+jepsen-compose: ## the same in containers
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	bin/jepsen-lite run --target compose --time $(TIME) --seed $(SEED) $(JEPSEN)
 
 # Three new deployments of 5 minutes. After about 20,000 entries snapshots shorten the logs of a
 # shard, and only the search can check the history.
-soak-compose: ## a quarter of an hour of jepsen-lite in containers, in three runs; ends with one table (docker)
+soak-compose: # a quarter of an hour of jepsen-lite in containers, in three runs; ends with one table (docker)
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-soak-compose; mkdir jepsen-lite-soak-compose; for n in 1 2 3; do \
 		bin/jepsen-lite run --target compose --time $(SOAK_COMPOSE) --seed $$(($(SEED) + n - 1)) --out jepsen-lite-soak-compose/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
 	done; bin/jepsen-lite sum jepsen-lite-soak-compose/1 jepsen-lite-soak-compose/2 jepsen-lite-soak-compose/3
 
 # Four new clusters. Few operations, so that a busy machine does not change the times.
-outages: ## how long each single fault leaves a shard without service, at leaders and followers: each fault 20 times, in 72 minutes
+outages: # how long each single fault leaves a shard without service, at leaders and followers: each fault 20 times, in 72 minutes
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	@rm -rf jepsen-lite-outages; mkdir jepsen-lite-outages; for n in 1 2 3 4; do \
 		bin/jepsen-lite run --nemesis single --time $(OUTAGES) --seed $$(($(SEED) + n - 1)) --rate 60 --clients 12 --kvorum bin/kvorum --out jepsen-lite-outages/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
 	done; bin/jepsen-lite sum jepsen-lite-outages/1 jepsen-lite-outages/2 jepsen-lite-outages/3 jepsen-lite-outages/4
 
-wasm: ## build and vet cmd/kvorum for GOOS=wasip1, as the simulator runs it
+wasm: # build and vet cmd/kvorum for GOOS=wasip1, as the simulator runs it
 	$(GO) run ./internal/testkit/wasmbuild -vet -o bin/kvorum.wasm
 
-bench: ## kvorum beside etcd, Redis and bare servers (some 21 minutes; QUICK=1: 4); ONLY=regexp for some scenarios, BENCHFLAGS= for flags
+bench: ## compare with etcd (20 minutes); QUICK=1 ONLY=regexp
 	$(GO) build -C bench -o ../bin/bench .
 	bin/bench $(if $(QUICK),--quick) --only '$(ONLY)' $(BENCHFLAGS)
 
-bench-keys: ## latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and memory for three replicas of that)
+bench-keys: # latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and memory for three replicas of that)
 	$(MAKE) --no-print-directory bench ONLY=^keys-
 
-bench-security: ## what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
+bench-security: # what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
 	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./internal/node
 
-bench-applications: ## transactions against puts, a million keys that expire at once, 10,000 watchers (3 minutes)
+bench-applications: # transactions against puts, a million keys that expire at once, 10,000 watchers (3 minutes)
 	$(GO) test -run '^$$' -bench '^Benchmark(TransactionLatency|Watchers)$$' -benchtime 30x ./internal/node
 	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./internal/node
 	$(GO) test -tags integration -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
 
-microbench: ## the benchmarks of all packages; BENCH=regexp for some
+microbench: ## the Go benchmarks; BENCH=regexp
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-fuzz: ## each fuzz target for FUZZTIME (10s); FUZZ=regexp or PACKAGES=./internal/node for some
+fuzz: ## each fuzz target; FUZZTIME=10s FUZZ=regexp
 	@failed=; for package in $$($(GO) list $(PACKAGES)); do \
 		for target in $$($(GO) test -list '$(FUZZ)' $$package | grep '^Fuzz' || true); do \
 			echo "$$package $$target"; \
@@ -131,23 +132,23 @@ fuzz: ## each fuzz target for FUZZTIME (10s); FUZZ=regexp or PACKAGES=./internal
 		done; \
 	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
-audit: ## known vulnerabilities of what kvorum is built from, and its licences (needs the network)
+audit: ## vulnerabilities and licences (needs the network)
 	$(GO) run github.com/google/go-licenses/v2@v2.0.1 report ./cmd/kvorum
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
-images: readable ## the images that docker-compose.yml needs: pulled, or made from Debian packages where no registry is reachable
+images: readable ## the base images for docker-compose.yml
 	@deploy/images/make.sh $(IMAGES)
 
-nettools: ## the image with which jepsen-lite cuts the network of containers, made from Debian packages
+nettools: # the image with which jepsen-lite cuts the network of containers, made from Debian packages
 	@deploy/images/nettools.sh
 
 # Files that docker-compose.yml mounts keep their owner and mode in the container, where other users read them.
-readable: ## fail if containers could not read what they mount (a clone under umask 077)
+readable: # fail if containers could not read what they mount (a clone under umask 077)
 	@unreadable=$$(find haproxy deploy/observe ! -perm -004 -o -type d ! -perm -001); if [ -n "$$unreadable" ]; then \
 		echo "containers mount these files and run as other users, who may not read them:"; echo "$$unreadable"; \
 		echo "let them: chmod -R a+rX haproxy deploy/observe"; exit 1; fi
 
-compose-v2-check: ## docker-compose.yml read and run by docker compose v2, built from its Go module (minutes)
+compose-v2-check: # docker-compose.yml read and run by docker compose v2, built from its Go module (minutes)
 	deploy/compose-v2-check.sh
 
 clean:
