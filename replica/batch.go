@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -20,7 +21,7 @@ const batchWindow = 1024
 // Batch carries out requests independently of each other; those for the same key in this order. It
 // returns one result per request, which must be closed, and the session after all of them. An error
 // means that nothing was started.
-func (r *Replica) Batch(ctx context.Context, requests []*httpio.Request) (*Results, httpio.Session, error) {
+func (r *Replica) Batch(ctx context.Context, requests []*kv.Request) (*Results, kv.Session, error) {
 	if !r.Leads() {
 		return nil, nil, r.notLeading()
 	}
@@ -76,9 +77,9 @@ func (r *Replica) notLeading() error {
 // nothing counts as a get: it needs no log entry (see controller.Propose).
 type batchRun struct {
 	replica  *Replica
-	requests []*httpio.Request
+	requests []*kv.Request
 	results  []wire.BatchResult
-	session  httpio.Session
+	session  kv.Session
 
 	writes []startedWrite      // of this round, not yet awaited, in order
 	gets   []int               // positions of this round's gets, and of its writes without effect
@@ -101,7 +102,7 @@ type startedWrite struct {
 
 // add starts request i if it is a write, and leaves it to the end of the round if it is a get. It
 // may wait for earlier requests: see batchRun and batchWindow.
-func (b *batchRun) add(ctx context.Context, i int, req *httpio.Request) {
+func (b *batchRun) add(ctx context.Context, i int, req *kv.Request) {
 	if ctx.Err() != nil {
 		// the requests before it have taken all the time, and this one is never started
 		b.results[i] = httpio.FailedResult(i, wire.Errorf(wire.CodeOverloaded, "the batch's time was up before this operation was started: send it again, in a smaller batch"))
@@ -136,8 +137,8 @@ func (b *batchRun) writesKey(key []byte) bool {
 // nextCommand makes the command of a write, with what only its batch knows: that it came with
 // others, and the number of the numbered write before it. If that one gets lost, the machine
 // refuses this one. Otherwise a repeat of the lost one would be taken for a duplicate.
-func (b *batchRun) nextCommand(req *httpio.Request) store.Command {
-	command := CommandOf(req)
+func (b *batchRun) nextCommand(req *kv.Request) store.Command {
+	command := req.Command()
 	command.Batched = len(b.requests) > 1
 	if command.Number > 0 {
 		in := numbering{req.IdempotencyKey, b.replica.controller.View().Slot(req.Key)}
@@ -161,7 +162,7 @@ func (b *batchRun) awaitWrites(ctx context.Context, n int) {
 		if err == nil && applied.Result.Code == store.Locked && !b.isWrittenAgain(i) {
 			applied, err = b.replica.controller.Propose(ctx, w.command) // waits for the transaction
 		}
-		var reply httpio.Reply
+		var reply kv.Reply
 		if err == nil {
 			reply, err = b.replica.answerWrite(b.requests[w.at], applied)
 		}
@@ -196,7 +197,7 @@ func (b *batchRun) runGets(ctx context.Context) {
 			at := rest[0]
 			switch {
 			case err != nil:
-				b.setResult(at, httpio.Reply{}, err)
+				b.setResult(at, kv.Reply{}, err)
 			case b.requests[at].Operation.Reads():
 				b.answerGet(at, view, read)
 			default:
@@ -208,11 +209,11 @@ func (b *batchRun) runGets(ctx context.Context) {
 }
 
 func (b *batchRun) answerGet(at int, view *store.View, read controller.ReadReceipt) {
-	var reply httpio.Reply
+	var reply kv.Reply
 	refused := b.replica.readable(view, b.requests[at].Key)
 	if refused == nil {
 		row, found := view.Get(b.requests[at].Key)
-		reply = answerRead(b.requests[at], row, found, b.replica.readReceipt(view, read))
+		reply = kv.ReadReply(b.requests[at], row, found, b.replica.readReceipt(view, read))
 	}
 	b.setResult(at, reply, refused)
 }
@@ -220,7 +221,7 @@ func (b *batchRun) answerGet(at int, view *store.View, read controller.ReadRecei
 // answerNoEffect answers a write from the view if it would change nothing. Otherwise it is carried
 // out, and the view is out of date.
 func (b *batchRun) answerNoEffect(ctx context.Context, at int, view *store.View, read controller.ReadReceipt) (isFresh bool) {
-	command := CommandOf(b.requests[at])
+	command := b.requests[at].Command()
 	result, isFresh := b.replica.controller.Judge(view, &command)
 	if !isFresh {
 		b.writes = append(b.writes, startedWrite{at, command, b.replica.controller.Start(command)})
@@ -233,13 +234,13 @@ func (b *batchRun) answerNoEffect(ctx context.Context, at int, view *store.View,
 }
 
 // setResult stores the result of request i.
-func (b *batchRun) setResult(i int, reply httpio.Reply, err error) {
+func (b *batchRun) setResult(i int, reply kv.Reply, err error) {
 	if err != nil {
 		b.results[i] = httpio.FailedResult(i, err)
 		return
 	}
 	b.session = b.session.With(reply.Receipt.Shard, reply.Receipt.Index)
-	b.results[i] = reply.BatchResult(i, b.requests[i].Operation)
+	b.results[i] = httpio.BatchResult(i, b.requests[i].Operation, &reply)
 }
 
 // serveBatch answers a batch or a pack whose lines are all for this shard.
@@ -254,7 +255,7 @@ func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	requests := make([]*httpio.Request, len(items))
+	requests := make([]*kv.Request, len(items))
 	for i := range items {
 		if items[i].Err != nil { // the router sends only lines that it understood
 			return items[i].Err
@@ -264,7 +265,7 @@ func (r *Replica) serveBatch(w http.ResponseWriter, req *http.Request) error {
 	ctx, cancel := r.bounded(req)
 	defer cancel()
 	var results *Results
-	var seen httpio.Session
+	var seen kv.Session
 	if req.URL.Path == PathPack {
 		results, seen, err = r.Pack(ctx, requests, session, 0)
 	} else {

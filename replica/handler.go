@@ -8,6 +8,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -56,7 +57,7 @@ func (r *Replica) routes() http.Handler {
 	r.memberRoutes(m)
 	m.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.ids.Name(w, req)
-		httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", httpio.Quote(req.URL.Path)))
+		httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", kv.Quote(req.URL.Path)))
 	})
 	return m
 }
@@ -110,12 +111,12 @@ func (r *Replica) serveKey(w http.ResponseWriter, httpReq *http.Request) {
 		return
 	}
 	r.metrics.observe(req.Operation.String(), string(reply.Outcome), httpio.CodeLabel(reply.Code), start)
-	reply.Write(w, &req)
+	httpio.WriteReply(w, &reply, &req)
 }
 
-func (r *Replica) executeHTTP(w http.ResponseWriter, httpReq *http.Request) (httpio.Request, httpio.Reply, error) {
+func (r *Replica) executeHTTP(w http.ResponseWriter, httpReq *http.Request) (kv.Request, kv.Reply, error) {
 	if err := r.limiter.Enter(); err != nil {
-		return httpio.Request{}, httpio.Reply{}, err
+		return kv.Request{}, kv.Reply{}, err
 	}
 	defer r.limiter.Leave()
 	req, err := httpio.ParseRequest(httpReq)
@@ -123,13 +124,13 @@ func (r *Replica) executeHTTP(w http.ResponseWriter, httpReq *http.Request) (htt
 		req.Session, err = httpio.SessionOf(httpReq.Header)
 	}
 	if err != nil {
-		return req, httpio.Reply{}, err
+		return req, kv.Reply{}, err
 	}
-	if req.Operation == httpio.Put {
+	if req.Operation == kv.Put {
 		held := r.opt.Budget.Holder()
 		defer held.Close()
 		if req.Value, err = httpio.ReadValue(w, httpReq, r.opt.MaxValueBytes, held); err != nil {
-			return req, httpio.Reply{}, err
+			return req, kv.Reply{}, err
 		}
 	}
 	ctx, cancel := r.bounded(httpReq)

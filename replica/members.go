@@ -8,6 +8,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -104,7 +105,7 @@ func (r *Replica) ChangeToken(ctx context.Context, change TokenChange) error {
 	case store.OK:
 		return nil
 	case store.TokenExists:
-		return wire.Errorf(wire.CodeConflict, "there is a token of the name %s: choose another name, or revoke that one first", httpio.Quote(t.Name))
+		return wire.Errorf(wire.CodeConflict, "there is a token of the name %s: choose another name, or revoke that one first", kv.Quote(t.Name))
 	case store.TooManyTokens:
 		return wire.Errorf(wire.CodeConflict, "there are %d tokens, or the prefixes of this one have more than %d bytes: that is the limit", store.MaxTokens, store.MaxTokenRights)
 	default:

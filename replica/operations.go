@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -20,13 +21,13 @@ type ShardOperations struct {
 }
 
 // Operations looks an idempotency key up in a linearizable view of this shard.
-func (r *Replica) Operations(ctx context.Context, key string) (ShardOperations, httpio.Receipt, error) {
+func (r *Replica) Operations(ctx context.Context, key string) (ShardOperations, kv.Receipt, error) {
 	view, read, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
-		return ShardOperations{}, httpio.Receipt{}, err
+		return ShardOperations{}, kv.Receipt{}, err
 	}
 	if _, known := view.Identity(); !known {
-		return ShardOperations{}, httpio.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
+		return ShardOperations{}, kv.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	found := ShardOperations{Operations: []wire.IdempotencyResult{}, Slots: view.Slots()}
 	for _, row := range view.IdempotencyRows(key) {
@@ -36,7 +37,7 @@ func (r *Replica) Operations(ctx context.Context, key string) (ShardOperations, 
 }
 
 func (r *Replica) operation(key string, row store.IdempotencyRow) wire.IdempotencyResult {
-	status, _ := statusOf(row.Result.Code)
+	status := httpio.Status(new(kv.WriteReply(&kv.Request{}, store.Result{Code: row.Result.Code})))
 	outcome := wire.NotApplied
 	if row.Result.Code.Applied() {
 		outcome = wire.Applied
@@ -69,6 +70,6 @@ func (r *Replica) serveOperations(w http.ResponseWriter, req *http.Request) erro
 	if err != nil {
 		return err
 	}
-	receipt.WriteHeaders(w.Header(), session)
+	httpio.WriteReceipt(w.Header(), receipt, session)
 	return httpio.WriteJSON(w, found)
 }

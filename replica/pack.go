@@ -2,11 +2,11 @@ package replica
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -22,8 +22,8 @@ const MaxPackOperations = batchWindow
 // Pack is Batch for requests of different callers. They have no order, their results have receipts,
 // and one that would make the others wait gets wire.CodeSendAlone. Any replica answers a pack
 // without writes. patience bounds the read; 0: as long as ctx.
-func (r *Replica) Pack(ctx context.Context, requests []*httpio.Request, session httpio.Session, patience time.Duration) (*Results, httpio.Session, error) {
-	hasWrites := slices.ContainsFunc(requests, func(req *httpio.Request) bool { return !req.Operation.Reads() })
+func (r *Replica) Pack(ctx context.Context, requests []*kv.Request, session kv.Session, patience time.Duration) (*Results, kv.Session, error) {
+	hasWrites := slices.ContainsFunc(requests, func(req *kv.Request) bool { return !req.Operation.Reads() })
 	if hasWrites && !r.Leads() {
 		return nil, nil, r.notLeading()
 	}
@@ -55,9 +55,9 @@ func (r *Replica) Pack(ctx context.Context, requests []*httpio.Request, session 
 // packRun collects the results of a pack.
 type packRun struct {
 	replica  *Replica
-	requests []*httpio.Request
+	requests []*kv.Request
 	results  []wire.BatchResult
-	session  httpio.Session
+	session  kv.Session
 	receipt  *wire.Receipt // the last one, which the next results share if theirs is equal
 }
 
@@ -69,7 +69,7 @@ func (p *packRun) startWrites() []*controller.Proposal {
 		if req.Operation.Reads() {
 			continue
 		}
-		if command := CommandOf(req); !p.replica.controller.NoEffect(&command) {
+		if command := req.Command(); !p.replica.controller.NoEffect(&command) {
 			proposals[i] = p.replica.controller.Start(command)
 		}
 	}
@@ -85,7 +85,7 @@ func (p *packRun) answerFromView(i int, view *store.View, read controller.ReadRe
 		p.answerGet(i, view, read)
 		return
 	}
-	command := CommandOf(p.requests[i])
+	command := p.requests[i].Command()
 	result, noEffect := p.replica.controller.Judge(view, &command)
 	if !noEffect {
 		p.sendAlone(i, "the key has just changed")
@@ -109,13 +109,13 @@ func (p *packRun) answerGet(i int, view *store.View, read controller.ReadReceipt
 		p.sendAlone(i, "the value is large")
 		return
 	}
-	reply := answerRead(req, row, found, r.readReceipt(view, read))
+	reply := kv.ReadReply(req, row, found, r.readReceipt(view, read))
 	r.setExpiry(&reply, row.Expires, row.Deadline)
 	p.setReply(i, &reply)
 }
 
 func (p *packRun) answerWrite(i int, applied controller.Applied, err error) {
-	var reply httpio.Reply
+	var reply kv.Reply
 	if err == nil {
 		reply, err = p.replica.answerWrite(p.requests[i], applied)
 	}
@@ -133,18 +133,18 @@ func (p *packRun) sendAlone(i int, reason string) {
 	p.results[i] = httpio.FailedResult(i, httpio.SendAlone(reason))
 }
 
-func (p *packRun) setReply(i int, reply *httpio.Reply) {
+func (p *packRun) setReply(i int, reply *kv.Reply) {
 	of := &reply.Receipt
 	receipt := wire.Receipt{Node: of.Node, Shard: uint32(of.Shard), Epoch: uint64(of.Epoch), Term: of.Term, Index: of.Index, Consistency: of.Consistency}
 	if p.receipt == nil || *p.receipt != receipt {
 		p.receipt, p.session = new(receipt), p.session.With(of.Shard, of.Index)
 	}
-	result := reply.BatchResult(i, p.requests[i].Operation)
+	result := httpio.BatchResult(i, p.requests[i].Operation, reply)
 	result.Receipt, result.Replayed = p.receipt, reply.Replayed
 	if result.ExpiresAt = reply.ExpiresAt; result.ExpiresAt.IsZero() {
 		result.TTL = uint64(reply.ExpiresIn.Round(time.Millisecond).Milliseconds())
 	}
-	if reply.Status == http.StatusNoContent { // a single delete has no ETag
+	if reply.Status == kv.Deleted { // a single delete has no ETag
 		result.Revision = 0
 	}
 	p.results[i] = result

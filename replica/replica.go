@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -58,7 +59,7 @@ type Replica struct {
 	limiter    *httpio.Limiter
 	slow       *slowReplies
 	watches    watches
-	trackValue func(w http.ResponseWriter, size int64) (sent func()) // slow.trackValue, made once
+	trackValue func(w kv.Connection, size int64) (sent func()) // slow.trackValue, made once
 	ids        *httpio.RequestIDs
 	metrics    *metrics
 	handler    http.Handler

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -13,7 +14,7 @@ import (
 type Results struct {
 	incomplete bool // some operations were refused that another replica may accept
 
-	requests []*httpio.Request
+	requests []*kv.Request
 	reply    *slowReply // nil: there are no values
 
 	mu struct {
@@ -23,7 +24,7 @@ type Results struct {
 }
 
 // newResults takes over results whose values are from view or newer ones.
-func (r *Replica) newResults(requests []*httpio.Request, results []wire.BatchResult, view *store.View) *Results {
+func (r *Replica) newResults(requests []*kv.Request, results []wire.BatchResult, view *store.View) *Results {
 	s := &Results{requests: requests}
 	s.mu.left = results
 	for i := range results {

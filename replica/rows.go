@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -21,7 +22,7 @@ type RowsQuery struct {
 	Limit         int    // rows at most
 	Consistency   wire.Consistency
 	MaxStale      time.Duration
-	Session       httpio.Session
+	Session       kv.Session
 	WithPosition  bool // Rows.Position is needed
 }
 
@@ -51,17 +52,17 @@ const (
 )
 
 // Rows opens the rows of this shard, all from one view. They must be closed.
-func (r *Replica) Rows(ctx context.Context, query RowsQuery) (*Rows, httpio.Receipt, error) {
+func (r *Replica) Rows(ctx context.Context, query RowsQuery) (*Rows, kv.Receipt, error) {
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
 		Consistency: query.Consistency, MaxStale: query.MaxStale, MinIndex: query.Session.Index(r.shard),
 	}, func(key []byte) bool {
 		return bytes.HasPrefix(key, query.Prefix) && bytes.Compare(key, query.After) > 0
 	})
 	if err != nil {
-		return nil, httpio.Receipt{}, err
+		return nil, kv.Receipt{}, err
 	}
 	if _, known := view.Identity(); !known {
-		return nil, httpio.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
+		return nil, kv.Receipt{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	return r.rowsOf(view, query), r.readReceipt(view, read), nil
 }
@@ -148,7 +149,7 @@ func (r *Replica) serveRows(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	defer rows.Close()
-	receipt.WriteHeaders(w.Header(), query.Session)
+	httpio.WriteReceipt(w.Header(), receipt, query.Session)
 	w.Header()[wire.HeaderSlots] = []string{rows.slots.String()}
 	if query.WithPosition {
 		text, err := json.Marshal(rows.position)

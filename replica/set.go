@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -59,7 +60,7 @@ func (s *Set) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	text := req.Header.Get(wire.HeaderShard)
 	shard, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		httpio.Fail(w, wire.Invalid("%s: %s is no number of a shard", wire.HeaderShard, httpio.Quote(text)))
+		httpio.Fail(w, wire.Invalid("%s: %s is no number of a shard", wire.HeaderShard, kv.Quote(text)))
 		return
 	}
 	r := s.Get(uint32(shard))

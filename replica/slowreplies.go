@@ -1,11 +1,11 @@
 package replica
 
 import (
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -43,11 +43,11 @@ type slowReply struct {
 	drop func()      // makes the reply forget the view and its rows
 
 	// of a single value
-	w      http.ResponseWriter // nil: this is a listing or batch
-	size   int64               // of the value, in bytes
-	held   *budget.Holder      // memory for the value; nil: not taken from the budget yet
-	checks int                 // how many checks have found it in progress
-	cut    bool                // the connection was told to end, for lack of memory
+	w      kv.Connection  // nil: this is a listing or batch
+	size   int64          // of the value, in bytes
+	held   *budget.Holder // memory for the value; nil: not taken from the budget yet
+	checks int            // how many checks have found it in progress
+	cut    bool           // the connection was told to end, for lack of memory
 }
 
 func newSlowReplies(b *budget.Budget, present func() *store.View) *slowReplies {
@@ -70,7 +70,7 @@ func (s *slowReplies) begin(r *slowReply) *slowReply {
 }
 
 // trackValue registers the reply to a get, whose value of size bytes is sent to w.
-func (s *slowReplies) trackValue(w http.ResponseWriter, size int64) (sent func()) {
+func (s *slowReplies) trackValue(w kv.Connection, size int64) (sent func()) {
 	return s.begin(&slowReply{w: w, size: size}).end
 }
 
@@ -89,7 +89,7 @@ func (r *slowReply) end() {
 		r.held.Close()
 	}
 	if r.cut { // the reply may have been complete by then: the connection can serve other requests
-		_ = http.NewResponseController(r.w).SetWriteDeadline(time.Time{})
+		_ = r.w.SetWriteDeadline(time.Time{})
 	}
 }
 
@@ -154,7 +154,7 @@ func (r *slowReply) checkValue() {
 	}
 	r.cut = true
 	// not every ResponseWriter has deadlines
-	_ = http.NewResponseController(r.w).SetWriteDeadline(time.Unix(1, 0))
+	_ = r.w.SetWriteDeadline(time.Unix(1, 0))
 }
 
 // errDropped is the error of a listing or batch whose view was taken away.

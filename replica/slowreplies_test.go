@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -94,7 +94,7 @@ func TestSlowBatchLosesUnsentValuesWhenMemoryIsShort(t *testing.T) {
 		m, put := rowsOfMachine(t, 100, 10<<10)
 		r := &Replica{slow: newSlowReplies(budget.New(1<<20), m.View)}
 		row, _ := m.View().Get([]byte("0000"))
-		requests := []*httpio.Request{{Operation: httpio.Put}, {Operation: httpio.Get}, {Operation: httpio.Get}, {Operation: httpio.Increment}}
+		requests := []*kv.Request{{Operation: kv.Put}, {Operation: kv.Get}, {Operation: kv.Get}, {Operation: kv.Increment}}
 		results := r.newResults(requests, []wire.BatchResult{
 			{Index: 0, Status: 201, Outcome: wire.Applied}, {Index: 1, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
 			{Index: 2, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -18,8 +19,8 @@ const PathTransaction = "/v1/shard/transaction"
 
 // TransactionStep is what a step of a transaction came to.
 type TransactionStep struct {
-	Result  store.Result   `json:"result"`
-	Receipt httpio.Receipt `json:"receipt"`
+	Result  store.Result `json:"result"`
+	Receipt kv.Receipt   `json:"receipt"`
 	// CommitDeadline is the store.Transaction.Deadline for transactions that begin after this step;
 	// 0 if the shard does not take store.CommandCommit.
 	CommitDeadline uint64 `json:"commit_deadline,omitempty"`
@@ -133,27 +134,4 @@ func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, is
 	}
 	read.Index = view.Index()
 	return view, read, nil
-}
-
-// Refusal is the error of a transaction, or of an operation in one, that was not executed.
-func Refusal(result store.Result) *wire.Error {
-	_, code := statusOf(result.Code)
-	detail := writeDetail(&httpio.Request{}, result)
-	if code == wire.CodeTransactionConflict {
-		detail = "other transactions hold some of the keys, and nothing was executed: try again after a short random pause"
-	}
-	return wire.Errorf(code, "%s", detail)
-}
-
-// OperationReply is the reply to one operation of a transaction that was executed.
-func OperationReply(req *httpio.Request, o *store.OperationResult) *httpio.Reply {
-	if req.Operation == httpio.Get {
-		row := store.Row{}
-		if o.Row != nil {
-			row = *o.Row
-		}
-		reply := answerRead(req, row, o.Row != nil, httpio.Receipt{})
-		return &reply
-	}
-	return writeReply(req, o.Result)
 }

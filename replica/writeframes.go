@@ -8,7 +8,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -48,9 +48,9 @@ type ForwardedWrite struct {
 }
 
 // ForwardedWriteOf returns a request as PathWrites takes it. ok is false for all other requests.
-func ForwardedWriteOf(req *httpio.Request) (w ForwardedWrite, ok bool) {
-	w = ForwardedWrite{req.Operation == httpio.Delete, req.Key, req.Value, req.Condition, req.Revision, req.IdempotencyKey}
-	return w, (w.Delete || req.Operation == httpio.Put) && !req.NeedsRead && req.TTL == 0 && req.ExpiresAt.IsZero() && len(req.Value) <= largestForwardedValue
+func ForwardedWriteOf(req *kv.Request) (w ForwardedWrite, ok bool) {
+	w = ForwardedWrite{req.Operation == kv.Delete, req.Key, req.Value, req.Condition, req.Revision, req.IdempotencyKey}
+	return w, (w.Delete || req.Operation == kv.Put) && !req.NeedsRead && req.TTL == 0 && req.ExpiresAt.IsZero() && len(req.Value) <= largestForwardedValue
 }
 
 // AppendFrame encodes a write that ForwardedWriteOf has accepted.

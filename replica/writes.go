@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -31,10 +32,10 @@ type streamedWrite struct {
 }
 
 // Reply is what the replica of this shard and node would have replied to the request alone.
-func (f *ForwardedResult) Reply(req *httpio.Request, node string, shard uint32) *httpio.Reply {
-	reply := writeReply(req, store.Result{Code: f.Code, Revision: f.Revision, Replayed: f.Replayed})
-	reply.Receipt = httpio.Receipt{Node: node, Shard: store.Shard(shard), Epoch: f.Epoch, Term: f.Term, Index: f.Index, Consistency: writeConsistency}
-	return reply
+func (f *ForwardedResult) Reply(req *kv.Request, node string, shard uint32) *kv.Reply {
+	reply := kv.WriteReply(req, store.Result{Code: f.Code, Revision: f.Revision, Replayed: f.Replayed})
+	reply.Receipt = kv.Receipt{Node: node, Shard: store.Shard(shard), Epoch: f.Epoch, Term: f.Term, Index: f.Index, Consistency: writeConsistency}
+	return &reply
 }
 
 // serveWrites starts the writes of a stream. A second goroutine sends their results.

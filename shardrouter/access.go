@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -114,9 +114,9 @@ func (c *caller) mayWrite(prefix []byte) error {
 }
 
 // may returns an error unless the caller may send this request.
-func (c *caller) may(request *httpio.Request) error {
+func (c *caller) may(request *kv.Request) error {
 	switch {
-	case request.Operation == httpio.Restore:
+	case request.Operation == kv.Restore:
 		return c.mayAdminister()
 	case request.Operation.Reads():
 		return c.mayRead(request.Key)
@@ -126,7 +126,7 @@ func (c *caller) may(request *httpio.Request) error {
 
 // mayTransact returns an error unless the caller may read all keys that a transaction compares, and
 // send all its operations.
-func (c *caller) mayTransact(t *httpio.Transaction) error {
+func (c *caller) mayTransact(t *kv.Transaction) error {
 	if c == nil {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (c *caller) mayTransact(t *httpio.Transaction) error {
 			return err
 		}
 	}
-	for _, operations := range [][]httpio.Request{t.Then, t.Else} {
+	for _, operations := range [][]kv.Request{t.Then, t.Else} {
 		for i := range operations {
 			if err := c.may(&operations[i]); err != nil {
 				return err
@@ -164,12 +164,12 @@ func keysWith(prefix []byte) string {
 	if len(prefix) == 0 {
 		return "all keys"
 	}
-	return httpio.Quote(string(prefix))
+	return kv.Quote(string(prefix))
 }
 
 func (c *caller) refusal(what string) error {
 	if c.name == "" {
 		return wire.Errorf(wire.CodeUnauthorized, "clients without a token may not %s: send one as 'Authorization: Bearer TOKEN', or as the password of basic authentication (curl -u :TOKEN)", what)
 	}
-	return wire.Errorf(wire.CodeForbidden, "the token %s may not %s", httpio.Quote(c.name), what)
+	return wire.Errorf(wire.CodeForbidden, "the token %s may not %s", kv.Quote(c.name), what)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -125,7 +125,7 @@ func TestSessionReadsItsWritesEverywhere(t *testing.T) {
 			}
 			w := c.do(t, q)
 			session = w.header.Get(wire.HeaderSession)
-			marks, err := httpio.ParseSession(unsealed(session))
+			marks, err := kv.ParseSession(unsealed(session))
 			if err != nil || marks.Index(store.Shard(shard)) == 0 || fmt.Sprint(marks.Index(store.Shard(shard))) != w.header.Get(wire.HeaderIndex) {
 				t.Fatalf("the session is %q after a write at %s (%v)", session, w.header.Get(wire.HeaderIndex), err)
 			}

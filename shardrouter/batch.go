@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -96,8 +97,8 @@ func (r *Router) group(items []httpio.BatchItem) (groups map[uint32]*subBatch, o
 }
 
 // runGroups carries out all groups at the same time, and returns the session after all of them.
-func (r *Router) runGroups(ctx context.Context, groups map[uint32]*subBatch) httpio.Session {
-	var seen httpio.Session
+func (r *Router) runGroups(ctx context.Context, groups map[uint32]*subBatch) kv.Session {
+	var seen kv.Session
 	var mu sync.Mutex
 	var running sync.WaitGroup
 	for _, g := range groups {
@@ -114,7 +115,7 @@ func (r *Router) runGroups(ctx context.Context, groups map[uint32]*subBatch) htt
 
 // runGroup sends a group to its shard's leader. The rules for writes hold: an operation is sent
 // again only after proof that it was not applied.
-func (r *Router) runGroup(ctx context.Context, g *subBatch) (seen httpio.Session) {
+func (r *Router) runGroup(ctx context.Context, g *subBatch) (seen kv.Session) {
 	err := r.write(ctx, g.shard, func(ctx context.Context, to target) error {
 		session, err := r.sendGroup(ctx, to, g)
 		seen = seen.Merge(session)
@@ -162,7 +163,7 @@ func (g *subBatch) resultOf(i int, item *httpio.BatchItem) wire.BatchResult {
 }
 
 // take reads the group's next result, and returns it as the client gets it.
-func (g *subBatch) take(op httpio.Operation) wire.BatchResult {
+func (g *subBatch) take(op kv.Operation) wire.BatchResult {
 	var result wire.BatchResult
 	if g.err == nil {
 		result, g.err = g.results.next()
@@ -183,7 +184,7 @@ func (g *subBatch) take(op httpio.Operation) wire.BatchResult {
 
 // missingResult is the error of an operation whose result did not come. A get has changed nothing,
 // whatever became of the batch.
-func missingResult(op httpio.Operation, err error) error {
+func missingResult(op kv.Operation, err error) error {
 	err = finalError(err)
 	if failed := wire.AsError(err); op.Reads() && failed.Outcome() == wire.Unknown {
 		return wire.Errorf(wire.CodeUnreachable, "the value did not come (%s): try again", failed.Detail)

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // answerPack answers a batch of different callers: see "Packs" in ARCHITECTURE.md.
-func (r *Router) answerPack(ctx context.Context, w http.ResponseWriter, items []httpio.BatchItem, session httpio.Session) {
+func (r *Router) answerPack(ctx context.Context, w http.ResponseWriter, items []httpio.BatchItem, session kv.Session) {
 	start := time.Now()
 	g := r.packGroup(items)
 	if len(g.items) > 0 {
@@ -67,7 +68,7 @@ func (r *Router) packGroup(items []httpio.BatchItem) *subBatch {
 }
 
 // runPack finds a replica for a pack by the rules of a single read or write.
-func (r *Router) runPack(ctx context.Context, g *subBatch, session httpio.Session) (seen httpio.Session) {
+func (r *Router) runPack(ctx context.Context, g *subBatch, session kv.Session) (seen kv.Session) {
 	hasWrites := slices.ContainsFunc(g.items, func(item *httpio.BatchItem) bool { return !item.Request.Operation.Reads() })
 	try := func(ctx context.Context, to target) (err error) {
 		var results resultSource
@@ -94,7 +95,7 @@ func (r *Router) runPack(ctx context.Context, g *subBatch, session httpio.Sessio
 	return seen
 }
 
-func (r *Router) packCall(items []*httpio.BatchItem, session httpio.Session, hasWrites bool) call {
+func (r *Router) packCall(items []*httpio.BatchItem, session kv.Session, hasWrites bool) call {
 	c := batchCall(items)
 	c.url.Path = replica.PathPack
 	if len(session) > 0 {

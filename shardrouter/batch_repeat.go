@@ -4,12 +4,13 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // sendGroup makes one attempt at a group, or at what is left of it. If the replica refused some of
 // the operations, and the next leader may accept them, it returns a refusal.
-func (r *Router) sendGroup(ctx context.Context, to target, g *subBatch) (httpio.Session, error) {
+func (r *Router) sendGroup(ctx context.Context, to target, g *subBatch) (kv.Session, error) {
 	items := g.items
 	if g.known != nil {
 		items = make([]*httpio.BatchItem, len(g.refused))
@@ -32,7 +33,7 @@ func (r *Router) sendGroup(ctx context.Context, to target, g *subBatch) (httpio.
 	return seen, nil
 }
 
-func (r *Router) batchAt(ctx context.Context, to target, items []*httpio.BatchItem) (resultSource, httpio.Session, error) {
+func (r *Router) batchAt(ctx context.Context, to target, items []*httpio.BatchItem) (resultSource, kv.Session, error) {
 	if to.local != nil {
 		return batchLocally(ctx, to.local, items)
 	}
@@ -75,7 +76,7 @@ func (g *subBatch) fail(positions []int, err error) {
 
 // followMoves sends operations that were refused because another shard has their slots now to that
 // shard, in their order.
-func (r *Router) followMoves(ctx context.Context, g *subBatch) (seen httpio.Session) {
+func (r *Router) followMoves(ctx context.Context, g *subBatch) (seen kv.Session) {
 	moved := map[uint32]*subBatch{}
 	for _, i := range repeatable(g.items, g.known) {
 		problem := g.known[i].Problem

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -87,7 +87,7 @@ func (t *routingTable) node(name string) (wire.Node, bool) {
 
 // checkSession refuses a token that names a shard which does not exist. The index in it can only be
 // checked by the shard itself.
-func (r *Router) checkSession(ctx context.Context, session httpio.Session) error {
+func (r *Router) checkSession(ctx context.Context, session kv.Session) error {
 	routing := r.routing()
 	if len(routing.table.Slots) == 0 {
 		return nil // the table is not known yet; the request fails later for that reason

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -41,7 +41,7 @@ func (r hostRule) check(req *http.Request) error {
 		return nil
 	}
 	return wire.Errorf(wire.CodeForeignHost, "the request is addressed to %s, a name that this server does not know as its own, as when a web page tricks a browser: use its address or localhost, "+
-		"or start the server with --allowed-hosts and this name", httpio.Quote(req.Host))
+		"or start the server with --allowed-hosts and this name", kv.Quote(req.Host))
 }
 
 // onLoopback reports whether the connection came to a loopback address.

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -142,7 +142,7 @@ func (i *identity) checkRequest(w http.ResponseWriter, req *http.Request) error 
 			case own == nil:
 				return noClusterError()
 			case meant != own[0]:
-				return wire.Errorf(wire.CodeWrongCluster, "the request is for the cluster with id %s, but this is %q: check the address; if this cluster has replaced that one, as after a restore, start the application and any router again", httpio.Quote(meant), own[0])
+				return wire.Errorf(wire.CodeWrongCluster, "the request is for the cluster with id %s, but this is %q: check the address; if this cluster has replaced that one, as after a restore, start the application and any router again", kv.Quote(meant), own[0])
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -43,7 +44,7 @@ func (r *Router) answerKey(w http.ResponseWriter, httpReq *http.Request, start t
 	if req.Session, err = r.sessionOf(httpReq.Context(), httpReq.Header); err != nil {
 		return err
 	}
-	if req.Operation == httpio.Put {
+	if req.Operation == kv.Put {
 		held := r.cfg.Budget.Holder()
 		defer held.Close()
 		if req.Value, err = httpio.ReadValue(w, httpReq, r.cfg.MaxValueBytes, held); err != nil {
@@ -70,7 +71,7 @@ type keyRequest struct {
 	router *Router
 	w      http.ResponseWriter
 	http   *http.Request
-	req    *httpio.Request
+	req    *kv.Request
 	start  time.Time
 }
 
@@ -112,10 +113,10 @@ func (k *keyRequest) answerLocally(ctx context.Context, local *replica.Replica) 
 	return nil
 }
 
-func (k *keyRequest) answer(reply *httpio.Reply) {
+func (k *keyRequest) answer(reply *kv.Reply) {
 	k.router.metrics.countKey(k.req.Operation, reply.Outcome, reply.Code, k.start)
 	reply.Receipt.Fingerprint = k.router.routing().fingerprint
-	reply.Write(k.w, k.req)
+	httpio.WriteReply(k.w, reply, k.req)
 }
 
 // forwardInStream is forward for a write that can share a request with others.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -133,9 +134,9 @@ func (k *keyWatch) parse(req *http.Request) (withState bool, err error) {
 	case max(len(k.key), len(k.prefix)) > wire.MaxKeyBytes:
 		return false, wire.Errorf(wire.CodeKeyTooLong, "keys have at most %d bytes", wire.MaxKeyBytes)
 	case from != "" && from != "state" && from != "now":
-		return false, wire.Invalid("from %s is unknown: use state (the default: first what is there), or now", httpio.Quote(from))
+		return false, wire.Invalid("from %s is unknown: use state (the default: first what is there), or now", kv.Quote(from))
 	case values.Has("previous") && !k.previous:
-		return false, wire.Invalid("previous %s is unknown: use true, or leave it out", httpio.Quote(values.Get("previous")))
+		return false, wire.Invalid("previous %s is unknown: use true, or leave it out", kv.Quote(values.Get("previous")))
 	}
 	if err := callerOf(req.Context()).mayRead(append(k.key, k.prefix...)); err != nil {
 		return false, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -33,7 +34,7 @@ const (
 // openLines sends a request whose reply is NDJSON. It returns the session in the reply's header. If
 // there is no memory for the reply, nothing was sent. Other errors are those of send and the other
 // node's refusals.
-func (r *Router) openLines(ctx context.Context, to target, c call) (*lineStream, httpio.Session, error) {
+func (r *Router) openLines(ctx context.Context, to target, c call) (*lineStream, kv.Session, error) {
 	s := &lineStream{from: to, largest: int(r.cfg.MaxValueBytes) + wire.MaxKeyBytes, held: r.cfg.Budget.Holder()}
 	if err := httpio.TakeMemory(s.held, lineStreamBytes); err != nil {
 		return nil, nil, err
@@ -46,7 +47,7 @@ func (r *Router) openLines(ctx context.Context, to target, c call) (*lineStream,
 	return s, seen, nil
 }
 
-func (r *Router) startLines(ctx context.Context, s *lineStream, c call) (httpio.Session, error) {
+func (r *Router) startLines(ctx context.Context, s *lineStream, c call) (kv.Session, error) {
 	response, err := r.send(ctx, s.from, c)
 	if err != nil {
 		return nil, err
@@ -55,7 +56,7 @@ func (r *Router) startLines(ctx context.Context, s *lineStream, c call) (httpio.
 	if err := refusalOf(response); err != nil {
 		return nil, err
 	}
-	seen, err := httpio.ParseSession(response.Header.Get(wire.HeaderSession))
+	seen, err := kv.ParseSession(response.Header.Get(wire.HeaderSession))
 	if err != nil {
 		return nil, s.broken(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -40,7 +41,7 @@ func (r *Router) serveListing(w http.ResponseWriter, req *http.Request) error {
 }
 
 // openAllShards opens the rows of shards that together have each slot once.
-func (r *Router) openAllShards(ctx context.Context, query replica.RowsQuery) (m *merge, seen httpio.Session, err error) {
+func (r *Router) openAllShards(ctx context.Context, query replica.RowsQuery) (m *merge, seen kv.Session, err error) {
 	if len(r.routing().table.Slots) == 0 {
 		return nil, nil, errNoTable
 	}
@@ -104,15 +105,15 @@ func (m *merge) Pop() any {
 }
 
 // openMerge opens the rows of all shards at once, and reads the first row of each.
-func (r *Router) openMerge(ctx context.Context, shards []uint32, query replica.RowsQuery) (*merge, httpio.Session, error) {
-	sources, sessions, errs := make([]rowSource, len(shards)), make([]httpio.Session, len(shards)), make([]error, len(shards))
+func (r *Router) openMerge(ctx context.Context, shards []uint32, query replica.RowsQuery) (*merge, kv.Session, error) {
+	sources, sessions, errs := make([]rowSource, len(shards)), make([]kv.Session, len(shards)), make([]error, len(shards))
 	var opening sync.WaitGroup
 	for i, shard := range shards {
 		opening.Go(func() { sources[i], sessions[i], errs[i] = r.openRows(ctx, shard, query) })
 	}
 	opening.Wait()
 	m := &merge{}
-	var seen httpio.Session
+	var seen kv.Session
 	err := errors.Join(errs...)
 	for i, source := range sources {
 		if errs[i] != nil {

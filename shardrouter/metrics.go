@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -18,8 +19,8 @@ type metrics struct {
 	watches    prometheus.Gauge
 
 	// The frequent ones, looked up once: by operation of a key.
-	answered [httpio.Operations]prometheus.Counter
-	took     [httpio.Operations]prometheus.Observer
+	answered [kv.Operations]prometheus.Counter
+	took     [kv.Operations]prometheus.Observer
 }
 
 func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
@@ -49,7 +50,7 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 	gauge("kvorum_table_epoch", "Epoch of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(r.routing().table.Epoch) })
 	gauge("kvorum_table_version", "Version of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(r.routing().table.Version) })
 	for op := range m.answered {
-		name := httpio.Operation(op).String()
+		name := kv.Operation(op).String()
 		m.answered[op] = m.operations.WithLabelValues(name, string(wire.Applied), "ok")
 		m.took[op] = m.seconds.WithLabelValues(name)
 	}
@@ -57,7 +58,7 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 }
 
 // countKey counts a request for a key.
-func (m *metrics) countKey(op httpio.Operation, outcome wire.Outcome, code wire.Code, start time.Time) {
+func (m *metrics) countKey(op kv.Operation, outcome wire.Outcome, code wire.Code, start time.Time) {
 	if code == "" && outcome == wire.Applied {
 		m.answered[op].Inc()
 	} else {

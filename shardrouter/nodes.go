@@ -11,6 +11,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
@@ -60,7 +61,7 @@ func (r *Router) nodeOfPath(req *http.Request) (wire.Node, error) {
 	for _, n := range routing.table.Nodes {
 		names = append(names, n.Name)
 	}
-	return wire.Node{}, wire.Errorf(wire.CodeNotFound, "there is no node %s: the nodes are %s", httpio.Quote(name), strings.Join(names, ", "))
+	return wire.Node{}, wire.Errorf(wire.CodeNotFound, "there is no node %s: the nodes are %s", kv.Quote(name), strings.Join(names, ", "))
 }
 
 // serveDrain has the replicas and leaders of a node move to others, or lets it have some again. It

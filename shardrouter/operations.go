@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -81,7 +82,7 @@ func slotsOf(operations []wire.IdempotencyResult) string {
 
 // lookUp asks all shards at once. The receipt is from the last shard that knows the key, the error
 // from one that could not be asked.
-func (r *Router) lookUp(ctx context.Context, key string, slot int, session httpio.Session) (found []wire.IdempotencyResult, receipt http.Header, failed error) {
+func (r *Router) lookUp(ctx context.Context, key string, slot int, session kv.Session) (found []wire.IdempotencyResult, receipt http.Header, failed error) {
 	failed = r.whileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
 		answers, receipts, errs := make([]replica.ShardOperations, len(shards)), make([]http.Header, len(shards)), make([]error, len(shards))
 		var asking sync.WaitGroup
@@ -107,7 +108,7 @@ func (r *Router) lookUp(ctx context.Context, key string, slot int, session httpi
 	return found, receipt, failed
 }
 
-func (r *Router) lookUpAt(ctx context.Context, shard uint32, key string, session httpio.Session) (found replica.ShardOperations, receipt http.Header, err error) {
+func (r *Router) lookUpAt(ctx context.Context, shard uint32, key string, session kv.Session) (found replica.ShardOperations, receipt http.Header, err error) {
 	err = r.read(ctx, shard, false, func(ctx context.Context, to target) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 		defer cancel()
@@ -121,18 +122,18 @@ func (r *Router) lookUpAt(ctx context.Context, shard uint32, key string, session
 	return found, receipt, err
 }
 
-func (r *Router) lookUpLocally(ctx context.Context, local *replica.Replica, key string, session httpio.Session) (replica.ShardOperations, http.Header, error) {
+func (r *Router) lookUpLocally(ctx context.Context, local *replica.Replica, key string, session kv.Session) (replica.ShardOperations, http.Header, error) {
 	found, executed, err := local.Operations(ctx, key)
 	if err != nil {
 		return found, nil, err
 	}
 	receipt := http.Header{}
 	executed.Fingerprint = r.routing().fingerprint
-	executed.WriteHeaders(receipt, session)
+	httpio.WriteReceipt(receipt, executed, session)
 	return found, receipt, nil
 }
 
-func (r *Router) lookUpRemotely(ctx context.Context, to target, key string, session httpio.Session) (found replica.ShardOperations, receipt http.Header, err error) {
+func (r *Router) lookUpRemotely(ctx context.Context, to target, key string, session kv.Session) (found replica.ShardOperations, receipt http.Header, err error) {
 	header := http.Header{}
 	if len(session) > 0 {
 		header[wire.HeaderSession] = []string{session.String()}

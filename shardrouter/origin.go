@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -83,7 +83,7 @@ func (p originRule) check(req *http.Request) error {
 		return nil
 	}
 	if from != "" {
-		from = " (" + httpio.Quote(from) + ")"
+		from = " (" + kv.Quote(from) + ")"
 	}
 	return wire.Errorf(wire.CodeForeignPage, "the request comes from a web page of another origin%s: only pages that this server itself serves may send requests; "+
 		"to allow those under a name of yours, start the server with --allowed-hosts", from)

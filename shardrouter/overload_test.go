@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
@@ -66,7 +67,7 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 		wantPlacesFreed(t, f.server, places, size)
 	})
 	memnet.Run(t, "local", func(t *testing.T) {
-		local := httpio.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: value}
+		local := kv.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: value}
 		limiter := httpio.NewLimiter(places)
 		server := fakeNetwork.Serve(t, fakeHost, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if err := limiter.Enter(); err != nil {
@@ -74,7 +75,7 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 				return
 			}
 			defer limiter.Leave()
-			local.Write(w, &httpio.Request{Operation: httpio.Get})
+			httpio.WriteReply(w, &local, &kv.Request{Operation: kv.Get})
 		}))
 		wantPlacesFreed(t, server, places, size)
 	})

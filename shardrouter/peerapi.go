@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -38,7 +39,7 @@ func (r *Router) PeerHandler() http.Handler {
 		case req.Method == http.MethodPost && req.URL.Path == pathAddresses:
 			r.search.serve(w, req)
 		default:
-			httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s without the header %s", httpio.Quote(req.URL.Path), wire.HeaderShard))
+			httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s without the header %s", kv.Quote(req.URL.Path), wire.HeaderShard))
 		}
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -55,7 +55,7 @@ func testGetOfABatchIsForTheNextLeader(t *testing.T) {
 			_ = n.Close(given)
 		}
 	}
-	results, _, err := leader.Replicas().All()[0].Batch(t.Context(), []*httpio.Request{{Operation: httpio.Get, Key: []byte("k")}})
+	results, _, err := leader.Replicas().All()[0].Batch(t.Context(), []*kv.Request{{Operation: kv.Get, Key: []byte("k")}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package shardrouter
 import (
 	"net/http"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -19,7 +19,7 @@ func problemFor(req *http.Request, failed *wire.Error) *wire.Problem {
 }
 
 // resultFor is a result of a batch as the client gets it.
-func resultFor(req *httpio.Request, result wire.BatchResult) wire.BatchResult {
+func resultFor(req *kv.Request, result wire.BatchResult) wire.BatchResult {
 	if result.Problem != nil && req.IdempotencyKey != "" && !req.Operation.Reads() {
 		result.Problem = forAllAttempts(*result.Problem)
 		result.Outcome = result.Problem.Outcome

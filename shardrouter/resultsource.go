@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -22,15 +23,15 @@ type resultSource interface {
 // localResults are results of this process.
 type localResults struct{ *replica.Results }
 
-func requestsOf(items []*httpio.BatchItem) []*httpio.Request {
-	requests := make([]*httpio.Request, len(items))
+func requestsOf(items []*httpio.BatchItem) []*kv.Request {
+	requests := make([]*kv.Request, len(items))
 	for i := range items {
 		requests[i] = &items[i].Request
 	}
 	return requests
 }
 
-func batchLocally(ctx context.Context, local *replica.Replica, items []*httpio.BatchItem) (resultSource, httpio.Session, error) {
+func batchLocally(ctx context.Context, local *replica.Replica, items []*httpio.BatchItem) (resultSource, kv.Session, error) {
 	results, seen, err := local.Batch(ctx, requestsOf(items))
 	if err != nil {
 		return nil, nil, err
@@ -64,7 +65,7 @@ func batchCall(items []*httpio.BatchItem) call {
 		url: url.URL{Path: replica.PathBatch}, lines: lines}
 }
 
-func (r *Router) openResults(ctx context.Context, to target, c call) (resultSource, httpio.Session, error) {
+func (r *Router) openResults(ctx context.Context, to target, c call) (resultSource, kv.Session, error) {
 	stream, seen, err := r.openLines(ctx, to, c)
 	if err != nil {
 		return nil, nil, err

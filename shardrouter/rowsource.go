@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -23,7 +24,7 @@ type rowSource interface {
 }
 
 // openRows opens a shard's rows at any of its replicas. It returns the session after this read.
-func (r *Router) openRows(ctx context.Context, shard uint32, query replica.RowsQuery) (source rowSource, seen httpio.Session, err error) {
+func (r *Router) openRows(ctx context.Context, shard uint32, query replica.RowsQuery) (source rowSource, seen kv.Session, err error) {
 	err = r.read(ctx, shard, query.Consistency != wire.Linearizable, func(ctx context.Context, to target) (err error) {
 		if to.local != nil {
 			source, seen, err = r.openLocalRows(ctx, to.local, query)
@@ -38,14 +39,14 @@ func (r *Router) openRows(ctx context.Context, shard uint32, query replica.RowsQ
 // localRows are rows of the local replica.
 type localRows struct{ rows *replica.Rows }
 
-func (r *Router) openLocalRows(ctx context.Context, local *replica.Replica, query replica.RowsQuery) (rowSource, httpio.Session, error) {
+func (r *Router) openLocalRows(ctx context.Context, local *replica.Replica, query replica.RowsQuery) (rowSource, kv.Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 	defer cancel()
 	rows, receipt, err := local.Rows(ctx, query)
 	if err != nil {
 		return nil, nil, err
 	}
-	return localRows{rows}, httpio.Session(nil).With(receipt.Shard, receipt.Index), nil
+	return localRows{rows}, kv.Session(nil).With(receipt.Shard, receipt.Index), nil
 }
 
 func (s localRows) next() (wire.Entry, bool, error) {
@@ -61,7 +62,7 @@ func (s localRows) close() { s.rows.Close() }
 // remoteRows are rows that another node sends.
 type remoteRows struct{ *lineStream }
 
-func (r *Router) openRemoteRows(ctx context.Context, to target, query replica.RowsQuery) (rowSource, httpio.Session, error) {
+func (r *Router) openRemoteRows(ctx context.Context, to target, query replica.RowsQuery) (rowSource, kv.Session, error) {
 	values := httpio.ReadQuery(query.Consistency, query.MaxStale)
 	values.Set("prefix", string(query.Prefix))
 	values.Set("limit", strconv.Itoa(query.Limit))

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -16,7 +16,7 @@ const sessionAdvice = "send back what a reply carried, unchanged, or leave it ou
 
 // sessionOf reads and checks the session token of a client's request. Several tokens, on one line
 // or more, are merged.
-func (r *Router) sessionOf(ctx context.Context, h http.Header) (httpio.Session, error) {
+func (r *Router) sessionOf(ctx context.Context, h http.Header) (kv.Session, error) {
 	given := h[wire.HeaderSession]
 	if len(given) == 0 {
 		return nil, nil
@@ -25,7 +25,7 @@ func (r *Router) sessionOf(ctx context.Context, h http.Header) (httpio.Session, 
 	if text == "" {
 		return nil, wire.Invalid("Kvorum-Session is empty: %s", sessionAdvice)
 	}
-	var session httpio.Session
+	var session kv.Session
 	for text != "" {
 		marks, cluster, rest, err := wire.OpenSession(text)
 		if err != nil {
@@ -34,7 +34,7 @@ func (r *Router) sessionOf(ctx context.Context, h http.Header) (httpio.Session, 
 		if !cluster.Matches(r.routing().fingerprint) {
 			return nil, wire.Errorf(wire.CodeSessionUnknown, "Kvorum-Session is of another cluster than this one (%q), or of one that had its name: leave it out and start a new one", r.cfg.Self.Cluster)
 		}
-		seen, err := httpio.ParseSession(marks)
+		seen, err := kv.ParseSession(marks)
 		if err != nil {
 			return nil, wire.Invalid("%v", err)
 		}
@@ -44,7 +44,7 @@ func (r *Router) sessionOf(ctx context.Context, h http.Header) (httpio.Session, 
 }
 
 // setSession puts a session token into the reply to a client.
-func (r *Router) setSession(w http.ResponseWriter, session httpio.Session) {
+func (r *Router) setSession(w http.ResponseWriter, session kv.Session) {
 	w.Header()[wire.HeaderSession] = []string{string(wire.SealSession(session.Append(nil), 0, r.routing().fingerprint))}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -89,7 +90,7 @@ func tokenFor(body wire.CreateToken, table *routingTable) (token wire.Token, sec
 	case !access.IsStoredToken(body.ID, body.Hash):
 		err = wire.Invalid("id, hash and created restore a token: give them as they are in the backup, or leave them out")
 	case other != nil && (other.name != body.Name || other.hash != body.Hash):
-		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", httpio.Quote(other.name))
+		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", kv.Quote(other.name))
 	}
 	return token, secret, err
 }
@@ -109,7 +110,7 @@ func (r *Router) serveRevokeToken(w http.ResponseWriter, req *http.Request) erro
 		for _, t := range tokens[:min(10, len(tokens))] {
 			names = append(names, t.Name)
 		}
-		return wire.Errorf(wire.CodeNotFound, "there is no token %s; there are: %s", httpio.Quote(name), strings.Join(names, ", "))
+		return wire.Errorf(wire.CodeNotFound, "there is no token %s; there are: %s", kv.Quote(name), strings.Join(names, ", "))
 	}
 	revoked := tokens[at]
 	if err := r.changeToken(req.Context(), replica.TokenChange{Token: wire.Token{Name: name}, Revoke: true}); err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -61,28 +61,28 @@ func replyBytes(reply wire.TransactionReply) (n int64) {
 // transaction is a client's request for a transaction.
 type transaction struct {
 	router  *Router
-	request httpio.Transaction
+	request kv.Transaction
 	whole   store.Transaction // its comparisons and operations
-	session httpio.Session    // after it
+	session kv.Session        // after it
 	// another transaction held a key in an earlier attempt
 	hadConflict bool
 }
 
-func newTransaction(r *Router, request httpio.Transaction) *transaction {
+func newTransaction(r *Router, request kv.Transaction) *transaction {
 	t := &transaction{router: r, request: request}
 	t.whole.Compare = request.Compare
 	for i := range request.Then {
-		t.whole.Then = append(t.whole.Then, replica.CommandOf(&request.Then[i]))
+		t.whole.Then = append(t.whole.Then, request.Then[i].Command())
 	}
 	for i := range request.Else {
-		t.whole.Else = append(t.whole.Else, replica.CommandOf(&request.Else[i]))
+		t.whole.Else = append(t.whole.Else, request.Else[i].Command())
 	}
 	return t
 }
 
 // onlyReads reports whether the transaction can't change anything.
 func (t *transaction) onlyReads() bool {
-	return !slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(r httpio.Request) bool { return !r.Operation.Reads() })
+	return !slices.ContainsFunc(slices.Concat(t.request.Then, t.request.Else), func(r kv.Request) bool { return !r.Operation.Reads() })
 }
 
 // run tries until the transaction was executed or refused. Other transactions that hold its keys,
@@ -120,7 +120,7 @@ func (t *transaction) inOneShard(ctx context.Context, in *participant) (wire.Tra
 	if err != nil {
 		return wire.TransactionReply{}, err
 	}
-	t.session = t.session.Merge(httpio.Session(nil).With(step.Receipt.Shard, step.Receipt.Index))
+	t.session = t.session.Merge(kv.Session(nil).With(step.Receipt.Shard, step.Receipt.Index))
 	result := step.Result
 	if result.Transaction == nil || !result.Code.Applied() {
 		return t.withoutResults(result)
@@ -143,7 +143,7 @@ func (t *transaction) withoutResults(result store.Result) (wire.TransactionReply
 			return wire.TransactionReply{}, err
 		}
 	}
-	return wire.TransactionReply{}, replica.Refusal(result)
+	return wire.TransactionReply{}, kv.Refusal(result)
 }
 
 // replies are the results of the operations that were executed.
@@ -153,7 +153,7 @@ func (t *transaction) replies(done *store.TransactionResult) (results []wire.Bat
 		requests, operations = t.request.Then, done.Then
 	}
 	for i := range operations {
-		results = append(results, replica.OperationReply(&requests[i], &operations[i]).BatchResult(i, requests[i].Operation))
+		results = append(results, httpio.BatchResult(i, requests[i].Operation, new(kv.OperationReply(&requests[i], &operations[i]))))
 	}
 	return results
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
@@ -57,7 +57,7 @@ func (s *machineShard) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	s.before(entry.Commands[0])
 	step := replica.TransactionStep{Result: s.apply(entry.Commands[0])}
-	step.Receipt = httpio.Receipt{Shard: store.Shard(s.node.shard), Index: s.machine.View().Index()}
+	step.Receipt = kv.Receipt{Shard: store.Shard(s.node.shard), Index: s.machine.View().Index()}
 	if s.takesCommit.Load() {
 		step.CommitDeadline = s.machine.View().CommitDeadline()
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -187,7 +187,7 @@ func decide(participants []*participant) (store.Decision, error) {
 		case result.Replayed:
 			return 0, &replayedTransaction{result}
 		case result.Code == store.ReadsTooMuch:
-			return 0, replica.Refusal(result)
+			return 0, kv.Refusal(result)
 		case result.Transaction == nil:
 			return 0, errTransactionConflict()
 		case !result.Transaction.Holds:
@@ -206,7 +206,7 @@ func decide(participants []*participant) (store.Decision, error) {
 		read += store.ReadBytes(results)
 	}
 	if read > store.MaxTransactionReads {
-		return 0, replica.Refusal(store.Result{Code: store.ReadsTooMuch})
+		return 0, kv.Refusal(store.Result{Code: store.ReadsTooMuch})
 	}
 	return decision, nil
 }
@@ -215,8 +215,8 @@ func decide(participants []*participant) (store.Decision, error) {
 func refusedOperation(list []store.Command, results []store.OperationResult) error {
 	for i := range results {
 		if code := results[i].Code; code == store.NotANumber || code == store.OutOfRange {
-			err := replica.Refusal(results[i].Result)
-			err.Detail = fmt.Sprintf("increment of %s: %s", httpio.Quote(string(list[i].Key)), err.Detail)
+			err := kv.Refusal(results[i].Result)
+			err.Detail = fmt.Sprintf("increment of %s: %s", kv.Quote(string(list[i].Key)), err.Detail)
 			return err
 		}
 	}
@@ -224,7 +224,7 @@ func refusedOperation(list []store.Command, results []store.OperationResult) err
 }
 
 func errTransactionConflict() error {
-	return replica.Refusal(store.Result{Code: store.Aborted})
+	return kv.Refusal(store.Result{Code: store.Aborted})
 }
 
 // storeDecision has the shard of the home key decide. A nil error means that this decision counts.
@@ -272,7 +272,7 @@ func (r *Router) resolveTransaction(ctx context.Context, id store.TransactionID,
 // finishedKeys are the results of the operations of finished keys.
 type finishedKeys struct {
 	results map[string]store.OperationResult
-	session httpio.Session
+	session kv.Session
 }
 
 // finishTransaction executes the decision for all keys, and unlocks them. After a split it goes on

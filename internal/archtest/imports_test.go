@@ -29,9 +29,10 @@ func importRules() map[string]importRule {
 		"internal/peer":         {[]string{"internal/access", "internal/network", "wire"}, none},
 		"replica/raftstore":     {none, []string{"github.com/hashicorp", "go.etcd.io/bbolt"}},
 		"replica/controller":    {[]string{"replica/raftstore", "store", "internal/peer", "wire"}, nil},
-		"internal/httpio":       {[]string{"internal/budget", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"}},
-		"replica":               {[]string{"internal/httpio", "internal/budget", "replica/controller", "store", "wire"}, nil},
-		"shardrouter":           {[]string{"internal/access", "internal/archive", "internal/console", "internal/diagnosis", "internal/httpio", "internal/budget", "internal/watchdog", "internal/placement", "replica", "replica/controller", "store", "internal/peer", "wire", "internal/network"}, nil},
+		"internal/kv":           {[]string{"internal/budget", "store", "wire"}, none},
+		"internal/httpio":       {[]string{"internal/kv", "internal/budget", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"}},
+		"replica":               {[]string{"internal/kv", "internal/httpio", "internal/budget", "replica/controller", "store", "wire"}, nil},
+		"shardrouter":           {[]string{"internal/kv", "internal/access", "internal/archive", "internal/console", "internal/diagnosis", "internal/httpio", "internal/budget", "internal/watchdog", "internal/placement", "replica", "replica/controller", "store", "internal/peer", "wire", "internal/network"}, nil},
 		"shardrouter/proxysync": {[]string{"internal/atomicfile", "shardrouter", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang"}},
 		"internal/membership":   {[]string{"internal/peer", "internal/placement", "replica/raftstore", "store", "wire"}, none},
 		// assembles all of them

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // BatchItem is one line of a batch: a request, or the error of a line that is not one.
 type BatchItem struct {
-	Request Request
+	Request kv.Request
 	Err     error  // *wire.Error
 	Line    []byte // as it came, without the newline
 }
@@ -72,7 +73,7 @@ func parseBatchLine(line []byte, maxValue int64) BatchItem {
 	return item
 }
 
-func parseBatchOperation(line []byte, maxValue int64) (Request, error) {
+func parseBatchOperation(line []byte, maxValue int64) (kv.Request, error) {
 	if op, ok := wire.ParseUsualOperation(line); ok {
 		// A write can stay queued after its request has ended. It must not keep the body alive.
 		if op.Op != "get" {
@@ -83,11 +84,11 @@ func parseBatchOperation(line []byte, maxValue int64) (Request, error) {
 	// encoding/json would silently turn what is not Unicode into U+FFFD: another key than the
 	// client meant.
 	if !wire.ValidText(line) {
-		return Request{}, wire.Invalid("the line is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
+		return kv.Request{}, wire.Invalid("the line is not valid Unicode: give bytes that are not text as key_base64 and value_base64")
 	}
 	var op wire.BatchOperation
 	if err := json.Unmarshal(line, &op); err != nil {
-		return Request{}, badLine(err)
+		return kv.Request{}, badLine(err)
 	}
 	return batchRequest(op, maxValue)
 }
@@ -103,28 +104,28 @@ func badLine(err error) error {
 	return wire.Invalid(`the line is not JSON (%v): write one operation on each, such as {"op":"put","key":"a","value":"1"}`, err)
 }
 
-func batchRequest(op wire.BatchOperation, maxValue int64) (Request, error) {
-	req := Request{Key: op.Key, TTL: time.Duration(op.TTL) * time.Millisecond, ExpiresAt: op.ExpiresAt, Step: op.By,
+func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
+	req := kv.Request{Key: op.Key, TTL: time.Duration(op.TTL) * time.Millisecond, ExpiresAt: op.ExpiresAt, Step: op.By,
 		IdempotencyKey: op.IdempotencyKey, IdempotencyNumber: op.IdempotencyNumber, Consistency: wire.Linearizable}
 	switch op.Op {
 	case "get":
-		req.Operation = Get
+		req.Operation = kv.Get
 	case "put":
-		req.Operation, req.Value = Put, op.Value
+		req.Operation, req.Value = kv.Put, op.Value
 	case "delete":
-		req.Operation = Delete
+		req.Operation = kv.Delete
 	case "increment":
-		req.Operation = Increment
+		req.Operation = kv.Increment
 	case "expiry":
-		req.Operation = SetExpiry
+		req.Operation = kv.SetExpiry
 	case "restore":
-		req.Operation, req.Value = Restore, op.Value
+		req.Operation, req.Value = kv.Restore, op.Value
 		req.Revision, req.SlotRevision = store.Revision(op.Revision), store.Revision(op.SlotRevision)
 		return req, checkBatchKey(op, maxValue)
 	case "":
 		return req, wire.Invalid("op is missing: give put, get, delete, increment or expiry")
 	default:
-		return req, wire.Invalid("op %s is unknown: use put, get, delete, increment or expiry", Quote(op.Op))
+		return req, wire.Invalid("op %s is unknown: use put, get, delete, increment or expiry", kv.Quote(op.Op))
 	}
 	if err := checkBatchKey(op, maxValue); err != nil {
 		return req, err
@@ -151,7 +152,7 @@ func checkBatchKey(op wire.BatchOperation, maxValue int64) error {
 	return nil
 }
 
-func batchCondition(op wire.BatchOperation, req *Request) error {
+func batchCondition(op wire.BatchOperation, req *kv.Request) error {
 	given := 0
 	set := func(wanted bool, condition store.Condition) {
 		if wanted {
@@ -166,19 +167,19 @@ func batchCondition(op wire.BatchOperation, req *Request) error {
 	switch {
 	case given > 1:
 		return wire.Invalid("if_absent, if_present and if_revision exclude each other: give one")
-	case given > 0 && req.Operation == Get:
+	case given > 0 && req.Operation == kv.Get:
 		return wire.Invalid("a get takes no condition: leave out if_absent, if_present and if_revision")
 	}
 	return nil
 }
 
 // BatchResult is the reply as the i-th result line of a batch.
-func (p *Reply) BatchResult(i int, op Operation) wire.BatchResult {
-	result := wire.BatchResult{Index: i, Status: p.Status, Outcome: p.Outcome, Revision: uint64(p.Revision)}
+func BatchResult(i int, op kv.Operation, p *kv.Reply) wire.BatchResult {
+	result := wire.BatchResult{Index: i, Status: Status(p), Outcome: p.Outcome, Revision: uint64(p.Revision)}
 	if p.Code != "" {
 		problem := p.Problem()
 		result.Problem = &problem
-	} else if op == Get || op == Increment {
+	} else if op == kv.Get || op == kv.Increment {
 		result.Value, result.HasValue = p.Value, true
 	}
 	return result
@@ -195,7 +196,7 @@ func IsPack(rawQuery string) (bool, error) {
 	query, err := ParseQuery(rawQuery, "a batch", "packed")
 	packed := query.Get("packed")
 	if query.Has("packed") && packed != "true" && packed != "false" {
-		err = wire.Invalid("packed is %s: use true or false", Quote(packed))
+		err = wire.Invalid("packed is %s: use true or false", kv.Quote(packed))
 	}
 	return packed == "true", err
 }

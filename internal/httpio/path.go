@@ -3,11 +3,11 @@ package httpio
 import (
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/gorilla/mux"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -21,16 +21,7 @@ func KeyRoute(req *http.Request, _ *mux.RouteMatch) bool {
 func TailOf(u *url.URL, prefix string) (string, error) {
 	tail, found := strings.CutPrefix(u.Path, prefix)
 	if !found {
-		return "", wire.Errorf(wire.CodeNoSuchPath, "there is no path %s", Quote(u.Path))
+		return "", wire.Errorf(wire.CodeNoSuchPath, "there is no path %s", kv.Quote(u.Path))
 	}
 	return tail, nil
-}
-
-// Quote quotes text from a client for an error message: printable ASCII, at most 80 bytes of it.
-func Quote(text string) string {
-	const most = 80
-	if len(text) > most {
-		return strconv.QuoteToASCII(text[:most]) + "..."
-	}
-	return strconv.QuoteToASCII(text)
 }

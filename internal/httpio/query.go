@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -24,9 +25,9 @@ func ParseQuery(raw, what string, known ...string) (url.Values, error) {
 	for name, given := range values {
 		switch {
 		case !slices.Contains(known, name) && len(known) == 0:
-			return nil, wire.Invalid("query parameter %s is unknown: %s takes none", Quote(name), what)
+			return nil, wire.Invalid("query parameter %s is unknown: %s takes none", kv.Quote(name), what)
 		case !slices.Contains(known, name):
-			return nil, wire.Invalid("query parameter %s is unknown: %s takes %s", Quote(name), what, strings.Join(known, ", "))
+			return nil, wire.Invalid("query parameter %s is unknown: %s takes %s", kv.Quote(name), what, strings.Join(known, ", "))
 		case len(given) > 1:
 			return nil, wire.Invalid("query parameter %s was given %d times: give it once", name, len(given))
 		}
@@ -34,12 +35,12 @@ func ParseQuery(raw, what string, known ...string) (url.Values, error) {
 	return values, nil
 }
 
-func parseKeyQuery(raw string, req *Request) error {
+func parseKeyQuery(raw string, req *kv.Request) error {
 	req.Consistency = wire.Linearizable
-	if req.Operation == Increment {
+	if req.Operation == kv.Increment {
 		req.Step = 1
 	}
-	if raw == "" && req.Operation != SetExpiry {
+	if raw == "" && req.Operation != kv.SetExpiry {
 		return nil
 	}
 	if !req.Operation.Reads() {
@@ -53,12 +54,12 @@ func parseKeyQuery(raw string, req *Request) error {
 	return err
 }
 
-func parseWriteQuery(raw string, req *Request) error {
+func parseWriteQuery(raw string, req *kv.Request) error {
 	var known []string
 	switch req.Operation {
-	case Put, SetExpiry:
+	case kv.Put, kv.SetExpiry:
 		known = []string{"ttl", "expires_at"}
-	case Increment:
+	case kv.Increment:
 		known = []string{"by", "ttl", "expires_at"}
 	}
 	values, err := ParseQuery(raw, "this write of a key", known...)
@@ -70,14 +71,14 @@ func parseWriteQuery(raw string, req *Request) error {
 	}
 	if values.Has("by") {
 		if req.Step, err = strconv.ParseInt(values.Get("by"), 10, 64); err != nil {
-			return wire.Invalid("by %s is not a whole number of 64 bits, such as 5 or -1", Quote(values.Get("by")))
+			return wire.Invalid("by %s is not a whole number of 64 bits, such as 5 or -1", kv.Quote(values.Get("by")))
 		}
 	}
 	return nil
 }
 
 // parseExpiry reads the parameters ttl and expires_at.
-func parseExpiry(values url.Values, req *Request) (err error) {
+func parseExpiry(values url.Values, req *kv.Request) (err error) {
 	ttl := values.Get("ttl")
 	switch {
 	case values.Has("ttl") && values.Has("expires_at"):
@@ -87,9 +88,9 @@ func parseExpiry(values url.Values, req *Request) (err error) {
 		if req.ExpiresAt, err = wire.ParseDeadline(strings.ReplaceAll(values.Get("expires_at"), " ", "+")); err != nil {
 			return wire.Invalid("%v", err)
 		}
-	case req.Operation == SetExpiry && ttl == "":
+	case req.Operation == kv.SetExpiry && ttl == "":
 		return wire.Invalid("ttl is missing: give how long the key lives from now on, such as ttl=30s, or ttl=none, or a time as expires_at")
-	case req.Operation == SetExpiry && ttl == "none":
+	case req.Operation == kv.SetExpiry && ttl == "none":
 	case values.Has("ttl"):
 		req.TTL, err = parseTTL(ttl)
 	}
@@ -100,7 +101,7 @@ func parseExpiry(values url.Values, req *Request) (err error) {
 func parseTTL(text string) (time.Duration, error) {
 	ttl, err := time.ParseDuration(text)
 	if err != nil {
-		return 0, wire.Invalid("ttl %s is not a duration: use one such as 30s, 10m or 24h", Quote(text))
+		return 0, wire.Invalid("ttl %s is not a duration: use one such as 30s, 10m or 24h", kv.Quote(text))
 	}
 	if err := checkTTL(ttl); err != nil {
 		return 0, err
@@ -130,14 +131,14 @@ func ParseConsistency(values url.Values) (wire.Consistency, time.Duration, error
 		return consistency, 0, nil
 	case wire.Bounded:
 	default:
-		return "", 0, wire.Invalid("consistency %s is unknown: use linearizable (the default), bounded or stale", Quote(string(consistency)))
+		return "", 0, wire.Invalid("consistency %s is unknown: use linearizable (the default), bounded or stale", kv.Quote(string(consistency)))
 	}
 	if !values.Has("max_stale") {
 		return "", 0, wire.Invalid("consistency=bounded needs max_stale, a duration such as 500ms")
 	}
 	bound, err := time.ParseDuration(values.Get("max_stale"))
 	if err != nil || bound <= 0 {
-		return "", 0, wire.Invalid("max_stale %s is not a duration above zero: use one such as 500ms or 2s", Quote(values.Get("max_stale")))
+		return "", 0, wire.Invalid("max_stale %s is not a duration above zero: use one such as 500ms or 2s", kv.Quote(values.Get("max_stale")))
 	}
 	return consistency, bound, nil
 }
@@ -160,7 +161,7 @@ func ParseLimit(values url.Values, most int) (int, error) {
 	text := values.Get("limit")
 	limit, err := strconv.Atoi(text)
 	if err != nil || limit < 1 || limit > most {
-		return 0, wire.Invalid("limit %s is not a number from 1 to %d", Quote(text), most)
+		return 0, wire.Invalid("limit %s is not a number from 1 to %d", kv.Quote(text), most)
 	}
 	return limit, nil
 }
@@ -174,12 +175,12 @@ func ParsePollQuery(req *http.Request, what string) (after uint64, wait time.Dur
 	}
 	if text := values.Get("after"); text != "" {
 		if after, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return 0, 0, wire.Invalid("after %s is not a number", Quote(text))
+			return 0, 0, wire.Invalid("after %s is not a number", kv.Quote(text))
 		}
 	}
 	if text := values.Get("wait"); text != "" {
 		if wait, err = time.ParseDuration(text); err != nil || wait < 0 {
-			return 0, 0, wire.Invalid("wait %s is not a duration such as 20s", Quote(text))
+			return 0, 0, wire.Invalid("wait %s is not a duration such as 20s", kv.Quote(text))
 		}
 	}
 	return after, wait, nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -36,7 +37,7 @@ func rangeOf(h http.Header) (part, ifRange string) {
 
 // writePart replies to a GET with a header Range. The headers that belong to the whole value are
 // already set.
-func (p *Reply) writePart(w http.ResponseWriter, req *Request) {
+func writePart(w http.ResponseWriter, p *kv.Reply, req *kv.Request) {
 	delete(w.Header(), "Content-Length")
 	asked := &http.Request{Method: http.MethodGet, Header: http.Header{"Range": {withoutEmptyEnds(req.Range, len(p.Value))}}}
 	if req.IfRange != "" {
@@ -54,7 +55,7 @@ func (p *Reply) writePart(w http.ResponseWriter, req *Request) {
 	})
 	if part.refused {
 		w.Header()["Content-Range"] = []string{fmt.Sprintf("bytes */%d", len(p.Value))}
-		problem := wire.NewProblem(wire.CodeRange, fmt.Sprintf("the value has %d bytes, and Range %s asks for none of them: ask for a part such as bytes=0-99, or leave Range out", len(p.Value), Quote(req.Range)))
+		problem := wire.NewProblem(wire.CodeRange, fmt.Sprintf("the value has %d bytes, and Range %s asks for none of them: ask for a part such as bytes=0-99, or leave Range out", len(p.Value), kv.Quote(req.Range)))
 		problem.Outcome = wire.Applied // the read was answered
 		problem.Write(w)
 	}

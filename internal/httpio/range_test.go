@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -21,10 +22,10 @@ func TestRangeReplyHasTheAskedBytes(t *testing.T) {
 			value[i] = byte(i)
 		}
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			reply := Reply{Status: 200, Outcome: wire.Applied, Revision: 7, Value: value, Receipt: Receipt{Node: "n"}}
-			req := Request{Operation: Get}
+			reply := kv.Reply{Outcome: wire.Applied, Revision: 7, Value: value, Receipt: kv.Receipt{Node: "n"}}
+			req := kv.Request{Operation: kv.Get}
 			req.Range, req.IfRange = rangeOf(r.Header)
-			reply.Write(w, &req)
+			WriteReply(w, &reply, &req)
 		}))
 		for _, c := range []struct {
 			asked, ifRange string
@@ -66,8 +67,8 @@ func TestRangeReplyHasTheAskedBytes(t *testing.T) {
 func TestEmptyValueIsSentWhole(t *testing.T) {
 	for _, asked := range []string{"bytes=-5", "bytes=-0", "bytes=0-9"} {
 		w := httptest.NewRecorder()
-		reply := Reply{Status: 200, Outcome: wire.Applied, Revision: 7, Receipt: Receipt{Node: "n"}}
-		reply.Write(w, &Request{Operation: Get, Range: asked})
+		reply := kv.Reply{Outcome: wire.Applied, Revision: 7, Receipt: kv.Receipt{Node: "n"}}
+		WriteReply(w, &reply, &kv.Request{Operation: kv.Get, Range: asked})
 		if w.Code != 200 || w.Header().Get("Content-Range") != "" || w.Body.Len() > 0 {
 			t.Errorf("%s: %d %v %q", asked, w.Code, w.Header(), w.Body)
 		}

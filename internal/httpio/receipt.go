@@ -3,23 +3,11 @@ package httpio
 import (
 	"net/http"
 	"strconv"
+	"strings"
 
-	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// Receipt says which replica carried out an operation, and at which log index. It becomes the
-// headers Kvorum-Node to Kvorum-Consistency.
-type Receipt struct {
-	Node        string
-	Shard       store.Shard
-	Epoch       store.Epoch
-	Term, Index uint64
-	Consistency string
-	// Fingerprint, if not "", makes the session token one for clients. Other nodes get it without a
-	// seal: see wire.SealSession.
-	Fingerprint wire.ClusterFingerprint
-}
 
 // headerValues formats several header values into one text, which costs two allocations for all of
 // them. The text is passed to each method instead of being a field, so that it can stay on the
@@ -56,31 +44,31 @@ func (f *headerValues) values(text []byte, extra int) []string {
 // to it does not overwrite the next value.
 func single(values []string, i int) []string { return values[i : i+1 : i+1] }
 
-// WriteHeaders sets the receipt's headers, and the session token after this operation.
-func (c Receipt) WriteHeaders(h http.Header, session Session) {
+// WriteReceipt sets the receipt's headers, and the session token after this operation.
+func WriteReceipt(h http.Header, c kv.Receipt, session kv.Session) {
 	var scratch [160]byte
 	var f headerValues
-	text := c.format(scratch[:0], &f, session)
-	c.setHeaders(h, f.values(text, 2))
+	text := formatReceipt(c, scratch[:0], &f, session)
+	setReceipt(h, c, f.values(text, 2))
 }
 
 const receiptValues = 5
 
-func (c Receipt) format(text []byte, f *headerValues, session Session) []byte {
+func formatReceipt(c kv.Receipt, text []byte, f *headerValues, session kv.Session) []byte {
 	text = f.uint(text, uint64(c.Shard))
 	text = f.uint(text, uint64(c.Epoch))
 	text = f.uint(text, c.Term)
 	text = f.uint(text, c.Index)
 	from := len(text)
-	text = session.appendWith(text, c.Shard, c.Index)
+	text = session.AppendWith(text, c.Shard, c.Index)
 	if c.Fingerprint != "" {
 		text = wire.SealSession(text, from, c.Fingerprint)
 	}
 	return f.cut(text)
 }
 
-// setHeaders sets the headers from the values that format made. values has room for two more.
-func (c Receipt) setHeaders(h http.Header, values []string) {
+// setReceipt sets the headers from the values that format made. values has room for two more.
+func setReceipt(h http.Header, c kv.Receipt, values []string) {
 	h[wire.HeaderShard] = single(values, 0)
 	h[wire.HeaderEpoch] = single(values, 1)
 	h[wire.HeaderTerm] = single(values, 2)
@@ -90,4 +78,17 @@ func (c Receipt) setHeaders(h http.Header, values []string) {
 	values[last], values[last+1] = c.Node, c.Consistency
 	h[wire.HeaderNode] = single(values, last)
 	h[wire.HeaderConsistency] = single(values, last+1)
+}
+
+// SessionOf reads the session token that a request carries, if any.
+func SessionOf(h http.Header) (kv.Session, error) {
+	given := h[wire.HeaderSession]
+	if len(given) == 0 {
+		return nil, nil
+	}
+	s, err := kv.ParseSession(strings.Join(given, ","))
+	if err != nil {
+		return nil, wire.Invalid("%v", err)
+	}
+	return s, nil
 }

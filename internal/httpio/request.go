@@ -4,78 +4,21 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // KeyPath is the path of keys. Everything after it, percent-decoded, is the key, byte for byte.
 const KeyPath = wire.PathKey
 
-// Operation is what a request does to its key.
-type Operation uint8
-
-const (
-	Get Operation = iota
-	Head
-	Put
-	Delete
-	Restore // of a batch only
-	Increment
-	SetExpiry
-	Operations // their number
-)
-
-// String is the operation's name in metrics and logs.
-func (o Operation) String() string {
-	return [...]string{"get", "head", "put", "delete", "restore", "increment", "expiry"}[o]
-}
-
-// Reads reports whether the operation changes nothing.
-func (o Operation) Reads() bool { return o == Get || o == Head }
-
-// Request is a valid request for one key.
-type Request struct {
-	Operation Operation
-	Key       []byte
-	Value     []byte // put, restore; see ReadValue
-	// TTL is how long the key lives: put, restore, increment if it creates the key, and set expiry.
-	// 0: until it is deleted.
-	TTL       time.Duration
-	ExpiresAt time.Time // unless zero: a deadline in place of TTL
-	Step      int64     // increment
-
-	Conditions Conditions // of the headers; lines of a batch have none
-	// Condition and Revision are what the store's machine checks when it writes: the Conditions of
-	// the headers if it can check them (see NeedsRead), or the condition of a line.
-	Condition store.Condition
-	Revision  store.Revision // with IfRevision; restore: of the key
-	// restore: see store.Command
-	SlotRevision store.Revision
-
-	Range, IfRange string // get: the part of the value that is asked for; see writePart
-
-	IdempotencyKey    string // writes; "" = none
-	IdempotencyNumber uint64 // writes that share a key; 0 = none
-
-	Consistency    wire.Consistency // reads
-	MaxStale       time.Duration    // with Bounded, > 0
-	AttemptTimeout time.Duration    // reads: how long this replica may take; 0: as long as the context
-	Session        Session
-
-	// The machine cannot check the Conditions of this write. Whoever carries it out must read the
-	// key first and evaluate them.
-	NeedsRead bool
-}
-
 // KeyMethods are the methods of a key's path, for the header Allow.
 const KeyMethods = "GET, HEAD, PUT, DELETE, POST"
 
 // ParseRequest reads everything but the value and the session. The path as it was sent must begin
 // with KeyPath. Errors are *wire.Error, with a detail that says what to do.
-func ParseRequest(r *http.Request) (Request, error) {
-	var req Request
+func ParseRequest(r *http.Request) (kv.Request, error) {
+	var req kv.Request
 	path := r.URL.Path
 	switch r.Method {
 	case http.MethodPost:
@@ -87,13 +30,13 @@ func ParseRequest(r *http.Request) (Request, error) {
 			return req, wire.Invalid("a POST to a key takes no body: give parameters in the URL, as in /increment?by=5 or /expiry?ttl=30s; to store a value use PUT")
 		}
 	case http.MethodGet:
-		req.Operation = Get
+		req.Operation = kv.Get
 	case http.MethodHead:
-		req.Operation = Head
+		req.Operation = kv.Head
 	case http.MethodPut:
-		req.Operation = Put
+		req.Operation = kv.Put
 	case http.MethodDelete:
-		req.Operation = Delete
+		req.Operation = kv.Delete
 	default:
 		return req, methodNotAllowed(r.Method, KeyMethods)
 	}
@@ -108,7 +51,7 @@ func ParseRequest(r *http.Request) (Request, error) {
 	if err := parseConditions(r.Header, &req); err != nil {
 		return req, err
 	}
-	if req.Operation == Get {
+	if req.Operation == kv.Get {
 		req.Range, req.IfRange = rangeOf(r.Header)
 	}
 	if req.Operation.Reads() {
@@ -122,8 +65,8 @@ func ParseRequest(r *http.Request) (Request, error) {
 }
 
 // cutAction takes the last part of a path, which says what a POST does to the key before it.
-func cutAction(path string) (rest string, op Operation, err error) {
-	for _, action := range []Operation{Increment, SetExpiry} {
+func cutAction(path string) (rest string, op kv.Operation, err error) {
+	for _, action := range []kv.Operation{kv.Increment, kv.SetExpiry} {
 		rest, found := strings.CutSuffix(path, "/"+action.String())
 		if found && strings.HasPrefix(rest, KeyPath) {
 			return rest, action, nil

@@ -10,57 +10,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
-
-func TestSessionIsParsedAndPrinted(t *testing.T) {
-	for text, want := range map[string]string{
-		"": "", "0:1": "0:1", "2:5,0:1": "0:1,2:5", "1:3,1:9,1:4": "1:9", " 1:3 , 2:4 ": "1:3,2:4", "4294967295:18446744073709551615": "4294967295:18446744073709551615",
-	} {
-		s, err := ParseSession(text)
-		if err != nil || s.String() != want {
-			t.Errorf("%q is %q (%v), want %q", text, s, err, want)
-		}
-	}
-	for _, text := range []string{"x", "1", "1:", ":1", "1:2:3", "1:2,", "-1:2", "4294967296:1", "1:18446744073709551616", "1;2", string(make([]byte, maxSessionBytes+1))} {
-		if s, err := ParseSession(text); err == nil {
-			t.Errorf("%.20q was taken for %v", text, s)
-		}
-	}
-}
-
-func TestSessionsAreValues(t *testing.T) {
-	a := Session(nil).With(1, 10).With(0, 5)
-	b, c := a.With(1, 11), a.With(2, 3)
-	if a.String() != "0:5,1:10" || b.String() != "0:5,1:11" || c.String() != "0:5,1:10,2:3" || a.With(1, 9).String() != a.String() {
-		t.Fatalf("%v, %v, %v", a, b, c)
-	}
-	if merged := b.Merge(c); merged.String() != "0:5,1:11,2:3" || merged.Index(7) != 0 || merged.Index(2) != 3 {
-		t.Fatalf("merged to %v", merged)
-	}
-}
-
-func FuzzSession(f *testing.F) {
-	for _, text := range []string{"", "0:1", "2:5,0:1", "1:3,1:9", "x:y", ",,,"} {
-		f.Add(text)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		s, err := ParseSession(text)
-		if err != nil {
-			return
-		}
-		again, err := ParseSession(s.String())
-		if err != nil || again.String() != s.String() {
-			t.Fatalf("%q -> %q -> %q (%v)", text, s, again, err)
-		}
-		for i := 1; i < len(s); i++ {
-			if s[i-1].Shard >= s[i].Shard {
-				t.Fatalf("%q gives unsorted %v", text, s)
-			}
-		}
-	})
-}
 
 // FuzzBatchLine: a line never yields a key or value that the client has not written.
 func FuzzBatchLine(f *testing.F) {
@@ -116,10 +69,10 @@ func FuzzRequest(f *testing.F) {
 		if key != target.Path[len(KeyPath):] {
 			t.Fatalf("the key of %q is %q", target, req.Key)
 		}
-		if req.TTL != 0 && (req.TTL < wire.MinTTL || req.TTL > wire.MaxTTL || req.Operation.Reads() || req.Operation == Delete) {
+		if req.TTL != 0 && (req.TTL < wire.MinTTL || req.TTL > wire.MaxTTL || req.Operation.Reads() || req.Operation == kv.Delete) {
 			t.Fatalf("%s %q has a time to live of %s", method, target, req.TTL)
 		}
-		if req.Condition == store.IfRevision && req.Revision != noRevision && !strings.Contains(match, `"`+uintText(uint64(req.Revision))+`"`) {
+		if req.Condition == store.IfRevision && req.Revision != kv.NoRevision && !strings.Contains(match, `"`+uintText(uint64(req.Revision))+`"`) {
 			t.Fatalf("If-Match %q became revision %d", match, req.Revision)
 		}
 		if !req.Operation.Reads() && match+noneMatch != "" && req.Condition == store.Always {
@@ -130,20 +83,20 @@ func FuzzRequest(f *testing.F) {
 
 func TestExpiryAndIncrementAreParsed(t *testing.T) {
 	const day = 24 * time.Hour
-	for text, want := range map[string]Request{
-		"PUT k":                         {Operation: Put},
-		"PUT k?ttl=30s":                 {Operation: Put, TTL: 30 * time.Second},
-		"PUT k?ttl=1ms":                 {Operation: Put, TTL: time.Millisecond},
-		"PUT k?ttl=1.5ms":               {Operation: Put, TTL: 2 * time.Millisecond},
-		"PUT k?ttl=87600h":              {Operation: Put, TTL: 3650 * day},
+	for text, want := range map[string]kv.Request{
+		"PUT k":                         {Operation: kv.Put},
+		"PUT k?ttl=30s":                 {Operation: kv.Put, TTL: 30 * time.Second},
+		"PUT k?ttl=1ms":                 {Operation: kv.Put, TTL: time.Millisecond},
+		"PUT k?ttl=1.5ms":               {Operation: kv.Put, TTL: 2 * time.Millisecond},
+		"PUT k?ttl=87600h":              {Operation: kv.Put, TTL: 3650 * day},
 		"POST k/expiry":                 {},
 		"POST k/expiry?ttl=":            {},
-		"POST k/expiry?ttl=none":        {Operation: SetExpiry},
-		"POST k/expiry?ttl=1h30m":       {Operation: SetExpiry, TTL: 90 * time.Minute},
-		"POST k/increment":              {Operation: Increment, Step: 1},
-		"POST k/increment?by=0":         {Operation: Increment},
-		"POST k/increment?by=-7&ttl=5s": {Operation: Increment, Step: -7, TTL: 5 * time.Second},
-		"POST k/increment?by=%2B7":      {Operation: Increment, Step: 7},
+		"POST k/expiry?ttl=none":        {Operation: kv.SetExpiry},
+		"POST k/expiry?ttl=1h30m":       {Operation: kv.SetExpiry, TTL: 90 * time.Minute},
+		"POST k/increment":              {Operation: kv.Increment, Step: 1},
+		"POST k/increment?by=0":         {Operation: kv.Increment},
+		"POST k/increment?by=-7&ttl=5s": {Operation: kv.Increment, Step: -7, TTL: 5 * time.Second},
+		"POST k/increment?by=%2B7":      {Operation: kv.Increment, Step: 7},
 		"PUT k?ttl=0s":                  {}, "PUT k?ttl=-1s": {}, "PUT k?ttl=999us": {}, "PUT k?ttl=87601h": {}, "PUT k?ttl=30": {}, "PUT k?ttl=none": {}, "PUT k?ttl=": {},
 		"PUT k?ttl=1s&ttl=2s": {}, "PUT k?by=1": {}, "DELETE k?ttl=1s": {}, "GET k?ttl=1s": {},
 		"POST k/increment?by=": {}, "POST k/increment?by=1e3": {}, "POST k/increment?by=-9223372036854775809": {}, "POST k/increment?ttl=none": {},
@@ -155,7 +108,7 @@ func TestExpiryAndIncrementAreParsed(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := ParseRequest(&http.Request{Method: method, URL: target})
-		if want.Operation == Get { // the zero value stands for a refusal
+		if want.Operation == kv.Get { // the zero value stands for a refusal
 			if err == nil || wire.AsError(err).Outcome() != wire.NotApplied {
 				t.Errorf("%s was taken: %+v, %v", text, got, err)
 			}
@@ -176,8 +129,8 @@ func uintText(v uint64) string {
 // appending to one does not change another.
 func TestHeaderValuesAreIndependent(t *testing.T) {
 	w := httptest.NewRecorder()
-	reply := Reply{Status: 200, Outcome: wire.Applied, Revision: 12, Value: make([]byte, bufferedBytes+1), Receipt: Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: "linearizable; leader"}}
-	reply.writeSuccess(w.Header(), Get, nil)
+	reply := kv.Reply{Outcome: wire.Applied, Revision: 12, Value: make([]byte, bufferedBytes+1), Receipt: kv.Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: "linearizable; leader"}}
+	writeSuccess(w.Header(), &reply, kv.Get, nil)
 	want := map[string]string{wire.HeaderNode: "n", wire.HeaderShard: "1", wire.HeaderEpoch: "2", wire.HeaderTerm: "3", wire.HeaderIndex: "4", wire.HeaderSession: "1:4",
 		wire.HeaderConsistency: "linearizable; leader", "Etag": `"12"`, "Content-Length": strconv.Itoa(bufferedBytes + 1), "Content-Type": "application/octet-stream"}
 	for name := range want {
@@ -189,7 +142,7 @@ func TestHeaderValuesAreIndependent(t *testing.T) {
 		}
 	}
 	again := http.Header{}
-	reply.writeSuccess(again, Get, nil)
+	writeSuccess(again, &reply, kv.Get, nil)
 	if again.Get("Content-Type") != "application/octet-stream" {
 		t.Errorf("a shared value was changed: %q", again)
 	}

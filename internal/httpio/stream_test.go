@@ -23,7 +23,7 @@ func TestStreamHoldsPieces(t *testing.T) {
 	value := bytes.Repeat([]byte{1}, 1<<20)
 	for name, line := range map[string]any{
 		"listing": wire.Entry{Key: []byte("k"), Value: value},
-		"batch":   wire.BatchResult{Status: 200, Outcome: wire.Applied, Value: value, HasValue: true},
+		"batch":   wire.BatchResult{Outcome: wire.Applied, Value: value, HasValue: true},
 	} {
 		var largest largestPiece
 		s := &Stream{out: bufio.NewWriterSize(&largest, streamBuffer)}

@@ -8,23 +8,14 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Transaction is a valid request for a transaction.
-type Transaction struct {
-	Compare    []store.Comparison
-	Then, Else []Request
-	Keys       [][]byte // each once, in the order of the request
-
-	IdempotencyKey string
-	Hash           []byte // of the body: the same request has the same one
-}
-
 // ReadTransaction reads POST /v1/txn.
-func ReadTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) (Transaction, error) {
-	var t Transaction
+func ReadTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) (kv.Transaction, error) {
+	var t kv.Transaction
 	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
 		return t, wire.Invalid("a transaction takes no If-Match and no If-None-Match: its body has compare")
 	}
@@ -51,10 +42,10 @@ func ReadTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, hel
 	if err := json.Unmarshal(body, &request); err != nil {
 		return t, wire.Invalid(`the transaction is not understood: %v; write it like {"compare":[{"key":"a","revision":7}],"then":[{"op":"put","key":"a","value":"1"}]}`, err)
 	}
-	return t, t.parse(request, maxValue)
+	return t, parseTransaction(&t, request, maxValue)
 }
 
-func (t *Transaction) parse(request wire.TransactionRequest, maxValue int64) error {
+func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxValue int64) error {
 	n := len(request.Compare) + len(request.Then) + len(request.Else)
 	switch {
 	case n > wire.MaxTransactionKeys:
@@ -67,11 +58,11 @@ func (t *Transaction) parse(request wire.TransactionRequest, maxValue int64) err
 			return err
 		}
 		t.Compare = append(t.Compare, comparison(c))
-		t.addKey(c.Key)
+		addKey(t, c.Key)
 	}
 	for _, list := range []struct {
 		from []wire.BatchOperation
-		to   *[]Request
+		to   *[]kv.Request
 	}{{request.Then, &t.Then}, {request.Else, &t.Else}} {
 		seen := map[string]bool{}
 		for _, op := range list.from {
@@ -79,21 +70,21 @@ func (t *Transaction) parse(request wire.TransactionRequest, maxValue int64) err
 			if err != nil {
 				return err
 			}
-			if req.Operation == Restore || req.Condition != store.Always || req.IdempotencyKey != "" {
+			if req.Operation == kv.Restore || req.Condition != store.Always || req.IdempotencyKey != "" {
 				return wire.Invalid("an operation of a transaction takes no condition and no idempotency_key: use compare, and the header Idempotency-Key")
 			}
 			if seen[string(op.Key)] {
-				return wire.Invalid("key %s is in one list twice: each key can have one operation", Quote(string(op.Key)))
+				return wire.Invalid("key %s is in one list twice: each key can have one operation", kv.Quote(string(op.Key)))
 			}
 			seen[string(op.Key)] = true
 			*list.to = append(*list.to, req)
-			t.addKey(op.Key)
+			addKey(t, op.Key)
 		}
 	}
 	return nil
 }
 
-func (t *Transaction) addKey(key []byte) {
+func addKey(t *kv.Transaction, key []byte) {
 	if !slices.ContainsFunc(t.Keys, func(k []byte) bool { return string(k) == string(key) }) {
 		t.Keys = append(t.Keys, key)
 	}

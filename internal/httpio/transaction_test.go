@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -39,7 +40,7 @@ func FuzzTransaction(f *testing.F) {
 			keys = append(keys, c.Key)
 		}
 		for _, op := range slices.Concat(txn.Then, txn.Else) {
-			if op.Operation == Restore || op.Condition != store.Always || len(op.Value) > maxValue || op.TTL < 0 || op.TTL > wire.MaxTTL {
+			if op.Operation == kv.Restore || op.Condition != store.Always || len(op.Value) > maxValue || op.TTL < 0 || op.TTL > wire.MaxTTL {
 				t.Fatalf("%+v was accepted", op)
 			}
 			keys = append(keys, op.Key)

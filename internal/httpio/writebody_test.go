@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -25,8 +26,8 @@ func (d *deadlines) SetWriteDeadline(at time.Time) error {
 func TestLargeValuesHaveDeadlines(t *testing.T) {
 	for size, want := range map[int]int{0: 0, 100: 0, bufferedBytes: 0, bufferedBytes + 1: 2, streamBuffer: 2, streamBuffer + 1: 3, 1 << 20: 17} {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
-		reply := Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: make([]byte, size)}
-		reply.Write(w, &Request{Operation: Get})
+		reply := kv.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: make([]byte, size)}
+		WriteReply(w, &reply, &kv.Request{Operation: kv.Get})
 		if w.Body.Len() != size || len(w.set) != want {
 			t.Errorf("%d of %d bytes, %d deadlines, want %d", w.Body.Len(), size, len(w.set), want)
 			continue

@@ -1,4 +1,4 @@
-package replica
+package kv
 
 import (
 	"testing"
@@ -14,10 +14,10 @@ func TestEveryResultHasAReply(t *testing.T) {
 			continue
 		}
 		status, problem := statusOf(code)
-		if code.Applied() != (problem == "") || code.Applied() != (status < 300) {
+		if code.Applied() != (problem == "") {
 			t.Errorf("%s: status %d, problem %q", code, status, problem)
 		}
-		if problem != "" && (wire.Codes[problem].Outcome != wire.NotApplied || wire.Codes[problem].Status != status) {
+		if problem != "" && wire.Codes[problem].Outcome != wire.NotApplied {
 			t.Errorf("%s: problem %s is %+v", code, problem, wire.Codes[problem])
 		}
 	}

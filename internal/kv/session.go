@@ -1,14 +1,12 @@
-package httpio
+package kv
 
 import (
 	"errors"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // maxSessionBytes is the longest token that is read. The longest one that is given has marks of 256
@@ -83,9 +81,9 @@ func (s Session) Merge(other Session) Session {
 	return s
 }
 
-// appendWith is s.With(shard, index).Append(dst). It allocates nothing if s is empty, as it mostly
+// AppendWith is s.With(shard, index).Append(dst). It allocates nothing if s is empty, as it mostly
 // is.
-func (s Session) appendWith(dst []byte, shard store.Shard, index uint64) []byte {
+func (s Session) AppendWith(dst []byte, shard store.Shard, index uint64) []byte {
 	if len(s) == 0 {
 		return SessionMark{shard, index}.append(dst)
 	}
@@ -113,17 +111,4 @@ func (s Session) String() string { return string(s.Append(nil)) }
 
 func (s Session) find(shard store.Shard) (int, bool) {
 	return slices.BinarySearchFunc(s, shard, func(m SessionMark, want store.Shard) int { return int(int64(m.Shard) - int64(want)) })
-}
-
-// SessionOf reads the session token that a request carries, if any.
-func SessionOf(h http.Header) (Session, error) {
-	given := h[wire.HeaderSession]
-	if len(given) == 0 {
-		return nil, nil
-	}
-	s, err := ParseSession(strings.Join(given, ","))
-	if err != nil {
-		return nil, wire.Invalid("%v", err)
-	}
-	return s, nil
 }

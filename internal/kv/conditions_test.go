@@ -1,4 +1,4 @@
-package httpio
+package kv
 
 import (
 	"testing"
@@ -24,7 +24,7 @@ func TestConditionsForTheMachine(t *testing.T) {
 	for _, match := range sets {
 		for _, none := range sets {
 			c := Conditions{Match: match, NoneMatch: none}
-			condition, revision, single := c.forMachine()
+			condition, revision, single := c.ForMachine()
 			for _, present := range []store.Revision{0, 5, 6, 7} {
 				if got := machine(condition, revision, present); single && got != c.Hold(present) || !single && got {
 					t.Errorf("If-Match %+v, If-None-Match %+v at %d: the machine says %v (single %v), want %v", match, none, present, got, single, c.Hold(present))

@@ -1,0 +1,174 @@
+package kv
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Status says how a request without a problem ended.
+type Status uint8
+
+const (
+	OK          Status = iota
+	Created            // the key was absent before
+	Deleted            // the key was removed
+	NotModified        // a read's Conditions.NoneMatch names the key's revision
+)
+
+// Reply is the result of a Request that a replica has carried out or refused for good.
+type Reply struct {
+	Status   Status // if there is no Code
+	Outcome  wire.Outcome
+	Code     wire.Code // of the problem body; "" when there is none
+	Detail   string
+	Revision store.Revision // the tag; on precondition-failed the key's present revision
+	Value    []byte         // get and head with 200; shared with the store: read only. Increment: the sum
+	// ExpiresIn is how long the key lives, if it expires and the reply says that it is there; else
+	// 0.
+	ExpiresIn time.Duration
+	ExpiresAt time.Time // its deadline, if it has one
+	Replayed  bool
+	Receipt   Receipt
+
+	// TrackValue, if not nil, is called before a large value is sent, and what it returns
+	// afterwards.
+	TrackValue func(to Connection, size int64) (sent func())
+}
+
+// Problem is the reply's problem body. The outcome is that of the reply and not that of the code: a
+// read that finds no key was carried out.
+func (p *Reply) Problem() wire.Problem {
+	problem := wire.NewProblem(p.Code, p.Detail)
+	problem.Outcome = p.Outcome
+	if p.Code == wire.CodePreconditionFailed {
+		problem.Revision = uint64(p.Revision)
+	}
+	return problem
+}
+
+// Connection is where a value is sent. A deadline in the past interrupts the sending.
+type Connection interface {
+	SetWriteDeadline(time.Time) error
+}
+
+// Receipt says which replica carried out an operation, and at which log index. It becomes the
+// headers Kvorum-Node to Kvorum-Consistency.
+type Receipt struct {
+	Node        string
+	Shard       store.Shard
+	Epoch       store.Epoch
+	Term, Index uint64
+	Consistency string
+	// Fingerprint, if not "", makes the session token one for clients. Other nodes get it without a
+	// seal: see wire.SealSession.
+	Fingerprint wire.ClusterFingerprint
+}
+
+// ReadReply evaluates the conditions of a read. "Not found" and "not modified" are answers, too,
+// with outcome applied.
+func ReadReply(req *Request, row store.Row, found bool, receipt Receipt) Reply {
+	reply := Reply{Outcome: wire.Applied, Revision: row.Revision, Receipt: receipt}
+	switch {
+	case !req.Conditions.MatchHolds(row.Revision):
+		reply.Code, reply.Detail = wire.CodePreconditionFailed, req.UnmetCondition(row.Revision)
+	case !found:
+		reply.Code, reply.Detail = wire.CodeNotFound, "the key is absent"
+	case !req.Conditions.NoneMatchHolds(row.Revision):
+		reply.Status = NotModified
+	default:
+		reply.Value = row.Value
+	}
+	return reply
+}
+
+// WriteReply turns the state machine's result of a write into a reply without a receipt.
+func WriteReply(req *Request, result store.Result) Reply {
+	status, code := statusOf(result.Code)
+	reply := Reply{Status: status, Code: code, Outcome: wire.Applied, Revision: result.Revision, Replayed: result.Replayed}
+	if result.Code == store.Incremented {
+		reply.Value = strconv.AppendInt(nil, result.Number, 10)
+	}
+	if !result.Code.Applied() {
+		reply.Outcome, reply.Detail = wire.Codes[code].Outcome, writeDetail(req, result)
+	}
+	return reply
+}
+
+// statusOf gives the status of a result, and its problem code; "" if it is none.
+func statusOf(code store.Code) (Status, wire.Code) {
+	var problem wire.Code
+	switch code {
+	case store.Created:
+		return Created, ""
+	case store.Replaced, store.Incremented, store.OK, store.ExecutedThen, store.ExecutedElse:
+		return OK, ""
+	case store.Deleted:
+		return Deleted, ""
+	case store.NotFound:
+		problem = wire.CodeNotFound
+	case store.PreconditionFailed:
+		problem = wire.CodePreconditionFailed
+	case store.Locked:
+		problem = wire.CodeLocked
+	case store.Aborted:
+		problem = wire.CodeTransactionConflict
+	case store.NotANumber:
+		problem = wire.CodeNotANumber
+	case store.OutOfRange:
+		problem = wire.CodeNumberRange
+	case store.ReadsTooMuch:
+		problem = wire.CodeValueTooLarge
+	case store.NotOwner:
+		problem = wire.CodeMisdirected
+	case store.Uninitialised:
+		problem = wire.CodeNotReady
+	case store.IdempotencyMismatch:
+		problem = wire.CodeIdempotencyMismatch
+	case store.IdempotencyFull:
+		problem = wire.CodeIdempotencyFull
+	case store.IdempotencyPassed:
+		problem = wire.CodeIdempotencyPassed
+	case store.IdempotencyGap:
+		problem = wire.CodeIdempotencyGap
+	case store.IdentityMismatch, store.RestoreConflict, store.SplitRefused, store.NodeRemoved, store.TokenExists, store.TooManyTokens:
+		problem = wire.CodeConflict
+	default:
+		problem = wire.CodeInternal
+	}
+	return OK, problem
+}
+
+func writeDetail(req *Request, result store.Result) string {
+	switch result.Code {
+	case store.NotFound:
+		if req.Operation == SetExpiry {
+			return "the key is absent: store it with a time to live, PUT with ?ttl="
+		}
+		return "the key is absent: there was nothing to delete"
+	case store.Locked:
+		return "a transaction holds the key for a moment: try again"
+	case store.NotANumber:
+		return "the value is not a whole number of 64 bits in decimal digits: store one, or increment another key"
+	case store.OutOfRange:
+		return "the sum would be below -9223372036854775808 or above 9223372036854775807: nothing was changed"
+	case store.ReadsTooMuch:
+		return fmt.Sprintf("the values that the transaction reads have more than %d bytes together, and nothing was executed: read fewer keys at once", store.MaxTransactionReads)
+	case store.PreconditionFailed:
+		return req.UnmetCondition(result.Revision)
+	case store.IdempotencyMismatch:
+		return "this Idempotency-Key was used for another request to the same slot: use a new key for a new request"
+	case store.IdempotencyFull:
+		return "too many writes under an Idempotency-Key in the last minutes: wait, number the writes of a batch (idempotency_number), or write without a key"
+	case store.IdempotencyPassed:
+		return "a write with a higher number was executed under this key: if they were sent in order, so was this one, earlier"
+	case store.IdempotencyGap:
+		return "the write before it under this key was not executed: send both again, in order"
+	case store.RestoreConflict:
+		return "other data was written to this part of the cluster after the restore began: restore into a new cluster, and let nobody write to it meanwhile"
+	}
+	return result.Code.String()
+}
