@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
-	"github.com/kvorum/kvorum/jepsen-lite/trial"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
-	"github.com/kvorum/kvorum/jepsen-lite/dockernet"
-	"github.com/kvorum/kvorum/jepsen-lite/netns"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/dockernet"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
 // leaderThatNobodyHears drops only the packets that a leader sends to the other replicas. Another

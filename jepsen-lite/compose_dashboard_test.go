@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
 // query is an expression of the dashboard, and the labels that the text beside it names.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
-	"github.com/kvorum/kvorum/jepsen-lite/trial"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 

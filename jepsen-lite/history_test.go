@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/wire"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
 // TestHAProxySpeaksHTTP1Only checks that HTTP/2 with prior knowledge gets no HTTP/2 reply.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
 // TestHAProxyAvoidsAnotherCluster: the address of a node goes to a ready node of another cluster.

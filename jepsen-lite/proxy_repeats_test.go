@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
 // TestRepeatedWritesAreSeen checks that the test above can fail: it configures HAProxy to repeat

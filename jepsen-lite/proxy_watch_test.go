@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
 // TestWatchesThroughHAProxy: a quiet watch stays open, and many watches leave room for reads.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/jepsen-lite/cluster"
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -107,6 +107,6 @@ type Report struct {
 	Details string
 	// Files are other files of the run, such as logs: paths relative to the report's directory.
 	Files []string
-	// Film is the film of the run, if there is one: a path relative to the report's directory.
-	Film string
+	// Viewer is the trace viewer of the run, if there is one: a path relative to the report's directory.
+	Viewer string
 }

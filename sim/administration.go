@@ -13,12 +13,12 @@ import (
 // This file is the oracle "administration": an action that was acknowledged is done, and one that
 // was refused is not.
 
-// exitNotApplied is the exit code of sim/guest for an action that was refused.
+// exitNotApplied is the exit code of sim/internal/guest for an action that was refused.
 const exitNotApplied = 3
 
 // action is one command of an administrator.
 type action struct {
-	words        []string // see the flag -action of sim/guest
+	words        []string // see the flag -action of sim/internal/guest
 	outcome      wire.Outcome
 	began, ended time.Duration
 	newShard     uint32 // of an acknowledged split

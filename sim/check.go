@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
-	"github.com/kvorum/kvorum/sim/disk"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/steps"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/steps"
-	"github.com/kvorum/kvorum/sim/tap"
 )
 
 // CheckSchedule returns an error for a schedule that cannot be simulated, or that has a part
@@ -125,7 +125,7 @@ func checkEvent(e *schedule.Event) error {
 	switch step, isStep := steps.Named(e.Match); {
 	case e.Kind == onStep && !isStep:
 		return fmt.Errorf("there is no step %q: kvsim probes lists them", e.Match)
-	case !slices.Contains(kinds, e.Kind) && !machine.IsFunction(e.Kind):
+	case !slices.Contains(kinds, e.Kind) && !vm.IsFunction(e.Kind):
 		return fmt.Errorf("there is no event %q: use one of %s, or a system call such as fd_write", e.Kind, strings.Join(kinds, ", "))
 	case e.Hold < 0 || e.Hold > 0 && (e.Kind != onStep || !step.IsMessage):
 		return fmt.Errorf("hold %s: it must be positive, and needs a step with a message", time.Duration(e.Hold))

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/tap"
 )
 
 const second = schedule.Duration(time.Second)

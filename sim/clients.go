@@ -7,7 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
 // maxOperationTime is the maximum duration of an operation: a little more than the longest timeout

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
-	"github.com/kvorum/kvorum/sim/machine"
-	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 )
 
 // clockPeriod is a time in which a wall clock neither jumps nor changes its rate.
@@ -35,7 +35,7 @@ func (w *Simulation) wallClockErrors(from, to time.Time) (least, most time.Durat
 	least, most = math.MaxInt64, math.MinInt64
 	for _, n := range w.nodes {
 		for i, p := range n.clockPeriods {
-			begin, end := max(p.since, machine.TimeOf(from).Add(-clockMargin)), machine.TimeOf(to).Add(clockMargin)
+			begin, end := max(p.since, vm.TimeOf(from).Add(-clockMargin)), vm.TimeOf(to).Add(clockMargin)
 			if i+1 < len(n.clockPeriods) {
 				end = min(end, n.clockPeriods[i+1].since)
 			}
@@ -51,7 +51,7 @@ func (w *Simulation) wallClockErrors(from, to time.Time) (least, most time.Durat
 func (w *Simulation) checkDeadlines(reads []workload.DeadlineRead) {
 	for _, r := range reads {
 		if err := r.Check(w.wallClockErrors); err != nil {
-			w.failSince(machine.TimeOf(r.Return), string(workload.DeadlineKept), err.Error())
+			w.failSince(vm.TimeOf(r.Return), string(workload.DeadlineKept), err.Error())
 			return
 		}
 	}

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 )
 
 func TestDeadlinesAreJudgedByTheClocksOfNodes(t *testing.T) {
-	start := time.Unix(0, machine.NewClock().Wall(0))
+	start := time.Unix(0, vm.NewClock().Wall(0))
 	at := func(second int) time.Time { return start.Add(time.Duration(second) * time.Second) }
 	period := func(second int, ahead time.Duration, rate float64) clockPeriod {
-		return clockPeriod{machine.TimeOf(at(second)), ahead, rate}
+		return clockPeriod{vm.TimeOf(at(second)), ahead, rate}
 	}
 	w := &Simulation{nodes: []*Node{
 		{clockPeriods: []clockPeriod{period(0, 0, 1)}},

@@ -1,7 +1,7 @@
 package sim_test
 
-import "github.com/kvorum/kvorum/sim/machine"
+import "github.com/kvorum/kvorum/sim/internal/vm"
 
 // newEngine runs the machines of sharedLab. "make test-sim-wasmtime" replaces this file by
 // wasmtime/testdata/engine_test.go. A build tag would make Wasmtime a dependency of this module.
-var newEngine = machine.NewWazero
+var newEngine = vm.NewWazero

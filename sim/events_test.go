@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -72,7 +72,7 @@ func TestEventsOfFaultsExist(t *testing.T) {
 			if !bytes.Contains(text, []byte(e.Match)) {
 				t.Errorf("neither raft nor the node writes %q into its log", e.Match)
 			}
-		case machine.IsFunction(e.Kind):
+		case vm.IsFunction(e.Kind):
 			calls++
 		}
 	}

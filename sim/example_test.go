@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/build"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 

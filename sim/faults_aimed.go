@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/steps"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/steps"
 )
 
 func oneOf[T any](d *schedule.Drawer, values ...T) T { return values[d.IntN(len(values))] }

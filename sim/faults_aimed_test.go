@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/sim/internal/steps"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/steps"
 )
 
 func TestSeedsAimAtEveryStepAndRole(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 func seconds(amount float64) time.Duration { return time.Duration(amount * float64(time.Second)) }

@@ -3,9 +3,9 @@ package sim
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/sim/disk"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/tap"
 )
 
 // lossyPlan says which unsynced data a power loss destroys.

@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 func hostsOf(nodes []*Node) map[*vnet.Host]bool {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/disk"
+	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/disk"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/tap"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // eventFaults lists faults that begin at an event, and combinations of two faults. Some bugs need

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // growth lists what an administrator does to make a cluster larger or smaller. Like the other

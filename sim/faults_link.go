@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // touching covers all links of the fault's nodes, including those to clients.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/steps"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/steps"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // Faults at single messages make rare paths common while the cluster goes on working. FoundationDB

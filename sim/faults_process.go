@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/tap"
 )
 
 func processFaults() map[string]class {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/disk"
+	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 

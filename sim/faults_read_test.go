@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/kvorum/kvorum/sim/disk"
+	"github.com/kvorum/kvorum/sim/internal/disk"
 )
 
 // TestStaleReadReturnsOneOldSector: a stale read returns the old bytes of one sector, the first one

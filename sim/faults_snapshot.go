@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/disk"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // snapshotFaults lists faults in which a follower needs a snapshot and has problems to get it.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
-	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/wire"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/disk"
-	"github.com/kvorum/kvorum/sim/machine"
-	"github.com/kvorum/kvorum/sim/vnet"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 )
 
 // history collects the operations that the client machines print, and adds the simulated time.
@@ -27,10 +27,10 @@ type openKey struct {
 
 func newHistory(w *Simulation) *history { return &history{simulation: w, open: map[openKey]int{}} }
 
-// client is a machine that runs sim/guest.
+// client is a machine that runs sim/internal/guest.
 type client struct {
 	simulation *Simulation
-	machine    *machine.Machine
+	machine    *vm.Machine
 	line       []byte
 	errors     bytes.Buffer
 	replies    []json.RawMessage
@@ -47,9 +47,9 @@ func (w *Simulation) startClient(host *vnet.Host, endpoints string, args ...stri
 		args = append([]string{"-secret", strings.TrimSpace(clusterSecret)}, args...)
 	}
 	number := w.machines
-	c.machine = w.startMachine(machine.Config{
+	c.machine = w.startMachine(vm.Config{
 		Program: w.options.Programs.Client, Args: append([]string{"guest", "-endpoints", endpoints}, args...),
-		Disk: disk.New(), Host: host, Clock: machine.NewClock(),
+		Disk: disk.New(), Host: host, Clock: vm.NewClock(),
 		Random: w.stream("random/client", number), Schedule: w.stream("schedule/client", number),
 		Output: c.output,
 		Exited: func(code int, err error) {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/tap"
-	"github.com/kvorum/kvorum/sim/timeline"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )

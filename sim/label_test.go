@@ -23,7 +23,7 @@ func TestFailureBeyondRaftIsLabelled(t *testing.T) {
 // TestPanicInHandlerIsAFailure: the simulator and jepsen-lite look for exactly the text that a node
 // logs.
 func TestPanicInHandlerIsAFailure(t *testing.T) {
-	for _, file := range []string{"../internal/node/serverlog.go", "../jepsen-lite/cluster/alarms.go"} {
+	for _, file := range []string{"../internal/node/serverlog.go", "../jepsen-lite/internal/cluster/alarms.go"} {
 		// importing the constants would add their dependencies to the module of sim/wasmtime
 		source, err := os.ReadFile(file)
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
-	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/sim/internal/tap"
 )
 
 // monitor checks the Raft messages and the disks.

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/disk"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/steps"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/steps"
-	"github.com/kvorum/kvorum/sim/tap"
-	"github.com/kvorum/kvorum/sim/timeline"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // nemesis causes the faults of the schedule.
@@ -360,7 +360,7 @@ func (x *nemesis) watchesCalls(n *Node) bool {
 	for i := range x.simulation.Faults {
 		first := x.simulation.Faults[i].On
 		for e := first; e != nil; e = e.Then { // Then occurs on the same node
-			if (first.Node == n.Name || first.Node == "") && machine.IsFunction(e.Kind) {
+			if (first.Node == n.Name || first.Node == "") && vm.IsFunction(e.Kind) {
 				return true
 			}
 		}

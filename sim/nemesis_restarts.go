@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/film"
-	"github.com/kvorum/kvorum/sim/disk"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+	"github.com/kvorum/kvorum/sim/internal/disk"
 )
 
 // This file stops and starts nodes. A node that several faults keep down starts when the last of
@@ -177,7 +177,7 @@ func (x *nemesis) pauseNodes(nodes []*Node) (end func()) {
 			n.pauseCount++
 			n.excused = true // a process that was just stopping may need longer
 			n.machine.Pause()
-			x.simulation.record(film.Subject{State: film.Paused, Node: n.Name}, true)
+			x.simulation.record(traceviewer.Subject{State: traceviewer.Paused, Node: n.Name}, true)
 			startCounts[n] = n.startCount
 		}
 	}
@@ -188,7 +188,7 @@ func (x *nemesis) pauseNodes(nodes []*Node) (end func()) {
 			}
 			if n.pauseCount--; n.pauseCount == 0 {
 				n.machine.Resume()
-				x.simulation.record(film.Subject{State: film.Paused, Node: n.Name}, false)
+				x.simulation.record(traceviewer.Subject{State: traceviewer.Paused, Node: n.Name}, false)
 			}
 		}
 	}

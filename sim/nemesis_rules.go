@@ -3,9 +3,9 @@ package sim
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/film"
-	"github.com/kvorum/kvorum/sim/disk"
-	"github.com/kvorum/kvorum/sim/vnet"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 )
 
 // A fault that lasts for some time is a rule. Several rules can affect the same link, disk, machine
@@ -94,7 +94,7 @@ func (x *nemesis) applyLinkRules() {
 			}
 			if l := w.network.Link(a, b); l.Conditions() != c {
 				l.Set(c)
-				w.record(film.Subject{State: film.Cut, Node: a.Name, Peer: b.Name}, c.Cut || c.Clogged)
+				w.record(traceviewer.Subject{State: traceviewer.Cut, Node: a.Name, Peer: b.Name}, c.Cut || c.Clogged)
 			}
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/kvorum/kvorum/sim/steps"
-	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/sim/internal/steps"
+	"github.com/kvorum/kvorum/sim/internal/tap"
 )
 
 // onStep is the kind of event for the steps of package steps. It occurs on the node that takes the

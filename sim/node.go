@@ -10,15 +10,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/disk"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/steps"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/steps"
-	"github.com/kvorum/kvorum/sim/tap"
-	"github.com/kvorum/kvorum/sim/timeline"
-	"github.com/kvorum/kvorum/sim/vnet"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -29,9 +29,9 @@ type Node struct {
 	simulation *Simulation
 	host       *vnet.Host
 	disk       *disk.Disk
-	clock      *machine.Clock
-	rate       float64          // speed of the clock without faults
-	machine    *machine.Machine // the running or the last program; nil before the first start
+	clock      *vm.Clock
+	rate       float64     // speed of the clock without faults
+	machine    *vm.Machine // the running or the last program; nil before the first start
 	startCount int
 	up         bool
 	isOn       bool // the computer was switched on for the first time
@@ -145,10 +145,10 @@ func (n *Node) start() {
 	n.pauseCount, n.disturbedUntil, n.diskHangsUntil, n.excused = 0, 0, 0, false
 	n.disk.Put(strings.TrimPrefix(schedule.SecretFile, "/"), []byte(clusterSecret))
 	n.host.Start()
-	w.record(film.Subject{State: film.Down, Node: n.Name}, false)
+	w.record(traceviewer.Subject{State: traceviewer.Down, Node: n.Name}, false)
 	w.starts[n.Name] = append(w.starts[n.Name], int64(w.timeline.Now()))
 	w.monitor.started(n)
-	c := machine.Config{
+	c := vm.Config{
 		Program: w.options.Programs.Node, Args: n.args(), Disk: n.disk, Host: n.host, Clock: n.clock,
 		Random: w.stream("random/"+n.Name, n.startCount),
 		Output: func(_ int, b []byte) { n.readOutput(b) },
@@ -168,10 +168,10 @@ func (n *Node) start() {
 	w.logEvent("%s starts, life %d", n.Name, n.startCount)
 }
 
-func (w *Simulation) startMachine(c machine.Config) *machine.Machine {
+func (w *Simulation) startMachine(c vm.Config) *vm.Machine {
 	c.Number, c.Timeline, c.Trace = w.machines, w.timeline, w.trace
 	w.machines++
-	return machine.Start(context.Background(), c)
+	return vm.Start(context.Background(), c)
 }
 
 func (n *Node) exited(code int, err error) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
-	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/sim/internal/tap"
 )
 
 // Oracle is a check that reports when a promise of kvorum is broken.

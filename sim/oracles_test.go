@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/timeline"
 )
 
 // TestOraclesAreListed: kvsim oracles lists every oracle that can fail.
@@ -22,7 +22,7 @@ func TestOraclesAreListed(t *testing.T) {
 		listed[o.ID] = true
 	}
 	fires := regexp.MustCompile(`\b(?:fail|problem|runFinalAction)\("([a-z][a-z -]*)"`)
-	found := namedIn(t, fires, listed, "*.go", "tap/*.go", "../internal/testkit/nodedisk/*.go")
+	found := namedIn(t, fires, listed, "*.go", "internal/tap/*.go", "../internal/testkit/nodedisk/*.go")
 	if len(found) < 30 {
 		t.Errorf("only %d oracles were found in the source", len(found))
 	}
@@ -31,7 +31,7 @@ func TestOraclesAreListed(t *testing.T) {
 // TestFrequentOracleDoesNotHideOthers: if one oracle fails again and again, the failures of others
 // are still kept.
 func TestFrequentOracleDoesNotHideOthers(t *testing.T) {
-	w := &Simulation{Schedule: &schedule.Schedule{}, timeline: &timeline.Timeline{}, trace: machine.NewTrace(nil), failed: map[string]int{}}
+	w := &Simulation{Schedule: &schedule.Schedule{}, timeline: &timeline.Timeline{}, trace: vm.NewTrace(nil), failed: map[string]int{}}
 	for range 500 {
 		w.fail("stale reads", "one of many")
 	}
@@ -52,7 +52,7 @@ func TestProbesAreListed(t *testing.T) {
 		listed[p.ID] = true
 	}
 	counts := regexp.MustCompile(`\breach\("([^"]+)"\)`)
-	found := namedIn(t, counts, listed, "*.go", "tap/*.go")
+	found := namedIn(t, counts, listed, "*.go", "internal/tap/*.go")
 	// these are counted by the names of constants
 	found[ProbeLeader], found[ProbeInstall], found[ProbeLoss] = true, true, true
 	for _, p := range applicationProbes() { // the applications count these

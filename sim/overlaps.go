@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/testkit/film"
 	"github.com/kvorum/kvorum/internal/testkit/model"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/overlap"
-	"github.com/kvorum/kvorum/sim/tap"
-	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/sim/internal/overlap"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -126,11 +126,11 @@ func (p *featurePeriods) addElectionsAndMoves() {
 	}
 }
 
-func (p *featurePeriods) addSnapshots(messages []*film.Message) {
+func (p *featurePeriods) addSnapshots(messages []*traceviewer.Message) {
 	sent := map[[2]string]timeline.Time{} // by sender and receiver
 	for _, m := range messages {
 		switch at := timeline.Time(m.Sent); {
-		case m.Kind != film.Snapshot || m.Shard != p.log.Shard:
+		case m.Kind != traceviewer.Snapshot || m.Shard != p.log.Shard:
 		case m.Reply:
 			p.add(overlap.Snapshot, sent[[2]string{m.To, m.From}], at)
 		default:
@@ -178,7 +178,7 @@ func (p *featurePeriods) ownsUntil(key string) timeline.Time {
 }
 
 // addFaults takes a node to have a replica from the first to the last Raft message that names it.
-func (p *featurePeriods) addFaults(periods []film.Period, messages []*film.Message) {
+func (p *featurePeriods) addFaults(periods []traceviewer.Period, messages []*traceviewer.Message) {
 	first, last := map[string]int64{}, map[string]int64{}
 	for _, m := range messages {
 		if m.Shard == p.log.Shard {
@@ -201,13 +201,13 @@ func (p *featurePeriods) addFaults(periods []film.Period, messages []*film.Messa
 }
 
 // featureOfFault returns "" if the period is no feature.
-func featureOfFault(p film.Period) overlap.Feature {
+func featureOfFault(p traceviewer.Period) overlap.Feature {
 	switch {
-	case p.State != film.Fault:
+	case p.State != traceviewer.Fault:
 	case diskFaults()[p.Text].inject != nil:
 		return overlap.DiskFault
 	case clockFaults()[p.Text].inject != nil:
 		return overlap.ClockFault
 	}
-	return map[film.State]overlap.Feature{film.Down: overlap.NodeDown, film.Paused: overlap.Pause, film.Cut: overlap.Partition}[p.State]
+	return map[traceviewer.State]overlap.Feature{traceviewer.Down: overlap.NodeDown, traceviewer.Paused: overlap.Pause, traceviewer.Cut: overlap.Partition}[p.State]
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
 // checkOwnership compares the replies to clients with the owners of the slots in the model.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/placement"
+	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/tap"
 )
 
 // mostReplicas is how many replicas a shard has if there are enough nodes.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/build"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -29,7 +29,7 @@ var probePrograms = sync.OnceValues(func() (*Programs, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := machine.NewWazero(ctx, machine.Options{})
+	e, err := vm.NewWazero(ctx, vm.Options{})
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/kvorum/kvorum/sim/tap"
+import "github.com/kvorum/kvorum/sim/internal/tap"
 
 // Probe is a rare situation that a campaign must have reached. If it did not, its seeds did not
 // test enough.

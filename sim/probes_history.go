@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/tap"
+	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/wire"
 )
 

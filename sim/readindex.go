@@ -5,7 +5,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/wire"
 )
 

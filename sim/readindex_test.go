@@ -5,7 +5,7 @@ import (
 	"time"
 
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/timeline"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
 // TestReadBelowCommitIndexIsReported: in shard 0, index 5 is committed at 10 s, and index 8 at 20

@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/build"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/timeline"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
-// TestRecord writes sim/tap/testdata/run.tap.gz again: go test -tags record -run TestRecord ./sim.
+// TestRecord writes sim/internal/tap/testdata/run.tap.gz again: go test -tags record -run TestRecord ./sim.
 // This is needed when the messages between nodes change.
 func TestRecord(t *testing.T) {
 	root, err := filepath.Abs("..")
@@ -29,7 +29,7 @@ func TestRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	engine, err := machine.NewWazero(t.Context(), machine.Options{})
+	engine, err := vm.NewWazero(t.Context(), vm.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, err := os.Create("tap/testdata/run.tap.gz")
+	file, err := os.Create("internal/tap/testdata/run.tap.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

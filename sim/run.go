@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/build"
-	"github.com/kvorum/kvorum/sim/machine"
-	"github.com/kvorum/kvorum/sim/overlap"
+	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/overlap"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -40,12 +40,12 @@ const AnyOracle = "*"
 
 // Programs are compiled. Any number of simulations can use them at the same time.
 type Programs struct {
-	Node, Client machine.Program
+	Node, Client vm.Program
 	Hash         string
 }
 
 // Load compiles built programs.
-func Load(ctx context.Context, e machine.Engine, b build.Programs) (*Programs, error) {
+func Load(ctx context.Context, e vm.Engine, b build.Programs) (*Programs, error) {
 	node, err := e.Load(ctx, b.Node)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ type Result struct {
 	Annotations []lin.Annotation `json:"-"`
 	Commits     []lin.Commit     `json:"-"`
 	Report      *lin.Report      `json:"-"`
-	Film        *film.Run        `json:"-"`
+	Viewer      *traceviewer.Run `json:"-"`
 }
 
 // Oracles lists the oracles that failed, each once, the first one first.
@@ -230,7 +230,7 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 	default:
 		r.Verdict = Good
 	}
-	r.Film = w.film(r)
+	r.Viewer = w.viewer(r)
 	return r
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 

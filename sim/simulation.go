@@ -12,13 +12,13 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/disk"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/sim/timeline"
-	"github.com/kvorum/kvorum/sim/vnet"
 )
 
 // Simulation is one run. It is not safe for concurrent use, but several simulations can run at the
@@ -28,7 +28,7 @@ type Simulation struct {
 	options         Options
 	timeline        *timeline.Timeline
 	network         *vnet.Network
-	trace           *machine.Trace
+	trace           *vm.Trace
 	nodes           []*Node
 	router          *Node // nil without Schedule.Router; not one of nodes
 	actions         []*action
@@ -48,17 +48,17 @@ type Simulation struct {
 	reached         map[string]int // rare situations that occurred, by name
 	machines        int            // number of machines started so far
 	// hash of the memories of machines that have ended for good
-	memoryHash   hash.Hash
-	plainLinks   map[[2]*vnet.Host]vnet.Conditions // conditions of the network without faults
-	clients      []*client
-	clockStops   []clockStop        // when clocks of nodes stood still
-	starts       map[string][]int64 // by node: when it was started
-	ended        bool               // the run is over; later failures do not count
-	stopped      bool               // the oracle Options.Until has failed
-	undecided    string             // why a check of the applications came to no verdict
-	found        map[string]bool    // texts of Options.Find that were found
-	recorder     film.Recorder
-	filmFailures []film.Failure // failures with their evidence
+	memoryHash     hash.Hash
+	plainLinks     map[[2]*vnet.Host]vnet.Conditions // conditions of the network without faults
+	clients        []*client
+	clockStops     []clockStop        // when clocks of nodes stood still
+	starts         map[string][]int64 // by node: when it was started
+	ended          bool               // the run is over; later failures do not count
+	stopped        bool               // the oracle Options.Until has failed
+	undecided      string             // why a check of the applications came to no verdict
+	found          map[string]bool    // texts of Options.Find that were found
+	recorder       traceviewer.Recorder
+	viewerFailures []traceviewer.Failure // failures with their evidence
 
 	writesWithFaults int // acknowledged before the faults ended
 }
@@ -92,7 +92,7 @@ func (w *Simulation) goroutines(name string, startCount int) *rand.Rand {
 
 func newSimulation(s *schedule.Schedule, o Options) *Simulation {
 	t := &timeline.Timeline{}
-	w := &Simulation{Schedule: s, options: o, timeline: t, trace: machine.NewTrace(o.Trace), reached: map[string]int{}, failed: map[string]int{}, starts: map[string][]int64{}, found: map[string]bool{}, memoryHash: xxh3.New(), elected: map[replica]time.Duration{}, leaders: map[int]*Node{}}
+	w := &Simulation{Schedule: s, options: o, timeline: t, trace: vm.NewTrace(o.Trace), reached: map[string]int{}, failed: map[string]int{}, starts: map[string][]int64{}, found: map[string]bool{}, memoryHash: xxh3.New(), elected: map[replica]time.Duration{}, leaders: map[int]*Node{}}
 	w.network = vnet.New(t, w.stream("network", 0).Uint64())
 	w.history = newHistory(w)
 	for i := range s.Nodes + s.Spares {
@@ -110,7 +110,7 @@ func newSimulation(s *schedule.Schedule, o Options) *Simulation {
 }
 
 func (w *Simulation) newNode(name string) *Node {
-	n := &Node{Name: name, simulation: w, host: w.network.AddHost(name), disk: disk.New(), clock: machine.NewClock(), rate: 1, leads: map[int]bool{}}
+	n := &Node{Name: name, simulation: w, host: w.network.AddHost(name), disk: disk.New(), clock: vm.NewClock(), rate: 1, leads: map[int]bool{}}
 	n.disk.Watch = n.watchDisk
 	n.recordDown("is not switched on yet")
 	return n

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
-	"github.com/kvorum/kvorum/sim/disk"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 )
 
 // disaster is what would be left if all nodes lost their power at one moment, and some of them
@@ -108,9 +108,9 @@ func (w *Simulation) runRecover(d *disaster) (*recovered, error) {
 	before, after := sha256.New(), sha256.New()
 	d.disk.Hash(before)
 	done := false
-	m := w.startMachine(machine.Config{
+	m := w.startMachine(vm.Config{
 		Program: w.options.Programs.Node, Args: append([]string{"kvorum", "recover", "--output=-"}, d.survivors...),
-		Disk: d.disk, Host: w.clientHost, Clock: machine.NewClock(), Random: w.stream("random/recover", w.machines),
+		Disk: d.disk, Host: w.clientHost, Clock: vm.NewClock(), Random: w.stream("random/recover", w.machines),
 		Output: func(fd int, b []byte) { output[fd].Write(b) },
 		Exited: func(int, error) { done = true },
 	})

@@ -45,7 +45,7 @@ func dependencies(t *testing.T, main string) (all []dependency) {
 // violation names the package that imports it.
 func checkTestTools(all []dependency) (violations []string) {
 	banned := []string{"github.com/tetratelabs/wazero", "github.com/bytecodealliance/wasmtime-go", "github.com/anishathalye/porcupine", "pgregory.net/rapid", "github.com/getkin/kin-openapi",
-		module + "/sim", module + "/internal/testkit/film", module + "/linearizability", module + "/jepsen-lite", module + "/internal/testkit/testrun", module + "/internal/testkit/wasmbuild", module + "/internal/archtest", module + "/internal/testkit/memdir", module + "/internal/testkit/browsertest", "net/http/httptest", "net/http/pprof", "testing"}
+		module + "/sim", module + "/internal/testkit/traceviewer", module + "/linearizability", module + "/jepsen-lite", module + "/internal/testkit/testrun", module + "/internal/testkit/wasmbuild", module + "/internal/archtest", module + "/internal/testkit/memdir", module + "/internal/testkit/browsertest", "net/http/httptest", "net/http/pprof", "testing"}
 	allowed := map[string]string{ // importer -> what it may import
 		"github.com/hashicorp/raft": "testing", // its testing.go is no _test file
 	}
@@ -84,7 +84,7 @@ func TestProductionBinaryHasNoTestTools(t *testing.T) {
 
 func TestTestToolsInTheBinaryAreReported(t *testing.T) {
 	for _, imported := range []string{"github.com/tetratelabs/wazero", "github.com/tetratelabs/wazero/api", "github.com/anishathalye/porcupine",
-		"pgregory.net/rapid", "testing", "net/http/httptest", module + "/sim/disk", module + "/jepsen-lite/cluster"} {
+		"pgregory.net/rapid", "testing", "net/http/httptest", module + "/sim/internal/disk", module + "/jepsen-lite/internal/cluster"} {
 		got := checkTestTools([]dependency{{module + "/cmd/kvorum", []string{"fmt", imported}}})
 		if len(got) != 1 || !strings.Contains(got[0], imported) {
 			t.Errorf("%s is not reported: %q", imported, got)

@@ -157,7 +157,7 @@ func TestSleepIsReported(t *testing.T) {
 		"sleep":      {"internal/node/a_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
 		"renamed":    {"internal/node/a_test.go", `package node; import clock "time"; func f() { clock.Sleep(1) }`, "time.Sleep in a test"},
 		"as a value": {"internal/node/a_test.go", `package node; import "time"; var pause = time.Sleep`, "time.Sleep in a test"},
-		"harness":    {"jepsen-lite/cluster/a.go", `package cluster; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
+		"harness":    {"jepsen-lite/internal/cluster/a.go", `package cluster; import "time"; func f() { time.Sleep(1) }`, "time.Sleep in a test"},
 		"once more":  {"internal/node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1); time.Sleep(2) }`, "time.Sleep in a test"},
 		"not needed": {"internal/node/dev_test.go", `package node`, "shorten the list"},
 		"listed":     {"internal/node/dev_test.go", `package node; import "time"; func f() { time.Sleep(1) }`, ""},

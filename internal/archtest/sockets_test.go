@@ -39,7 +39,7 @@ func opensSockets(pkg, name string) string {
 // allowedSockets are files outside network/ that open sockets, each with the reason.
 func allowedSockets() map[string]string {
 	return map[string]string{
-		"jepsen-lite/netns/inside_linux.go": "a probe of one direction of a link is a datagram, and network/ has none: kvorum speaks none",
+		"jepsen-lite/internal/netns/inside_linux.go": "a probe of one direction of a link is a datagram, and network/ has none: kvorum speaks none",
 	}
 }
 
@@ -137,8 +137,8 @@ func TestOpenedSocketsAreReported(t *testing.T) {
 		"told":              {"client/a.go", `package client; import "net/http"; var c = &http.Client{Transport: &http.Transport{DialContext: nil}}`, ""},
 		"pointer types":     {"client/a.go", `package client; import "net/http"; func f(c *http.Client) *http.Transport { return nil }`, ""},
 		"own method":        {"client/a.go", `package client; type c struct{}; func (c) Get() {}; func f(http c) { http.Get() }`, ""},
-		"listed":            {"jepsen-lite/netns/inside_linux.go", `package netns; import "net"; var f = net.ListenUDP`, ""},
-		"beside it":         {"jepsen-lite/netns/a.go", `package netns; import "net"; var f = net.ListenUDP`, want},
+		"listed":            {"jepsen-lite/internal/netns/inside_linux.go", `package netns; import "net"; var f = net.ListenUDP`, ""},
+		"beside it":         {"jepsen-lite/internal/netns/a.go", `package netns; import "net"; var f = net.ListenUDP`, want},
 		"tests":             {"client/a_test.go", `package client; import "net"; var f = net.Listen`, ""},
 	})
 }

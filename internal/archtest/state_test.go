@@ -47,7 +47,7 @@ func readOnlyTables() map[string]string {
 		"cmd/kvorum.otherFlags":                       "a table of words",
 		"linearizability.reportTemplate":              "an embedded file",
 		"internal/testkit/wasmbuild/wasm.files":       "embedded files",
-		"internal/testkit/film.pageFiles":             "embedded files",
+		"internal/testkit/traceviewer.pageFiles":      "embedded files",
 		"linearizability/transactions.reportTemplate": "an embedded file",
 	}
 }

@@ -28,7 +28,7 @@ func (t *raftTransport) refusePreVote(rpc raft.RPC) bool {
 //     neither stand itself nor let others win. No entry was ever acknowledged with its help in a
 //     configuration in which it does not vote, so its log need not count.
 //
-// The model in sim/protocol finds a sequence for each, with one lost disk.
+// The model in sim/internal/protocol finds a sequence for each, with one lost disk.
 func (t *raftTransport) openVote(rpc raft.RPC) {
 	switch rpc.Command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:

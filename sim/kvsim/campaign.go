@@ -12,12 +12,12 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
 type campaignCmd struct {
-	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good, the films of those that fail, and the coverage profile (default: they are not written). A folder that kvsim wrote before is replaced."`
+	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good, the trace viewer pages of those that fail, and the coverage profile (default: they are not written). A folder that kvsim wrote before is replaced."`
 	patched
 	recorded
 	many `embed:""`
@@ -102,7 +102,7 @@ func (c *campaignCmd) runSeeds(p *program, l *lab.Lab, patch *lab.Patch, campaig
 				p.say("%v", err)
 			}
 			if r.Verdict == sim.Failed {
-				p.writeFilm(l, lab.Task{Schedule: s}, filepath.Join(c.Out, scheduleOf(s.Seed)), r.Film)
+				p.writeViewer(l, lab.Task{Schedule: s}, filepath.Join(c.Out, scheduleOf(s.Seed)), r.Viewer)
 			}
 		}
 		return true

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -41,7 +41,7 @@ func (c shell) kvsim(want int, args ...string) (last map[string]any, said string
 	c.t.Helper()
 	var stdout bytes.Buffer
 	var stderr sharedText
-	code := (&program{c.t.Context(), "kvsim", machine.NewWazero, &stdout, &stderr}).run(args)
+	code := (&program{c.t.Context(), "kvsim", vm.NewWazero, &stdout, &stderr}).run(args)
 	if code != want {
 		c.t.Fatalf("kvsim %s: code %d, want %d\n%s%s", strings.Join(args, " "), code, want, stderr.String(), stdout.String())
 	}
@@ -108,7 +108,7 @@ func TestMutantIsKilledShrunkAndReplayed(t *testing.T) {
 		t.Errorf("%s were shrunk to %s", before.Duration, after.Duration)
 	}
 	kvsim(exitGood, "hunt", "--seeds", "1-10", "--workers", "1", "--out", at("reply.json"), "--without", allOraclesBut("linearizability"))
-	expectWrongReplyInFilm(t, at("reply.film.html"))
+	expectWrongReplyInViewer(t, at("reply.viewer.html"))
 }
 
 func allOraclesBut(kept string) string {
@@ -121,23 +121,23 @@ func allOraclesBut(kept string) string {
 	return strings.Join(names, ",")
 }
 
-// filmStory is what the page of a film tells about one failure.
-type filmStory struct {
+// viewerStory is what the page of a trace viewer tells about one failure.
+type viewerStory struct {
 	Check, Headline string
 	Steps           []struct{ Role, Text, From, To string }
 }
 
-// expectWrongReplyInFilm wants a story that leads from a client's request to the wrong reply, and
+// expectWrongReplyInViewer wants a story that leads from a client's request to the wrong reply, and
 // whose headline names the key. Not every reply says which node has sent it.
-func expectWrongReplyInFilm(t *testing.T, name string) {
+func expectWrongReplyInViewer(t *testing.T, name string) {
 	t.Helper()
 	page, err := os.ReadFile(name)
 	_, data, _ := bytes.Cut(page, []byte(`id="data">`))
-	var film struct{ Stories []filmStory }
-	if err := errors.Join(err, json.NewDecoder(bytes.NewReader(data)).Decode(&film)); err != nil {
+	var page struct{ Stories []viewerStory }
+	if err := errors.Join(err, json.NewDecoder(bytes.NewReader(data)).Decode(&page)); err != nil {
 		t.Fatal(err)
 	}
-	for _, story := range film.Stories {
+	for _, story := range page.Stories {
 		key := regexp.MustCompile(`key "[^"]+"`).FindString(story.Headline)
 		reply := story.Steps[len(story.Steps)-1]
 		if story.Check != "linearizability" || key == "" || reply.Role != "violation" || !strings.Contains(reply.Text, key) {
@@ -149,7 +149,7 @@ func expectWrongReplyInFilm(t *testing.T, name string) {
 			}
 		}
 	}
-	t.Errorf("no story leads from a request to its wrong reply: %+v", film.Stories)
+	t.Errorf("no story leads from a request to its wrong reply: %+v", page.Stories)
 }
 
 func (c shell) schedule(name string) *schedule.Schedule {

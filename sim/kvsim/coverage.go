@@ -10,9 +10,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
-	"github.com/kvorum/kvorum/sim/build"
-	"github.com/kvorum/kvorum/sim/coverage"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/coverage"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 )
 
 func printCoverage(w io.Writer, packages map[string]coverage.Count) {

@@ -5,13 +5,13 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
 type huntCmd struct {
 	Patch string `required:"" placeholder:"FILE" help:"Unified diff with the bug. Paths begin with a/ and are relative to the project, or continue with a dependency's import path."`
-	Out   string `placeholder:"FILE" help:"File for the schedule of the seed that found the bug (default: it is not written). An existing schedule is replaced. The film is written beside it."`
+	Out   string `placeholder:"FILE" help:"File for the schedule of the seed that found the bug (default: it is not written). An existing schedule is replaced. The trace viewer is written beside it."`
 	many  `embed:""`
 
 	Without []string `sep:"," placeholder:"ORACLE,..." help:"Checks to switch off, to see whether the others find the bug too (names: kvsim oracles)."`
@@ -109,7 +109,7 @@ func (c *huntCmd) report(p *program, l *lab.Lab, k lab.HuntResult) error {
 	if err := lab.WriteSchedule(c.Out, k.Schedule); err != nil {
 		return err
 	}
-	p.writeFilm(l, lab.Task{Schedule: k.Schedule, Without: c.Without}, c.Out, nil)
+	p.writeViewer(l, lab.Task{Schedule: k.Schedule, Without: c.Without}, c.Out, nil)
 	p.say("run it again:    %s replay %s --patch %s", p.name, c.Out, c.Patch)
 	p.say("make it shorter: %s shrink %s --patch %s", p.name, c.Out, c.Patch)
 	return nil

@@ -12,9 +12,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/internal/mutation"
 	"github.com/kvorum/kvorum/sim/mutants"
-	"github.com/kvorum/kvorum/sim/mutation"
 	"github.com/kvorum/kvorum/sim/results"
 )
 

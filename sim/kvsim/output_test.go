@@ -10,7 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/mutants"
 	"github.com/kvorum/kvorum/sim/results"
 	"github.com/kvorum/kvorum/sim/schedule"

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/build"
+	"github.com/kvorum/kvorum/sim/internal/build"
 )
 
 // counter is how much of some work is done.

@@ -4,8 +4,8 @@ import (
 	"os"
 
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/sim/lab"
-	"github.com/kvorum/kvorum/sim/patch"
+	"github.com/kvorum/kvorum/internal/testkit/patch"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/results"
 )
 

@@ -12,16 +12,16 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/internal/testkit/film"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
 type runCmd struct {
 	Seed uint64 `required:"" help:"Seed of the run."`
-	Out  string `placeholder:"DIR" help:"Folder for the film, the report, the log, the history and the schedule (default kvsim-SEED). A folder that kvsim wrote before is replaced."`
+	Out  string `placeholder:"DIR" help:"Folder for the trace viewer, the report, the log, the history and the schedule (default kvsim-SEED). A folder that kvsim wrote before is replaced."`
 	patched
 	runFlags `embed:""`
 }
@@ -136,7 +136,7 @@ func (p *program) printResult(r *lab.Record, out string) {
 		p.say("  the run had faults that Raft does not tolerate (%s), so this verdict proves nothing", listed(r.Beyond))
 	}
 	p.say("written to %s", out)
-	p.say("see the film:    %s", filepath.Join(out, film.File))
+	p.say("trace viewer:    %s", filepath.Join(out, traceviewer.File))
 	if r.Verdict != sim.Good {
 		p.say("look at:         %s", filepath.Join(out, lab.ReportFolder, "index.html"))
 		p.say("run it again:    %s replay %s%s", p.name, out, option(r.Patch))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/sim/lab"
+	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -17,7 +17,7 @@ type shrinkCmd struct {
 	Oracle string        `help:"The check that must still fail (default: the first one that failed in the run)."`
 	For    time.Duration `default:"15m" help:"How long to try (default ${default})."`
 	Runs   int           `placeholder:"N" help:"Maximum number of runs (default: no limit but the time). With a limit that is reached in time, the result is the same on every computer."`
-	Out    string        `placeholder:"FILE" help:"File for the shorter schedule. Its film is written beside it. An existing schedule is replaced (default: shrunk.json in the folder of the run, or PATH.shrunk.json for a schedule file)."`
+	Out    string        `placeholder:"FILE" help:"File for the shorter schedule. Its trace viewer is written beside it. An existing schedule is replaced (default: shrunk.json in the folder of the run, or PATH.shrunk.json for a schedule file)."`
 	patched
 }
 
@@ -90,7 +90,7 @@ func (c *shrinkCmd) report(p *program, l *lab.Lab, small lab.Shrunk, patch *lab.
 	}
 	p.say("%s: %d faults, %d operations, after %d runs in %s: %s", c.Oracle, len(small.Schedule.Faults), small.Operations, small.Runs, small.Duration.Round(time.Second), c.Out)
 	p.printFailures(small.Result.Failures)
-	p.writeFilm(l, lab.Task{Schedule: small.Schedule, Until: c.Oracle}, c.Out, small.Result.Film)
+	p.writeViewer(l, lab.Task{Schedule: small.Schedule, Until: c.Oracle}, c.Out, small.Result.Viewer)
 	p.say("run it again: %s replay %s%s", p.name, c.Out, option(patch))
 	if small.Unrepeatable && p.ctx.Err() != nil {
 		// the run without the patch was interrupted, so it proves nothing

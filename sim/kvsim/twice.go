@@ -5,8 +5,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/lab"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -44,7 +44,7 @@ func (c *twiceCmd) Run(p *program) error {
 	}
 	if c.Second != "same" {
 		config, _ := p.labConfig() // it has worked for the first lab
-		config.Engine, config.Interpreter = machine.NewWazero, c.Second == "interpreter"
+		config.Engine, config.Interpreter = vm.NewWazero, c.Second == "interpreter"
 		if second, err = lab.New(p.ctx, config); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/sim/patch"
+	"github.com/kvorum/kvorum/internal/testkit/patch"
 )
 
 // Directory holds the project's mutants. It is relative to the root of the project.

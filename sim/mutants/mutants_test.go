@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/sim/patch"
+	"github.com/kvorum/kvorum/internal/testkit/patch"
 )
 
 const projectRoot = "../.."

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/sim/coverage"
+	"github.com/kvorum/kvorum/sim/internal/coverage"
 	"github.com/kvorum/kvorum/sim/mutants"
 )
 

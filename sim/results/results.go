@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/coverage"
+	"github.com/kvorum/kvorum/sim/internal/coverage"
 )
 
 // Files, relative to the root of the project.

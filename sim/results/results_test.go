@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/kvorum/kvorum/sim/coverage"
+	"github.com/kvorum/kvorum/sim/internal/coverage"
 )
 
 func TestPagesAgreeWithTheData(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 	// Needed only for the compiled library: its Go API has no asynchronous calls.
 	_ "github.com/bytecodealliance/wasmtime-go/v39"
 
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 )
 
 // version is part of the names in the cache, because another version of Wasmtime compiles to other
@@ -33,7 +33,7 @@ import (
 const version = "wasmtime-39.0.1"
 
 type engine struct {
-	options machine.Options
+	options vm.Options
 	engine  *C.wasm_engine_t
 	linker  *C.wasmtime_linker_t
 
@@ -42,13 +42,13 @@ type engine struct {
 }
 
 // New returns an engine that uses Wasmtime. The caller must close it.
-func New(_ context.Context, o machine.Options) (machine.Engine, error) {
+func New(_ context.Context, o vm.Options) (vm.Engine, error) {
 	if o.Interpreter {
 		return nil, errors.New("the interpreter is available only with wazero")
 	}
 	e := &engine{options: o.WithDefaults(), engine: C.new_engine()}
 	e.linker = C.wasmtime_linker_new(e.engine)
-	for number, f := range machine.Imports() {
+	for number, f := range vm.Imports() {
 		if err := e.define(f, number); err != nil {
 			return nil, fmt.Errorf("host function %s: %w", f.Name, err)
 		}
@@ -56,7 +56,7 @@ func New(_ context.Context, o machine.Options) (machine.Engine, error) {
 	return e, nil
 }
 
-func (e *engine) define(f machine.Import, number int) error {
+func (e *engine) define(f vm.Import, number int) error {
 	text := func(s string) *C.char { return C.CString(s) }
 	module, name, params, results := text(f.Module), text(f.Name), text(f.Params), text(f.Results)
 	for _, s := range []*C.char{module, name, params, results} {
@@ -82,7 +82,7 @@ func failure(e *C.wasmtime_error_t, t *C.wasm_trap_t) error {
 	return errors.New(C.GoStringN(message.data, C.int(message.size)))
 }
 
-// Close implements machine.Engine.
+// Close implements vm.Engine.
 func (e *engine) Close(context.Context) error {
 	for _, m := range e.modules {
 		C.wasmtime_module_delete(m)
@@ -97,8 +97,8 @@ type program struct {
 	module *C.wasmtime_module_t // belongs to the engine
 }
 
-// Load implements machine.Engine.
-func (e *engine) Load(_ context.Context, binary []byte) (machine.Program, error) {
+// Load implements vm.Engine.
+func (e *engine) Load(_ context.Context, binary []byte) (vm.Program, error) {
 	p := program{engine: e}
 	if err := p.load(binary); err != nil {
 		return nil, err
@@ -163,8 +163,8 @@ func (p *program) write(name string) error {
 	return os.Rename(draft.Name(), name)
 }
 
-// Run implements machine.Program.
-func (p *program) Run(_ context.Context, m *machine.Machine) (err error) {
+// Run implements vm.Program.
+func (p *program) Run(_ context.Context, m *vm.Machine) (err error) {
 	// in C memory, because Wasmtime keeps its address
 	l := (*C.execution)(C.malloc(C.sizeof_execution))
 	defer C.free(unsafe.Pointer(l))

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
-	"github.com/kvorum/kvorum/sim/build"
-	"github.com/kvorum/kvorum/sim/lab"
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -22,7 +22,7 @@ func TestEnginesGiveTheSameRuns(t *testing.T) {
 	}
 	d := schedule.Defaults{Shards: 1, Nodes: 3, Clients: 5, Duration: 8 * time.Second}
 	var labs []*lab.Lab
-	for _, engine := range []lab.NewEngine{machine.NewWazero, New} {
+	for _, engine := range []lab.NewEngine{vm.NewWazero, New} {
 		l, err := lab.New(t.Context(), lab.Config{Build: build.Config{Root: root}, Engine: engine})
 		if err != nil {
 			t.Fatal(err)

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/sim/machine"
+	"github.com/kvorum/kvorum/sim/internal/vm"
 )
 
 // TestInvalidProgramIsRefused: an invalid program gives an error that says why.
 func TestInvalidProgramIsRefused(t *testing.T) {
-	e, err := New(t.Context(), machine.Options{})
+	e, err := New(t.Context(), vm.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func TestInvalidProgramIsRefused(t *testing.T) {
 	if _, err := e.Load(t.Context(), []byte("no program")); err == nil || !strings.Contains(err.Error(), "magic") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := New(t.Context(), machine.Options{Interpreter: true}); err == nil {
+	if _, err := New(t.Context(), vm.Options{Interpreter: true}); err == nil {
 		t.Error("New accepted the option Interpreter")
 	}
 }
@@ -32,7 +32,7 @@ const empty = "\x00asm\x01\x00\x00\x00"
 // TestCompiledCodeIsCached: compiled code is saved and used again, and a damaged file is replaced.
 func TestCompiledCodeIsCached(t *testing.T) {
 	folder := t.TempDir()
-	e, err := New(t.Context(), machine.Options{Cache: folder})
+	e, err := New(t.Context(), vm.Options{Cache: folder})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,5 +6,5 @@
 // but no function, method or limit; internal/archtest checks this. When a rule changes, change it
 // in both packages.
 //
-// It leaves out the members of the Raft group, which sim/tap checks, and times above 2^60 ms.
+// It leaves out the members of the Raft group, which sim/internal/tap checks, and times above 2^60 ms.
 package model

@@ -131,7 +131,7 @@ func TestEachCallIsSentOrListed(t *testing.T) {
 
 // TestEachPartOfTheClientIsUsedOrListed looks for methods, options and settings in the source.
 func TestEachPartOfTheClientIsUsedOrListed(t *testing.T) {
-	source, isListed := textOf(t, "*.go", "../../../sim/guest/*.go"), listedUnder(t, "What it cannot see")
+	source, isListed := textOf(t, "*.go", "../../../sim/internal/guest/*.go"), listedUnder(t, "What it cannot see")
 	uses := map[string]string{}
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
 		uses["Client."+method.Name] = `\b(c|cl|client|own)\.` + method.Name + `\b`

@@ -1,0 +1,105 @@
+package traceviewer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	lin "github.com/kvorum/kvorum/linearizability"
+)
+
+// A story has only a few circumstances. The time axis has all others.
+const (
+	mostTroubles = 2
+	recently     = int64(2 * time.Second)
+)
+
+// circumstances returns what else happened to the node of a failure. Nothing proves that it is the
+// cause.
+func (r *Run) circumstances(s story, reply *lin.Operation) []step {
+	node := s.Steps[len(s.Steps)-1].From
+	since, until := s.At-recently, s.At
+	if len(s.Steps) == 1 { // without evidence, the error may be much older than its check
+		since = 0
+	}
+	if down := r.downAt(node, s.At); down != nil && reply != nil {
+		until = down.From - 1 // the reply was sent before
+	}
+	for _, e := range s.Steps {
+		since = min(since, e.At)
+	}
+	steps := r.troubles(node, since, until, Down, Paused, Cut)
+	if len(steps) == 0 {
+		steps = r.troubles(node, since, until, Fault)
+	}
+	if reply != nil && s.Shard != nil {
+		if leaders := r.leadersSoFar(*s.Shard, reply.Call); len(leaders) > 0 {
+			newest := leaders[len(leaders)-1]
+			text, _ := newest.sentences()
+			steps = append(steps, step{At: newest.From, Role: circumstance, Text: text, From: newest.Node})
+		}
+	}
+	return steps
+}
+
+// troubles returns the last periods of some states at a node; at any node if node is "".
+func (r *Run) troubles(node string, since, until int64, states ...State) (steps []step) {
+	for _, p := range r.Periods {
+		beforeFirstStart := p.State == Down && p.From == 0
+		concerns := node == "" || p.Node == "" || p.Peer == node || slices.Contains(r.nodesIn(p.Node), node)
+		if !slices.Contains(states, p.State) || !concerns || p.From > until || p.To < since || beforeFirstStart {
+			continue
+		}
+		text, _ := p.sentences()
+		if p.State == Cut {
+			text = r.cutsLike(p, node)
+		}
+		if p.From < p.To && p.To <= until {
+			text += fmt.Sprintf(" (until %.3f s)", time.Duration(p.To).Seconds())
+		}
+		if !slices.ContainsFunc(steps, func(s step) bool { return s.At == p.From && s.Text == text }) {
+			steps = append(steps, step{At: p.From, Role: circumstance, Text: text, From: cmp.Or(node, p.Node)})
+		}
+	}
+	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.At, b.At) })
+	return steps[max(0, len(steps)-mostTroubles):]
+}
+
+// cutsLike describes all links of a node that are cut for the same time as one, in one sentence.
+func (r *Run) cutsLike(cut Period, node string) string {
+	var links []string
+	for _, p := range r.Periods {
+		if p.State != Cut || p.From != cut.From || p.To != cut.To || node != "" && p.Node != node && p.Peer != node {
+			continue
+		}
+		if back := slices.Index(links, "from "+p.Peer+" to "+p.Node); back >= 0 {
+			links[back] = "between " + p.Peer + " and " + p.Node
+		} else {
+			links = append(links, "from "+p.Node+" to "+p.Peer)
+		}
+	}
+	return "The network is cut " + strings.Join(links, ", ")
+}
+
+// downAt returns the period in which a node is down, or nil if it runs.
+func (r *Run) downAt(node string, at int64) *Period {
+	for i, p := range r.Periods {
+		if p.State == Down && p.Node == node && p.covers(at) {
+			return &r.Periods[i]
+		}
+	}
+	return nil
+}
+
+// leadersSoFar returns the leaders that a shard has had, by term.
+func (r *Run) leadersSoFar(shard uint32, at int64) (list []Period) {
+	for _, p := range r.Periods {
+		if p.State == Leader && p.Shard == shard && p.From <= at {
+			list = append(list, p)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Period) int { return cmp.Compare(a.Term, b.Term) })
+	return list
+}

@@ -1,0 +1,67 @@
+// Package traceviewer writes a run of the simulator or of jepsen-lite as one web page that needs no other
+// file. The page opens at the first failure, and lists the events that show it.
+//
+// All sentences are made here from recorded data. The scripts in page/ only draw and play them.
+// Times are nanoseconds on the clock of the clients' history.
+package traceviewer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/kvorum/kvorum/internal/testkit/testrun"
+	lin "github.com/kvorum/kvorum/linearizability"
+)
+
+// File is the name of the trace viewer in the folder of a run.
+const File = "viewer.html"
+
+// Run is all that a trace viewer shows.
+type Run struct {
+	Title      string
+	Verdict    string
+	Warning    string   // what one must know to judge the verdict
+	Notes      []string // what this kind of run cannot show
+	End        int64
+	Nodes      []string
+	Periods    []Period
+	Messages   []*Message
+	Operations []lin.Operation
+	Failures   []Failure
+}
+
+// Failure is an error that a check has found.
+type Failure struct {
+	Check  string
+	Rule   string // what the check demands
+	Detail string // in the words of the check
+	At     int64
+	Evidence
+}
+
+// Evidence is what a check knows about a failure. Each field may be empty.
+type Evidence struct {
+	Summary  string // one plain sentence
+	Shard    *uint32
+	Messages []*Message
+	Reply    *lin.Operation  // the reply that is wrong
+	Earlier  []lin.Operation // what it contradicts
+	Unsure   bool            // Reply only makes the error visible; an earlier reply may be the wrong one
+}
+
+// WriteFile writes the trace viewer. It replaces a file only if that is a trace viewer, because commands choose
+// names beside the files of their user.
+func (r *Run) WriteFile(name string) error {
+	old, err := os.ReadFile(name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("write the trace viewer: %w", err)
+	}
+	if len(old) > 0 && !bytes.Contains(old, []byte(generator)) {
+		return fmt.Errorf("%s exists and is not a trace viewer, so it is not replaced", name)
+	}
+	return testrun.WriteFile(name, func(w io.Writer) error { return writePage(w, r.data()) })
+}

@@ -1,0 +1,160 @@
+package growth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+)
+
+// Config of the measurements. All fields except Previous and Say are needed.
+type Config struct {
+	Program string // kvorum
+	// Previous is the kvorum of the release before, for the measurement "upgrade".
+	Previous string
+	Out      string // an existing folder for data and logs
+	Keys     int    // stored in each of the first shards before anything changes
+	Clients  int    // that write and read beside the changes
+	// ManyClients only put, for the comparison of many shards with one.
+	ManyClients int
+	// Baseline is how long clients work before and after a change, for comparison, and how long a
+	// cluster is watched where nothing changes.
+	Baseline time.Duration
+	Runs     int // of each measurement
+	Say      func(format string, args ...any)
+}
+
+// Measurement is one row of the table: a change of a cluster, measured in one run.
+type Measurement struct {
+	Name, What string
+	run        func(context.Context, *run) error
+}
+
+// Upgrade is the name of the measurement that needs Config.Previous.
+const Upgrade = "upgrade"
+
+// Measurements returns all measurements in the order of the table.
+func Measurements() []Measurement {
+	return []Measurement{
+		{"split", "3 -> 6 -> 12 shards", splitShards},
+		{"nodes", "3 -> 6 -> 3 nodes", addAndDrainNodes},
+		{"disk", "a node loses its disk", replaceDisk},
+		{"restart", "rolling restart", restartAll},
+		{Upgrade, "rolling upgrade", upgradeAll},
+		{"shards", "12 shards against 1", compareShards},
+		{"idle", "no clients", compareIdle},
+	}
+}
+
+// run is one run of a measurement.
+type run struct {
+	Config
+	folder  string
+	figures []Figure
+	// upgrades: nodes begin with the previous program, and clients use more kinds of requests.
+	upgrades bool
+	// restarts: nodes restart in turn. docs/operate.md promises that no operation fails then.
+	restarts bool
+}
+
+// Measure runs a measurement Config.Runs times and returns the worst value of each figure.
+func (m Measurement) Measure(ctx context.Context, c Config) (worst []Figure, err error) {
+	for number := range c.Runs {
+		r := &run{Config: c, folder: filepath.Join(c.Out, fmt.Sprintf("%s-%d", m.Name, number+1))}
+		if err := os.MkdirAll(r.folder, 0o755); err != nil {
+			return worst, err
+		}
+		if err := m.runInTime(ctx, r); err != nil {
+			return worst, fmt.Errorf("%s, run %d: %w", m.Name, number+1, err)
+		}
+		var values []string
+		for _, f := range r.figures {
+			values = append(values, f.Name+" "+f.String())
+		}
+		c.Say("%s, run %d of %d: %s", m.Name, number+1, c.Runs, strings.Join(values, "; "))
+		worst = worstOf(worst, r.figures)
+		if err := r.removeData(); err != nil {
+			return worst, err
+		}
+	}
+	return worst, nil
+}
+
+// runInTime ends a run whose nodes never answer, also in steps without a limit of their own.
+func (m Measurement) runInTime(ctx context.Context, r *run) error {
+	limit := 2*startTimeout + 10*r.Baseline + time.Duration(r.Keys)*time.Millisecond
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the run has not ended within %s", limit))
+	defer cancel()
+	return m.run(ctx, r)
+}
+
+// removeData deletes the data of the nodes after a run without wrong replies. The logs stay.
+func (r *run) removeData() error {
+	if slices.ContainsFunc(r.figures, func(f Figure) bool { return f.Correctness && !f.Reached() }) {
+		return nil
+	}
+	folders, err := filepath.Glob(filepath.Join(r.folder, "*", "n*[0-9]"))
+	for _, folder := range folders {
+		err = errors.Join(err, os.RemoveAll(folder))
+	}
+	return err
+}
+
+// add adds a figure to the result of the run.
+func (r *run) add(f Figure) { r.figures = append(r.figures, f) }
+
+// startTimeout is how long the start of a cluster, or one change of it, may take.
+const startTimeout = 5 * time.Minute
+
+// start starts a cluster with the given numbers of shards and nodes.
+func (r *run) start(ctx context.Context, folder string, shards, nodes int) (*cluster.Cluster, error) {
+	program := r.Program
+	if r.upgrades {
+		program = r.Previous
+	}
+	c, err := cluster.New(cluster.Options{Binary: program, Dir: filepath.Join(r.folder, folder), Name: "growth", Shards: shards, Nodes: nodes})
+	if err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(filepath.Join(r.folder, folder), 0o755); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	if err := c.Start(ctx); err != nil {
+		return nil, fmt.Errorf("the cluster does not start: %w\n%s\n%v", err, c.LogTails(5), c.Close())
+	}
+	return c, nil
+}
+
+// waitWhole waits until the cluster has that many shards with three replicas each.
+func waitWhole(ctx context.Context, n *cluster.Node, shards int) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	return cluster.WaitFor(ctx, fmt.Sprintf("%d shards with three replicas", shards), func(ctx context.Context) error {
+		status, err := n.ClusterStatus(ctx)
+		if err != nil {
+			return err
+		}
+		return cluster.Whole(status, shards, 3)
+	})
+}
+
+func worstOf(worst, now []Figure) []Figure {
+	if worst == nil {
+		return now
+	}
+	worst = slices.Clone(worst)
+	for i := range worst {
+		if now[i].isWorse(worst[i]) {
+			worst[i] = now[i]
+		}
+	}
+	return worst
+}

@@ -1,0 +1,96 @@
+package build
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
+	"github.com/kvorum/kvorum/sim/internal/optimize"
+)
+
+// Program builds one main package of the module for WebAssembly.
+func Program(ctx context.Context, c Config, pkg string) ([]byte, error) {
+	return program(ctx, c, c.Overlay, pkg)
+}
+
+// program builds with sources in place of c.Overlay.
+func program(ctx context.Context, c Config, sources map[string]string, pkg string) ([]byte, error) {
+	linked, err := link(ctx, c, sources, pkg)
+	if err != nil {
+		return nil, err
+	}
+	return optimize.Program(linked)
+}
+
+func link(ctx context.Context, c Config, sources map[string]string, pkg string) ([]byte, error) {
+	overlay, err := c.toolchain(ctx)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(overlay, sources)
+	folder, err := os.MkdirTemp("", "kvsim-build-*")
+	if err != nil {
+		return nil, fmt.Errorf("build %s: %w", pkg, err)
+	}
+	defer os.RemoveAll(folder)
+	name := filepath.Join(folder, "program.wasm")
+	last, err := c.last(pkg)
+	if err != nil {
+		return nil, err
+	}
+	before := readKept(last)
+	if before != nil { // the go command links the program only if something has changed
+		if err := os.WriteFile(name, before, 0o700); err != nil {
+			return nil, fmt.Errorf("build %s: %w", pkg, err)
+		}
+	}
+	config := wasm.Config{Root: c.Root, Work: c.Work, Patches: c.Patches, Overlay: overlay, Flags: []string{"-ldflags=-s -w", "-buildvcs=false"}}
+	if err := wasm.Build(ctx, config, pkg, name); err != nil {
+		return nil, err
+	}
+	built, err := os.ReadFile(name)
+	if err == nil && len(c.Patches)+len(c.Overlay) == 0 && !bytes.Equal(before, built) {
+		err = keep(last, built)
+	}
+	return built, err
+}
+
+// last is the file with the last version of the program. The go command caches compiled packages,
+// but not linked programs.
+func (c Config) last(pkg string) (string, error) {
+	work, err := c.work()
+	if err != nil {
+		return "", err
+	}
+	root, err := filepath.Abs(c.Root)
+	if err != nil {
+		return "", fmt.Errorf("build %s: %w", pkg, err)
+	}
+	sum := sha256.Sum256([]byte(root + "\x00" + pkg))
+	return filepath.Join(work, "linked-"+hex.EncodeToString(sum[:8])), nil
+}
+
+// readKept returns the program that keep has saved, or nil if there is none or if it is damaged.
+// The go command would only check its build id.
+func readKept(name string) []byte {
+	b, err := os.ReadFile(name)
+	n := len(b) - sha256.Size
+	if err != nil || n < 0 || sha256.Sum256(b[:n]) != [sha256.Size]byte(b[n:]) {
+		return nil
+	}
+	return b[:n]
+}
+
+// keep saves a program and its SHA-256.
+func keep(name string, program []byte) error {
+	sum := sha256.Sum256(program)
+	return atomicfile.Write(name, slices.Concat(program, sum[:]), 0o600)
+}

@@ -1,0 +1,229 @@
+package lab
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/coverage"
+	"github.com/kvorum/kvorum/sim/internal/overlap"
+)
+
+// CombinedHash summarizes several runs. Equal hashes mean that all runs were equal.
+type CombinedHash struct {
+	// SHA-256 of the hashes of all runs, each in hexadecimal with a newline, sorted by seed
+	Trace    string              `json:"trace"`
+	Memory   string              `json:"memory"`     // the same for the hashes of memories and disks
+	Outcomes map[lin.Outcome]int `json:"operations"` // number of operations by outcome
+}
+
+// combinedHash expects the results sorted by seed.
+func combinedHash(results []*sim.Result) CombinedHash {
+	trace, memory, all := sha256.New(), sha256.New(), CombinedHash{Outcomes: map[lin.Outcome]int{}}
+	for _, r := range results {
+		fmt.Fprintln(trace, r.Trace)
+		fmt.Fprintln(memory, r.Memory)
+		for outcome, n := range r.Outcomes {
+			all.Outcomes[outcome] += n
+		}
+	}
+	all.Trace, all.Memory = hex.EncodeToString(trace.Sum(nil)), hex.EncodeToString(memory.Sum(nil))
+	return all
+}
+
+// Summary describes a campaign. Its verdict is vacuous if important situations did not occur.
+type Summary struct {
+	Seeds int    `json:"seeds"`
+	From  uint64 `json:"from"`
+	To    uint64 `json:"to"`
+	CombinedHash
+	Verdicts map[sim.Verdict]int `json:"verdicts"`
+	// Number of good runs with faults that Raft does not tolerate. They prove nothing.
+	GoodBeyondRaft int       `json:"good_beyond_raft"`
+	Failing        []Failing `json:"failing"`
+	// Checks that failed in any seed, in the order of Failing.
+	Oracles []string        `json:"oracles"`
+	Fired   map[string]Seen `json:"faults"`
+	Reached map[string]Seen `json:"reached"`
+	// How often two features met in all runs, and the pairs that never did.
+	Met      overlap.Table `json:"features_met"`
+	NeverMet []string      `json:"features_never_met"`
+	// Faults and situations that occurred in too few seeds.
+	Dead []string `json:"dead"`
+	// detectable classes that never fired, in too few seeds to hold that against them
+	Unseen   []string    `json:"rare_unseen"`
+	Leaders  int         `json:"median_leader_changes"`
+	Installs float64     `json:"share_with_install_snapshot"`
+	Losses   float64     `json:"share_with_restart_after_loss"`
+	Virtual  float64     `json:"virtual_seconds"`
+	CPU      float64     `json:"run_seconds"` // sum for all runs
+	Wall     float64     `json:"wall_seconds"`
+	Verdict  sim.Verdict `json:"verdict,omitempty"`
+	// Seeds whose log has a text, by text (Campaign.Find).
+	Found map[string][]uint64 `json:"found,omitempty"`
+	// Statement coverage by import path. Summarize does not set it.
+	Coverage map[string]coverage.Count `json:"coverage,omitempty"`
+	// Patch that the program was built with; nil: none.
+	Patch *Patch `json:"patch,omitempty"`
+}
+
+// Failing is a seed that failed.
+type Failing struct {
+	Seed    uint64      `json:"seed"`
+	Verdict sim.Verdict `json:"verdict"`
+	Oracles []string    `json:"oracles"`
+	Beyond  []string    `json:"beyond_raft,omitempty"` // faults that occurred and that Raft does not tolerate
+}
+
+// Seen says in how many seeds something occurred, and how often.
+type Seen struct {
+	Seeds int `json:"seeds"`
+	Times int `json:"times"`
+}
+
+// Summarize calculates the summary and the verdict of a campaign. It expects the results sorted by
+// seed.
+func Summarize(results []*sim.Result, wall time.Duration) Summary {
+	s := Summary{
+		Seeds: len(results), CombinedHash: combinedHash(results), Wall: wall.Seconds(), Verdict: sim.Good,
+		Verdicts: map[sim.Verdict]int{}, Fired: map[string]Seen{}, Reached: map[string]Seen{}, Found: map[string][]uint64{},
+		// never nil, so that JSON has [] and not null
+		Failing: []Failing{}, Oracles: []string{}, Dead: []string{}, Unseen: []string{}, Met: overlap.Table{}, NeverMet: []string{},
+	}
+	if len(results) == 0 {
+		s.Verdict = sim.Vacuous
+		return s
+	}
+	s.From, s.To = results[0].Seed, results[len(results)-1].Seed
+	for _, r := range results {
+		s.add(r)
+	}
+	s.Leaders = medianLeaders(results)
+	s.Installs, s.Losses = s.shareThatReached(sim.ProbeInstall), s.shareThatReached(sim.ProbeLoss)
+	s.NeverMet = s.Met.Missing()
+	s.sortFailing()
+	s.dead()
+	s.judge()
+	return s
+}
+
+// add counts one run.
+func (s *Summary) add(r *sim.Result) {
+	s.Verdicts[r.Verdict]++
+	s.Virtual += r.Virtual
+	s.CPU += r.Wall
+	if r.Verdict != sim.Good {
+		s.Failing = append(s.Failing, Failing{r.Seed, r.Verdict, oraclesOf(r), r.Beyond})
+	} else if len(r.Beyond) > 0 {
+		s.GoodBeyondRaft++
+	}
+	for _, text := range r.Found {
+		s.Found[text] = append(s.Found[text], r.Seed)
+	}
+	count(s.Fired, r.Fired)
+	count(s.Reached, r.Reached)
+	s.Met.Add(r.Met)
+}
+
+func medianLeaders(results []*sim.Result) int {
+	leaders := make([]int, len(results))
+	for i, r := range results {
+		leaders[i] = r.Reached[sim.ProbeLeader]
+	}
+	slices.Sort(leaders)
+	return leaders[len(leaders)/2]
+}
+
+// shareThatReached is the share of seeds in which a situation occurred, from 0 to 1.
+func (s *Summary) shareThatReached(probe string) float64 {
+	return float64(s.Reached[probe].Seeds) / float64(s.Seeds)
+}
+
+// sortFailing sorts the failing seeds, the worst verdict first, and lists their checks in this
+// order.
+func (s *Summary) sortFailing() {
+	slices.SortFunc(s.Failing, func(a, b Failing) int {
+		return cmp.Or(cmp.Compare(rank(a.Verdict), rank(b.Verdict)), cmp.Compare(a.Seed, b.Seed))
+	})
+	for _, f := range s.Failing {
+		for _, o := range f.Oracles {
+			if !slices.Contains(s.Oracles, o) {
+				s.Oracles = append(s.Oracles, o)
+			}
+		}
+	}
+}
+
+// oraclesOf never returns nil.
+func oraclesOf(r *sim.Result) []string { return append([]string{}, r.Oracles()...) }
+
+func rank(v sim.Verdict) int {
+	return slices.Index([]sim.Verdict{sim.Failed, sim.Undecided, sim.Vacuous, sim.Good}, v)
+}
+
+func count(total map[string]Seen, one map[string]int) {
+	for id, times := range one {
+		if times > 0 {
+			seen := total[id]
+			total[id] = Seen{seen.Seeds + 1, seen.Times + times}
+		}
+	}
+}
+
+// Number of seeds from which missing faults and situations count against a campaign.
+const (
+	judged      = 200
+	judgedRarer = 1000 // for faults that only few seeds have
+)
+
+// rareEvery: one seed in this many has a fault that must be detected, see package schedule.
+const rareEvery = 11
+
+// dead lists what occurred too rarely. A fault that must be tolerated, or a situation, must occur
+// in 1 % of the seeds. Faults that must be detected are rarer, because they end most of a run: only
+// few seeds have one, of all classes. Each class must reach half of its expected share, or 1
+// % if that is less, and only in a large campaign. Faults beyond Raft are not drawn at all.
+func (s *Summary) dead() {
+	detectable := len(sim.ClassesOf(sim.Detectable))
+	for _, c := range sim.Classes() {
+		seen := s.Fired[c.ID].Seeds
+		switch {
+		case c.Tier == sim.Tolerated && seen*100 < s.Seeds:
+			s.Dead = append(s.Dead, "fault "+c.ID)
+		case c.Tier == sim.Detectable && s.Seeds >= judgedRarer && seen*max(100, 2*rareEvery*detectable) < s.Seeds:
+			s.Dead = append(s.Dead, "fault "+c.ID)
+		case c.Tier == sim.Detectable && s.Seeds >= judged && seen == 0:
+			s.Unseen = append(s.Unseen, "fault "+c.ID)
+		}
+	}
+	for _, p := range sim.Probes() {
+		seen := s.Reached[p.ID].Seeds
+		switch {
+		case !p.Rare && seen*100 < s.Seeds, p.Rare && s.Seeds >= judgedRarer && seen*2*rareEvery*detectable < s.Seeds:
+			s.Dead = append(s.Dead, "probe "+p.ID)
+		case p.Rare && s.Seeds >= judged && seen == 0:
+			s.Unseen = append(s.Unseen, "probe "+p.ID)
+		}
+	}
+}
+
+// Judged reports whether the campaign is large enough to expect every common fault and situation.
+func (s *Summary) Judged() bool { return s.Seeds >= judged }
+
+func (s *Summary) judge() {
+	switch {
+	case s.Verdicts[sim.Failed] > 0:
+		s.Verdict = sim.Failed
+	case s.Verdicts[sim.Undecided] > 0:
+		s.Verdict = sim.Undecided
+	case s.Verdicts[sim.Vacuous] > 0:
+		s.Verdict = sim.Vacuous
+	case s.Judged() && (s.Leaders < 3 || s.Installs < 0.3 || s.Losses < 0.3 || len(s.Dead) > 0):
+		s.Verdict = sim.Vacuous
+	}
+}

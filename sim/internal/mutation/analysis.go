@@ -1,0 +1,178 @@
+package mutation
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/patch"
+	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/mutants"
+	"github.com/kvorum/kvorum/sim/results"
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+// Config of an Analysis.
+type Config struct {
+	Lab     lab.Config       // Build.Root and Build.Say are needed
+	Mutants []mutants.Mutant // all that are built
+	Limits
+	Defaults schedule.Defaults
+	Flags    string // that gave Defaults
+}
+
+// Analysis holds the builds and the runs so far. It is safe for concurrent use.
+type Analysis struct {
+	config   Config
+	journal  *journal
+	combined *lab.Lab
+	// separate builds the mutants that are not in combined, by name; plain is their baseline.
+	separate map[string]func() (*lab.Lab, error)
+	plain    func() (*lab.Lab, error)
+	tests    map[string][]string // see mutants.Tests
+
+	mu     sync.Mutex
+	opened []*lab.Lab // guarded by mu
+}
+
+// New builds all mutants. The context also ends later runs. The caller must close the analysis.
+func New(ctx context.Context, c Config) (*Analysis, error) {
+	cache, err1 := os.UserCacheDir()
+	tests, err2 := mutants.Tests(c.Lab.Build.Root)
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, err
+	}
+	combined, leftOut, err := lab.NewCombined(ctx, c.Lab, c.Mutants)
+	if err != nil {
+		return nil, err
+	}
+	a := &Analysis{config: c, combined: combined, tests: tests, opened: []*lab.Lab{combined}, separate: map[string]func() (*lab.Lab, error){}}
+	a.plain = a.whenNeeded(func() (*lab.Lab, error) { return lab.New(ctx, c.Lab) })
+	identity := combined.Identity() + c.Flags
+	for _, m := range c.Mutants {
+		if leftOut[m.Name] != nil {
+			c.Lab.Build.Say("%s needs a build of its own: %v", m.Name, leftOut[m.Name])
+			a.separate[m.Name] = a.whenNeeded(func() (*lab.Lab, error) { return lab.NewPatched(ctx, c.Lab, []byte(m.Patch)) })
+			identity += m.Name + m.Patch
+		}
+	}
+	file := filepath.Join(cache, "kvorum", "mutants", fmt.Sprintf("%.8x.jsonl", sha256.Sum256([]byte(identity))))
+	c.Lab.Build.Say("each run is saved in %s", file)
+	if a.journal, err = openJournal(file, func(t trial) (run, error) { return a.execute(ctx, t) }); err != nil {
+		return nil, errors.Join(err, a.Close())
+	}
+	return a, nil
+}
+
+func (a *Analysis) whenNeeded(open func() (*lab.Lab, error)) func() (*lab.Lab, error) {
+	return sync.OnceValues(func() (*lab.Lab, error) {
+		l, err := open()
+		if err == nil {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			a.opened = append(a.opened, l)
+		}
+		return l, err
+	})
+}
+
+// Close frees the builds. No call of Try may be in progress.
+func (a *Analysis) Close() (err error) {
+	for _, l := range a.opened {
+		err = errors.Join(err, l.Close())
+	}
+	return err
+}
+
+// Try tries seeds, and for a survivor the test or schedule of its header. The result has no Origin.
+// After an error, it has what was known before.
+func (a *Analysis) Try(m mutants.Mutant) (results.Mutant, error) {
+	result, err := a.config.search(a.journal, m.Name)
+	if err != nil || result.Status() != results.Survived || m.KilledBy == "" {
+		return result, err
+	}
+	baseline, err := a.journal.get(trial{KilledBy: m.KilledBy})
+	if err != nil || !lab.Passes(&sim.Result{Verdict: baseline.Verdict}) {
+		return result, err
+	}
+	r, err := a.journal.get(trial{Mutant: m.Name, KilledBy: m.KilledBy})
+	if r.Verdict == sim.Failed {
+		result.KilledBy = m.KilledBy
+	} else if err == nil {
+		a.config.Lab.Build.Say("%s is not killed by %s, although its header says so", m.Name, m.KilledBy)
+	}
+	return result, err
+}
+
+// FailedBaselines names the seeds, tests and schedules that have failed without a mutant, which
+// shows a real bug. It includes the seeds of earlier analyses of the same build, and is never nil.
+func (a *Analysis) FailedBaselines() []string { return a.journal.failedBaselines() }
+
+// execute returns an error for an interrupted run, which says nothing.
+func (a *Analysis) execute(ctx context.Context, t trial) (r run, err error) {
+	l := a.combined
+	if open := a.separate[t.Mutant]; open != nil {
+		if l, err = open(); err != nil {
+			return r, err
+		}
+	}
+	switch {
+	case t.KilledBy == "":
+		r, err = a.simulate(ctx, l, t, lab.Draw(t.Seed, a.config.Defaults))
+	case a.tests[t.KilledBy] != nil:
+		r, err = confirmFailure(func() (run, error) { return a.test(ctx, l, t) })
+	default:
+		var s *schedule.Schedule
+		if s, err = lab.ReadSchedule(filepath.Join(a.config.Lab.Build.Root, t.KilledBy)); err == nil {
+			r, err = a.simulate(ctx, l, t, s)
+		}
+	}
+	if err = cmp.Or(ctx.Err(), err); err == nil && t.Mutant == "" && r.Verdict != sim.Good {
+		a.config.Lab.Build.Say("%s is %s without a mutant: %s %.300s", t.input(), r.Verdict, r.Oracle, r.Detail)
+	}
+	return r, err
+}
+
+// A run with a mutant may take slowdown times the CPU time of its baseline, and extraCPU: oracles
+// of liveness fail only after a long wait.
+const (
+	slowdown = 4
+	extraCPU = 30 * time.Second
+)
+
+func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedule.Schedule) (run, error) {
+	task := lab.Task{Schedule: s, Env: []string{patch.Switch(t.Mutant)}, FirstFailure: true}
+	if baseline, _ := a.journal.peek(trial{Seed: t.Seed, KilledBy: t.KilledBy}); t.Mutant != "" {
+		task.CPULimit = slowdown*baseline.CPU + extraCPU
+	}
+	outcome, err := l.Do(ctx, task)
+	r := run{Verdict: outcome.Result.Verdict, Detail: outcome.Result.Reason(), CPU: outcome.CPU}
+	for _, m := range a.config.Mutants {
+		if t.Mutant == "" && (a.separate[m.Name] != nil || slices.Contains(outcome.Counters[patch.Counter(m.Name)], 1)) {
+			r.Reached = append(r.Reached, m.Name)
+		}
+	}
+	if r.Verdict != sim.Failed {
+		return r, err
+	}
+	r.Oracle, r.Detail = outcome.Result.Failures[0].Oracle, outcome.Result.Failures[0].Detail
+	if l == a.combined {
+		return r, err
+	}
+	plain, err := a.plain()
+	if err != nil {
+		return r, err
+	}
+	if without := plain.Run(ctx, s, sim.Options{}); !lab.Passes(without) {
+		r.Verdict, r.PlainFails = sim.Undecided, without.Verdict == sim.Failed
+	}
+	return r, nil
+}

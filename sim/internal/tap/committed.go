@@ -1,0 +1,95 @@
+package tap
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+)
+
+// sentEntry is an entry that any node has sent.
+type sentEntry struct {
+	commands  []string // see commandsOf
+	entry     logEntry
+	previous  uint64 // term of the entry before it
+	by        string
+	at        timeline.Time // when it was first sent
+	committed timeline.Time
+}
+
+// Entry is a committed log entry.
+type Entry struct {
+	commitlog.Entry
+	Sent timeline.Time // when it was first sent
+	// Election is when a vote was first asked for in its term; 0 if its leader needed none.
+	Election  timeline.Time
+	Committed timeline.Time // when a majority had acknowledged it
+	// ChangesMembers: it is a configuration, but not the first. HasLearners is about that one.
+	ChangesMembers, HasLearners bool
+}
+
+// CommitIndex is the highest index that a majority is known to have acknowledged.
+func (t *Tap) CommitIndex(shard uint32) uint64 { return t.shard(shard).commit }
+
+// commitIndexAt is the highest commit index that any leader had sent up to a certain time.
+type commitIndexAt struct {
+	at    timeline.Time
+	index uint64
+}
+
+// recordCommitIndex saves a commit index that a leader sends now. Machines run slightly ahead of
+// each other, so the times are not always in order.
+func (s *shard) recordCommitIndex(commit uint64) {
+	last := commitIndexAt{}
+	if len(s.commitIndexes) > 0 {
+		last = s.commitIndexes[len(s.commitIndexes)-1]
+	}
+	if commit > last.index {
+		s.commitIndexes = append(s.commitIndexes, commitIndexAt{max(last.at, s.tap.now), commit})
+	}
+}
+
+// CommittedBefore is the highest commit index that any leader had sent before the given time. A
+// linearizable read that begins then must see this index.
+func (t *Tap) CommittedBefore(shard uint32, at timeline.Time) uint64 {
+	list := t.shard(shard).commitIndexes
+	i := sort.Search(len(list), func(i int) bool { return list[i].at >= at })
+	if i == 0 {
+		return 0
+	}
+	return list[i-1].index
+}
+
+// Leader is the node that leads in the highest term, as far as messages show it, or "".
+func (t *Tap) Leader(shard uint32) string {
+	s := t.shard(shard)
+	if t := s.terms[s.highest]; t != nil {
+		return t.leader
+	}
+	return ""
+}
+
+// Committed returns the committed entries of a shard by index, as they were sent. Entries that were
+// never sent are missing: the first configuration, and all entries of a shard with a single
+// replica.
+func (t *Tap) Committed(shard uint32) []Entry {
+	s := t.shard(shard)
+	indexes := make([]uint64, 0, len(s.committed))
+	for i, d := range s.committed {
+		if s.entries[i][d.term] != nil {
+			indexes = append(indexes, i)
+		}
+	}
+	slices.Sort(indexes)
+	list := make([]Entry, 0, len(indexes))
+	for _, i := range indexes {
+		k := s.entries[i][s.committed[i].term]
+		e := Entry{Sent: k.at, Election: s.elections[k.entry.Term], Committed: max(k.at, k.committed)}
+		e.Entry = commitlog.Entry{Index: k.entry.Index, Term: k.entry.Term, Type: k.entry.Type, Data: k.entry.Data}
+		e.ChangesMembers = e.Type == configurationEntry && i > 1
+		e.HasLearners = e.ChangesMembers && len(s.committedConfigurationBefore(i+1).learners) > 0
+		list = append(list, e)
+	}
+	return list
+}

@@ -1,0 +1,127 @@
+package tap
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+)
+
+// explanation belongs to the error that is being reported.
+type explanation struct {
+	shard   *uint32
+	summary string
+	proofs  []proof
+}
+
+// proof selects the first message of the shard for which it is true.
+type proof func(*traceviewer.Message) bool
+
+// explain says the next error in plain words, and which messages prove it.
+func (s *shard) explain(proofs []proof, format string, a ...any) {
+	s.tap.explanation = explanation{summary: fmt.Sprintf(format, a...), proofs: proofs}
+}
+
+// Evidence returns what is known about an error, during its call of Config.Fail. At other times it
+// is empty. It searches all messages, so call it only for errors that are kept.
+func (t *Tap) Evidence() traceviewer.Evidence {
+	x := t.explanation
+	e := traceviewer.Evidence{Summary: x.summary, Shard: x.shard}
+	if x.shard == nil {
+		return e
+	}
+	if x.proofs == nil {
+		x.proofs = []proof{t.isCurrent}
+	}
+	e.Messages = t.find(*x.shard, x.proofs...)
+	return e
+}
+
+func (t *Tap) find(shard uint32, proofs ...proof) (found []*traceviewer.Message) {
+	for _, proves := range proofs {
+		i := slices.IndexFunc(t.messages, func(m *traceviewer.Message) bool { return m.Shard == shard && proves(m) })
+		if i >= 0 && !slices.Contains(found, t.messages[i]) {
+			found = append(found, t.messages[i])
+		}
+	}
+	return found
+}
+
+func (t *Tap) isCurrent(m *traceviewer.Message) bool { return m == t.current }
+
+// asksForVote: a candidate that is its own voter shows this by asking any other.
+func asksForVote(voter, candidate string, term uint64) proof {
+	return func(m *traceviewer.Message) bool {
+		return m.Kind == traceviewer.Vote && !m.Reply && m.Term == term && m.From == NodeOf(candidate) && (m.To == NodeOf(voter) || voter == candidate)
+	}
+}
+
+func givesVote(voter, candidate string, term uint64) proof {
+	if voter == candidate {
+		return asksForVote(voter, candidate, term)
+	}
+	return func(m *traceviewer.Message) bool {
+		return m.Kind == traceviewer.Vote && m.Yes && m.Term == term && m.From == NodeOf(voter) && m.To == NodeOf(candidate)
+	}
+}
+
+func namesTerm(replica string, term uint64) proof {
+	return func(m *traceviewer.Message) bool {
+		return m.Kind != traceviewer.PreVote && m.Term == term && m.From == NodeOf(replica)
+	}
+}
+
+// sendsEntry: a leader of this term or a later one sends the entry.
+func sendsEntry(index, term uint64) proof {
+	return func(m *traceviewer.Message) bool {
+		return m.Kind == traceviewer.Entries && !m.Reply && m.Term >= term && m.First <= index && index <= m.Last
+	}
+}
+
+// storesEntry: the replica acknowledges the entry; any replica if it is "".
+func storesEntry(replica string, index, term uint64) proof {
+	return func(m *traceviewer.Message) bool {
+		return (m.Kind == traceviewer.Entries || m.Kind == traceviewer.Snapshot) && m.Yes && m.Term >= term && index <= m.Last && (replica == "" || m.From == NodeOf(replica))
+	}
+}
+
+// hasEntry: the replica acknowledges the entry, or sends it as leader.
+func hasEntry(replica string, index, term uint64) proof {
+	stores, sends := storesEntry(replica, index, term), sendsEntry(index, term)
+	return func(m *traceviewer.Message) bool { return stores(m) || sends(m) && m.From == NodeOf(replica) }
+}
+
+// election selects the votes for a leader, and its first message as leader.
+func (s *shard) election(leader string, term uint64) (proofs []proof) {
+	for _, voter := range slices.Sorted(maps.Keys(s.nodes)) {
+		proofs = append(proofs, givesVote(voter, leader, term))
+	}
+	return append(proofs, func(m *traceviewer.Message) bool { return m.OfLeader() && m.Term == term && m.From == NodeOf(leader) })
+}
+
+func (s *shard) explainSecondVote(voter, first, second string, term uint64) {
+	name := func(candidate string) string {
+		if candidate == voter {
+			return "itself"
+		}
+		return candidate
+	}
+	s.explain([]proof{asksForVote(voter, first, term), givesVote(voter, first, term), asksForVote(voter, second, term), givesVote(voter, second, term)},
+		"%s voted twice in term %d: for %s, and then for %s", voter, term, name(first), name(second))
+}
+
+func (s *shard) explainLostVote(voter, candidate string, term uint64) {
+	s.explain([]proof{asksForVote(voter, candidate, term), givesVote(voter, candidate, term)},
+		"%s voted for %s in term %d, but the synced data on its disk does not have this vote", voter, candidate, term)
+}
+
+// Acknowledgement returns the first message in which a follower has stored a committed entry, if
+// there is one.
+func (t *Tap) Acknowledgement(shard uint32, index uint64) []*traceviewer.Message {
+	entry, committed := t.shard(shard).committed[index]
+	if !committed {
+		return nil
+	}
+	return t.find(shard, storesEntry("", index, entry.leaderTerm))
+}

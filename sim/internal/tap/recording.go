@@ -1,0 +1,86 @@
+package tap
+
+import (
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+)
+
+// Messages returns all messages that were sent, for the trace viewer of the run.
+func (t *Tap) Messages() []*traceviewer.Message { return t.messages }
+
+// underWay is a message that has not arrived.
+type underWay struct {
+	end     int64 // position of its end in the direction
+	message *traceviewer.Message
+}
+
+// record keeps the message in the next length bytes that are not decoded yet.
+func (c *connection) record(m traceviewer.Message, length int) {
+	d := &c.there
+	m.From, m.To = NodeOf(c.greeting.from), NodeOf(c.greeting.to)
+	if m.Reply {
+		d, m.From, m.To = &c.back, m.To, m.From
+	}
+	m.Shard, m.Sent = c.greeting.shard, int64(c.tap.now)
+	d.underWay = append(d.underWay, underWay{d.sent - int64(len(d.buf)-length), &m})
+	c.tap.messages, c.tap.current = append(c.tap.messages, &m), &m
+}
+
+func (d *direction) recordArrivals(at timeline.Time) {
+	for len(d.underWay) > 0 && d.underWay[0].end <= d.arrived {
+		d.underWay[0].message.Arrived, d.underWay = int64(at), d.underWay[1:]
+	}
+}
+
+func (q *request) recorded() traceviewer.Message {
+	m := traceviewer.Message{Kind: traceviewer.Heartbeat, Term: q.Term}
+	switch {
+	case q.kind == requestVote:
+		m.Kind = traceviewer.Vote
+	case q.kind == requestPreVote:
+		m.Kind = traceviewer.PreVote
+	case q.kind == timeoutNow:
+		m.Kind = traceviewer.Transfer
+	case q.kind == installSnapshot:
+		m.Kind, m.Last = traceviewer.Snapshot, q.LastLogIndex
+	case len(q.Entries) > 0:
+		m.Kind, m.First, m.Last = traceviewer.Entries, q.Entries[0].Index, q.end().index
+	}
+	return m
+}
+
+// recordedReply describes a reply. r is nil if there was only an error.
+func (q *request) recordedReply(r *reply) traceviewer.Message {
+	m := q.recorded()
+	m.Reply = true
+	if r != nil {
+		m.Yes, m.Term = r.Success || r.Granted, r.Term
+	}
+	return m
+}
+
+// recordControl keeps the next frame of a control connection, if it belongs to a read. It returns
+// its length, or 0 if it is not complete.
+func (c *connection) recordControl(b []byte) int {
+	if len(b) < controlFrameBytes {
+		return 0
+	}
+	m := traceviewer.Message{Reply: b[0]&controlReply != 0}
+	m.Yes = m.Reply && controlNumber(b, 1) == 1
+	switch b[0] &^ controlReply {
+	case controlProbe:
+		if padding := controlNumber(b, 3); padding <= uint64(len(b)-controlFrameBytes) {
+			return controlFrameBytes + int(padding)
+		}
+		return 0
+	case controlConfirm:
+		m.Kind = traceviewer.Confirm
+		c.signalControl("confirm", m.Reply)
+		c.record(m, controlFrameBytes)
+	case controlReadIndex:
+		m.Kind, m.Last = traceviewer.ReadIndex, controlNumber(b, 3)
+		c.signalControl("read-index", m.Reply)
+		c.record(m, controlFrameBytes)
+	}
+	return controlFrameBytes
+}

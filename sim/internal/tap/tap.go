@@ -1,0 +1,225 @@
+package tap
+
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vnet"
+)
+
+// Config of a Tap. Only Fail and Voters are needed.
+type Config struct {
+	// Fail is called for each error, with the name of the oracle and a description. A single bug
+	// can cause hundreds of calls.
+	Fail func(oracle, detail string)
+	// Voters lists the replicas that each of the first shards begins with: these have the names of
+	// their nodes. Later shards are made by splits, which the log of their parent shows.
+	Voters map[uint32][]string
+	// PeerPort is the port of the Raft connections; all others are of clients. Default 7080.
+	PeerPort int
+	// Message, if not nil, is called for each message when it is sent.
+	Message func(what Message, shard uint32, from, to string)
+	// Signal, if not nil, is called while the bytes that show it are sent.
+	Signal func(Signal)
+	// Durable returns the part of a replica's folder that would survive a power loss now. It is
+	// slow, so it is called only for one in DurableEvery acknowledgements. nil: never.
+	Durable func(shard uint32, node string) (nodedisk.Image, error)
+	// DurableEvery: 1 checks each acknowledgement, 0 means the default of 256.
+	DurableEvery int
+}
+
+// Tap reads the Raft connections of a network. It implements vnet.Tap. It is not safe for
+// concurrent use.
+type Tap struct {
+	config      Config
+	decoder     *decoder
+	connections map[uint64]*connection
+	clients     map[uint64]*clientConnection
+	calls       []*Call
+	keys        tlsKeys
+	shards      map[uint32]*shard
+	lostData    map[string]bool // nodes whose disk was ever damaged
+	failed      map[string]int
+	reached     map[string]int
+	acks        int           // number of acknowledgements so far
+	now         timeline.Time // time of the current message
+	messages    []*traceviewer.Message
+	current     *traceviewer.Message // the one that is being checked, or nil
+	explanation explanation
+}
+
+var _ vnet.Tap = (*Tap)(nil)
+
+// New returns a Tap. It must see all data of the network from the start.
+func New(c Config) *Tap {
+	if c.PeerPort == 0 {
+		c.PeerPort = 7080
+	}
+	if c.DurableEvery == 0 {
+		c.DurableEvery = 256
+	}
+	t := &Tap{config: c, decoder: newDecoder(), connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}, shards: map[uint32]*shard{}, lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
+	return t
+}
+
+// Opened implements vnet.Tap.
+func (t *Tap) Opened(number uint64, from, to *vnet.Host, port int, _ timeline.Time) {
+	t.open(number, port)
+	if t.config.Signal == nil {
+		return
+	}
+	http := &httpConnection{from: from.Name, to: to.Name, isClient: port != t.config.PeerPort, shard: -1}
+	if http.isClient {
+		t.clients[number].http = http
+	} else {
+		t.connections[number].http = http
+	}
+}
+
+func (t *Tap) open(number uint64, port int) {
+	if port == t.config.PeerPort {
+		t.connections[number] = newConnection(t)
+	} else {
+		t.clients[number] = &clientConnection{}
+	}
+}
+
+// Sent implements vnet.Tap.
+func (t *Tap) Sent(number uint64, back bool, b []byte, at timeline.Time) {
+	t.now = at
+	if c := t.connections[number]; c != nil {
+		c.sentBytes(back, b)
+	} else if c := t.clients[number]; c != nil {
+		c.sentBytes(t, back, b)
+		t.sentHTTP(c.http, back, b)
+	}
+	t.current = nil
+}
+
+// message calls Config.Message.
+func (s *shard) message(what Message, from, to string) {
+	s.tap.signal("raft "+what.Sender(), int(s.number), from, to)
+	if s.tap.config.Message != nil {
+		s.tap.config.Message(what, s.number, from, to)
+	}
+}
+
+// Arrived implements vnet.Tap.
+func (t *Tap) Arrived(number uint64, back bool, b []byte, at timeline.Time) {
+	c := t.connections[number]
+	switch {
+	case c == nil:
+		return
+	case c.tls != nil:
+		c.cameEncrypted(back, len(b))
+	case back:
+		c.back.came(len(b))
+	default:
+		c.there.came(len(b))
+	}
+	c.there.recordArrivals(at)
+	c.back.recordArrivals(at)
+}
+
+// Closed implements vnet.Tap.
+func (t *Tap) Closed(number uint64, _ timeline.Time) {
+	delete(t.clients, number)
+	if c := t.connections[number]; c != nil {
+		c.closed()
+		delete(t.connections, number)
+	}
+}
+
+// Started must be called at each start of a node, before it sends anything. Its promises stay, and
+// requests that it has not answered are no longer executed.
+func (t *Tap) Started(shard uint32, node string) {
+	for _, replica := range t.shard(shard).replicasOn(node) {
+		t.shard(shard).started(replica)
+	}
+}
+
+// Forget removes all promises of a node. Call it when a fault has destroyed durable data of the
+// node (an empty disk, an old copy, a sync without effect). The shard may then lose data.
+func (t *Tap) Forget(shard uint32, node string) {
+	t.lostData[node] = true // for all shards: a later split hands the lost ids to a new one
+	for _, replica := range t.shard(shard).replicasOn(node) {
+		t.shard(shard).node(replica).forget()
+	}
+}
+
+// SetWrongDisk says whether the node's disk is empty or belongs to another node. The replicas that
+// it has had so far must not take part, because they do not know their promises. After an empty
+// disk it may get new ones.
+func (t *Tap) SetWrongDisk(shard uint32, node string, outcast bool) {
+	for _, replica := range t.shard(shard).replicasOn(node) {
+		t.shard(shard).node(replica).wrongDisk = outcast
+	}
+}
+
+// Removed says that a node has deleted one of its replicas. The replica must never take part again.
+func (t *Tap) Removed(shard uint32, replica string) {
+	t.shard(shard).node(replica).removed = true
+	t.reach("replica deleted after its removal")
+}
+
+// checkRemoved reports a message of a replica that was deleted.
+func (s *shard) checkRemoved(name string, in *request) {
+	if s.node(name).removed {
+		s.fail("raft-removed", "%s was removed and deleted, and takes part again: %s", name, in)
+	}
+}
+
+// Audit checks that a disk has everything that the replica has promised, for example after a crash.
+func (t *Tap) Audit(shard uint32, replica string, image nodedisk.Image) {
+	t.shard(shard).audit(replica, image)
+}
+
+// Failures counts the errors by oracle.
+func (t *Tap) Failures() map[string]int { return t.failed }
+
+// Reach counts the rare situations by name.
+func (t *Tap) Reach() map[string]int { return t.reached }
+
+func (t *Tap) fail(oracle, detail string) {
+	t.failed[oracle]++
+	t.config.Fail(oracle, detail)
+}
+
+func (t *Tap) reach(probe string) { t.reached[probe]++ }
+
+func (t *Tap) shard(number uint32) *shard {
+	s := t.shards[number]
+	if s == nil {
+		s = newShard(t, number)
+		t.shards[number] = s
+	}
+	return s
+}
+
+// sampleDisk compares the node's disk with its promises, for one in DurableEvery acknowledgements.
+// The first ones are checked more often, so that a serious bug is found early.
+func (t *Tap) sampleDisk(s *shard, node string) {
+	t.acks++
+	early := t.acks < t.config.DurableEvery && t.acks&(t.acks-1) == 0
+	if early || t.acks%t.config.DurableEvery == 0 {
+		t.compareDisk(s, node)
+	}
+}
+
+// compareDisk compares the node's disk with its promises. It returns the data on the disk, or nil
+// if it is not known.
+func (t *Tap) compareDisk(s *shard, node string) *nodedisk.Image {
+	if t.config.Durable == nil {
+		return nil
+	}
+	image, err := t.config.Durable(s.number, node)
+	if err != nil {
+		t.fail("durable-promise", fmt.Sprintf("%s acknowledged something, and its disk cannot be read: %v", node, err))
+		return nil
+	}
+	t.reach("acknowledgement compared with the disk")
+	s.audit(node, image)
+	return &image
+}

@@ -1,0 +1,72 @@
+package vm
+
+import "context"
+
+// Engine compiles programs. It is safe for concurrent use. All engines give the same results,
+// including the trace and every byte of memory.
+type Engine interface {
+	Load(ctx context.Context, binary []byte) (Program, error)
+	Close(ctx context.Context) error // also frees all programs
+}
+
+// Program is a compiled program.
+type Program interface {
+	// Run runs the function _start of a new instance and returns when it ends. It calls m.Call for
+	// each system call. If m.Call panics, the program ends and Run returns the value of the panic.
+	Run(ctx context.Context, m *Machine) error
+}
+
+// Options of an engine.
+type Options struct {
+	Interpreter bool   // slow; to test the compiler
+	Cache       string // folder that keeps compiled programs; "": do not keep them
+	MemoryPages uint32 // maximum memory of a machine in pages of 64 KiB; default 4096
+}
+
+// WithDefaults replaces zero values by the defaults.
+func (o Options) WithDefaults() Options {
+	if o.MemoryPages == 0 {
+		o.MemoryPages = 4096
+	}
+	return o
+}
+
+// Import is a system call that programs can import. In Params and Results, i stands for i32 and I
+// for i64. There is at most one result.
+type Import struct {
+	Module, Name    string
+	Params, Results string
+}
+
+// Imports lists all system calls. Their positions are their numbers in the trace.
+func Imports() (list []Import) {
+	for _, module := range hostModules() {
+		for _, f := range module.functions {
+			list = append(list, Import{module.name, f.name, f.params, f.results})
+		}
+	}
+	return list
+}
+
+// Call runs a system call. The stack has the arguments; the result, if any, is written to stack[0].
+// The call may stop the machine for a while, so that the rest of the simulation goes on. It panics
+// when the program must end.
+func (m *Machine) Call(number uint32, stack []uint64, memory Memory) {
+	f := &m.functions[number]
+	m.memory = memory
+	if f.unobserved {
+		f.call(m, memory, stack)
+		return
+	}
+	m.enter(f.number, f.cost)
+	for i, c := range f.params {
+		if c == 'i' {
+			stack[i] = uint64(uint32(stack[i])) // the upper half is undefined
+		}
+	}
+	result := f.call(m, memory, stack)
+	m.trace.call(m, f.number, stack[:len(f.params)], result)
+	if f.results != "" {
+		stack[0] = result
+	}
+}
