@@ -12,19 +12,6 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// serveKeys answers /v1/kv: listings, and deletes by prefix.
-func (r *Router) serveKeys() http.Handler {
-	const methods = "GET, DELETE"
-	list, remove := r.serve("list", methods, r.serveListing), r.serve("delete-prefix", methods, r.serveDeletePrefix)
-	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.Method == http.MethodDelete {
-			remove.ServeHTTP(w, req)
-			return
-		}
-		list.ServeHTTP(w, req)
-	})
-}
-
 // serveDeletePrefix removes the keys with a prefix, in pieces of one log entry each, so that other
 // writes have their turn in between. After a failure, or when the time is up, the reply says how
 // many keys were removed until then.

@@ -23,11 +23,10 @@ type routingTable struct {
 	// slots that went to another shard since the table was made: see learnMove
 	moved       map[store.Slot]uint32
 	fingerprint wire.ClusterFingerprint // of the sessions that are handed out
-	callers     map[string]*caller      // see callersOf
 }
 
 func newRoutingTable(table wire.Table, function store.SlotFunction) *routingTable {
-	return &routingTable{table: table, function: function, fingerprint: wire.FingerprintOf(table.ID), callers: callersOf(&table)}
+	return &routingTable{table: table, function: function, fingerprint: wire.FingerprintOf(table.ID)}
 }
 
 // shardOf is the shard that owns the key according to this table.

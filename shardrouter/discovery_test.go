@@ -30,8 +30,8 @@ func startRouter(t *testing.T, cfg shardrouter.Config) (*shardrouter.Router, str
 	t.Helper()
 	cfg.Self = peer.Identity{Cluster: "fake", Node: "router-test"}
 	cfg.Dial = fakeNetwork.Dial
-	r := shardrouter.New(cfg)
-	server := fakeNetwork.Serve(t, fakeHost, r.Handler())
+	r := node.NewStack(node.StackConfig{Router: cfg})
+	server := fakeNetwork.Serve(t, fakeHost, r.API)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- r.Run(ctx) }()
@@ -46,7 +46,7 @@ func startRouter(t *testing.T, cfg shardrouter.Config) (*shardrouter.Router, str
 			t.Error("Run does not end")
 		}
 	})
-	return r, server.URL
+	return r.Router, server.URL
 }
 
 func fakeTable(version uint64, owner func(slot int) uint32, shards map[uint32][]wire.Member) wire.Table {

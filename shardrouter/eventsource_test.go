@@ -6,13 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/wire"
 )
 
 func TestEventSourceGetsTemporaryErrorsAsEvents(t *testing.T) {
-	withoutNodes := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "c"}})
+	withoutNodes := withoutCluster(httpapi.Config{})
 	for _, c := range []struct {
 		path, accept string
 		status       int
@@ -25,7 +24,7 @@ func TestEventSourceGetsTemporaryErrorsAsEvents(t *testing.T) {
 	} {
 		w, req := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, c.path, nil)
 		req.Header.Set("Accept", c.accept)
-		withoutNodes.Handler().ServeHTTP(w, req)
+		withoutNodes.ServeHTTP(w, req)
 		h := w.Header()
 		if w.Code != c.status || h.Get("Content-Type") != c.kind+"; charset=utf-8" || h.Get(wire.HeaderOutcome) != string(wire.NotApplied) || !strings.HasPrefix(w.Body.String(), c.body) {
 			t.Errorf("%+v: %d %v %s", c, w.Code, h, w.Body)
@@ -34,12 +33,12 @@ func TestEventSourceGetsTemporaryErrorsAsEvents(t *testing.T) {
 }
 
 func TestOnlyNamedOriginsReadReplies(t *testing.T) {
-	r := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "c"}, AllowedHosts: []string{"app.example", "localhost", "*"}})
+	r := withoutCluster(httpapi.Config{AllowedHosts: []string{"app.example", "localhost", "*"}})
 	for origin, want := range map[string]bool{"https://app.example": true, "https://app.example:1": false, "https://evil.example": false, "http://localhost": false, "null": false} {
 		for _, method := range []string{http.MethodGet, http.MethodOptions} {
 			w, req := httptest.NewRecorder(), httptest.NewRequest(method, "/v1/openapi.yaml", nil)
 			req.Header.Set("Origin", origin)
-			r.Handler().ServeHTTP(w, req)
+			r.ServeHTTP(w, req)
 			h := w.Header()
 			if (h.Get("Access-Control-Allow-Origin") != "") != want || (w.Code < 300) != want {
 				t.Errorf("%s from %s: %d %v", method, origin, w.Code, h)

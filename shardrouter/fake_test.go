@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/httpapi"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
@@ -263,6 +265,7 @@ func cutConnection(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHand
 type fakeCluster struct {
 	nodes  []*fakeNode
 	router *shardrouter.Router
+	api    *httpapi.Server
 	server *httptest.Server
 	spec   *description
 }
@@ -288,8 +291,9 @@ func newFakeCluster(t *testing.T, replicas int, change func(*shardrouter.Config)
 	if change != nil {
 		change(&cfg)
 	}
-	f.router = shardrouter.New(cfg)
-	f.server = fakeNetwork.Serve(t, fakeHost, f.router.Handler())
+	stack := node.NewStack(node.StackConfig{Router: cfg})
+	f.router, f.api = stack.Router, stack.API
+	f.server = fakeNetwork.Serve(t, fakeHost, f.api)
 	return f
 }
 

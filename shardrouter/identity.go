@@ -6,14 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -128,27 +125,9 @@ func (i *identity) explain(err error) error {
 	return err
 }
 
-// checkRequest names the cluster in the reply to a client, and refuses a request that names
-// another. Both a client and a proxy may name one.
-func (i *identity) checkRequest(w http.ResponseWriter, req *http.Request) error {
-	own := i.cluster.Load()
-	if own != nil {
-		w.Header()[wire.HeaderCluster] = own[:]
-	}
-	for _, line := range req.Header[wire.HeaderCluster] {
-		for meant := range strings.SplitSeq(line, ",") {
-			switch meant = strings.TrimSpace(meant); {
-			case meant == "":
-			case own == nil:
-				return noClusterError()
-			case meant != own[0]:
-				return wire.Errorf(wire.CodeWrongCluster, "the request is for the cluster with id %s, but this is %q: check the address; if this cluster has replaced that one, as after a restore, start the application and any router again", kv.Quote(meant), own[0])
-			}
-		}
-	}
-	return nil
-}
-
 func nonEmpty(list []string) []string {
 	return slices.DeleteFunc(list, func(s string) bool { return s == "" })
 }
+
+// ClusterID is "" while the cluster is not known.
+func (r *Router) ClusterID() string { return r.identity.clusterID() }

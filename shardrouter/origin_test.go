@@ -8,31 +8,31 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/internal/httpapi"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // asked is the status and code of a request that came to address.
-func asked(r *shardrouter.Router, address string, req *http.Request) (int, string) {
+func asked(r http.Handler, address string, req *http.Request) (int, string) {
 	local, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
 		panic(err)
 	}
 	w := httptest.NewRecorder()
-	r.Handler().ServeHTTP(w, req.WithContext(context.WithValue(req.Context(), http.LocalAddrContextKey, local)))
+	r.ServeHTTP(w, req.WithContext(context.WithValue(req.Context(), http.LocalAddrContextKey, local)))
 	return w.Code, w.Header().Get("Content-Type")
 }
 
 // TestForeignHostNamesAreRefused: on loopback only names are allowed that cannot be in public DNS;
 // on other addresses all are, unless the operator gives a list.
 func TestForeignHostNamesAreRefused(t *testing.T) {
-	open := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "c"}, OwnHosts: []string{"box.lan.example:8080"}})
-	closed := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "c"}, AllowedHosts: []string{"kv.example"}})
-	anything := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "c"}, AllowedHosts: []string{"*"}})
+	open := withoutCluster(httpapi.Config{OwnHosts: []string{"box.lan.example:8080"}})
+	closed := withoutCluster(httpapi.Config{AllowedHosts: []string{"kv.example"}})
+	anything := withoutCluster(httpapi.Config{AllowedHosts: []string{"*"}})
 	const loopback, loopback6, loopbackAsV6, elsewhere = "127.0.0.1:8080", "[::1]:8080", "[::ffff:127.0.0.1]:8080", "10.0.0.5:8080"
 	for _, c := range []struct {
-		router  *shardrouter.Router
+		router  http.Handler
 		address string
 		host    string
 		ok      bool
@@ -62,7 +62,7 @@ func TestForeignHostNamesAreRefused(t *testing.T) {
 // TestPagesOfOtherOriginsAreRefused goes by the headers with which browsers describe the page that
 // sends a request.
 func TestPagesOfOtherOriginsAreRefused(t *testing.T) {
-	r := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "c"}, AllowedHosts: []string{"kv.example", "kv.example:8443"}})
+	r := withoutCluster(httpapi.Config{AllowedHosts: []string{"kv.example", "kv.example:8443"}})
 	for _, c := range []struct {
 		method  string
 		headers []string // name, value, ...
@@ -104,7 +104,7 @@ func TestPagesOfOtherOriginsAreRefused(t *testing.T) {
 // TestForeignPagesChangeNothing: no path that changes something accepts a request that any page may
 // send without the browser asking the server first.
 func TestForeignPagesChangeNothing(t *testing.T) {
-	r := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "c"}})
+	r := withoutCluster(httpapi.Config{})
 	for _, path := range []string{"PUT /v1/kv/k", "DELETE /v1/kv/k", "POST /v1/batch", "POST /v1/cluster/shards/0/transfer-leader", "POST /v1/cluster/shards/0/snapshot", "POST /v1/anything/later"} {
 		for name, value := range map[string]string{"Origin": "null", "Sec-Fetch-Site": "cross-site", "Referer": "https://evil.example/x"} {
 			method, path, _ := strings.Cut(path, " ")
@@ -119,4 +119,9 @@ func TestForeignPagesChangeNothing(t *testing.T) {
 			}
 		}
 	}
+}
+
+// withoutCluster is the API of a router that knows no nodes.
+func withoutCluster(cfg httpapi.Config) http.Handler {
+	return node.NewStack(node.StackConfig{API: cfg}).API
 }

@@ -56,7 +56,8 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 	const places, size = 2, 4 << 20 // more than the connections' buffers take
 	value := make([]byte, size)
 	memnet.Run(t, "forwarded", func(t *testing.T) {
-		f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.MaxRequests = places })
+		f := newFakeCluster(t, 1, nil)
+		f.api.SetMaxRequests(places)
 		f.nodes[0].set(func() {
 			f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
 				f.nodes[0].accept(w, &http.Request{Method: "HEAD"})
@@ -112,7 +113,8 @@ func TestRequestsBeyondTheLimitsAreRefused(t *testing.T) {
 }
 
 func testRequestsBeyondTheLimitsAreRefused(t *testing.T) {
-	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.MaxRequests = 2; c.Budget = budget.New(64 << 10) })
+	f := newFakeCluster(t, 1, func(c *shardrouter.Config) { c.Budget = budget.New(64 << 10) })
+	f.api.SetMaxRequests(2)
 	f.lead(0)
 	arrived, release := make(chan struct{}, 2), make(chan struct{})
 	f.nodes[0].set(func() {

@@ -1,10 +1,11 @@
 package shardrouter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -21,25 +22,15 @@ const (
 	contactFresh = time.Second
 )
 
-// readiness decides whether a server should get requests. Neither an election nor the loss of some
+// Health decides whether a server should get requests. Neither an election nor the loss of some
 // shards counts: they affect all servers alike, and would empty the pool of a load balancer.
-type readiness struct {
+type Health struct {
 	router  *Router
 	contact sharedAnswer[bool] // see reachesAnyShard
 }
 
-// reasons says why the server is not ready; none if it is.
-func (h *readiness) reasons(req *http.Request) []string { return h.check(req.Context()) }
-
-// gauge is 1 if the server is ready, and 0 otherwise.
-func (h *readiness) gauge() float64 {
-	if len(h.check(context.Background())) > 0 { // each question to another node has its own timeout
-		return 0
-	}
-	return 1
-}
-
-func (h *readiness) check(ctx context.Context) []string {
+// NotReady says why the server should get no requests; nil if it should.
+func (h *Health) NotReady(ctx context.Context) []string {
 	r := h.router
 	if r.cfg.Waiting != nil {
 		if reason := r.cfg.Waiting(); reason != "" {
@@ -61,18 +52,15 @@ func (h *readiness) check(ctx context.Context) []string {
 }
 
 // ofServer gives the reasons that concern no single replica.
-func (h *readiness) ofServer() (reasons []string) {
+func (h *Health) ofServer() (reasons []string) {
 	cfg := &h.router.cfg
 	if cfg.NotReady != nil {
 		reasons = cfg.NotReady()
 	}
-	if err := h.router.auth.freshness.check(); err != nil && cfg.Access.isLimited() {
-		reasons = append(reasons, wire.AsError(err).Detail)
-	}
 	return reasons
 }
 
-func (h *readiness) ofReplica(ctx context.Context, local *replica.Replica, isStarting bool) []string {
+func (h *Health) ofReplica(ctx context.Context, local *replica.Replica, isStarting bool) []string {
 	reasons, shard := local.NotReady(), local.Controller().Shard()
 	if !isStarting && slices.Equal(reasons, []string{controller.NotCaughtUp}) &&
 		!h.anyMajority(ctx, []uint32{shard}, func(*wire.NodeStatus) bool { return true }) {
@@ -87,7 +75,7 @@ func (h *readiness) ofReplica(ctx context.Context, local *replica.Replica, isSta
 }
 
 // ofShard gives no reason if the shard has a leader and a majority of ready replicas.
-func (h *readiness) ofShard(ctx context.Context, shard uint32) []string {
+func (h *Health) ofShard(ctx context.Context, shard uint32) []string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	status := h.router.shardStatus(ctx, shard)
@@ -109,7 +97,7 @@ func (h *readiness) ofShard(ctx context.Context, shard uint32) []string {
 }
 
 // reachesAnyShard reports whether some shard has a leader, or can elect one, as seen from here.
-func (h *readiness) reachesAnyShard(ctx context.Context) bool {
+func (h *Health) reachesAnyShard(ctx context.Context) bool {
 	if slices.ContainsFunc(h.router.locals(), func(local *replica.Replica) bool { return local.Controller().Leader() != "" }) {
 		return true
 	}
@@ -123,7 +111,7 @@ func (h *readiness) reachesAnyShard(ctx context.Context) bool {
 // anyMajority reports whether most replicas of one of the shards answer with a status that counts.
 // It returns as soon as they have. The other questions end by themselves within probeTimeout:
 // cancelling them would close their connections.
-func (h *readiness) anyMajority(ctx context.Context, shards []uint32, counts func(*wire.NodeStatus) bool) bool {
+func (h *Health) anyMajority(ctx context.Context, shards []uint32, counts func(*wire.NodeStatus) bool) bool {
 	var targets []target
 	missing := map[uint32]int{}
 	for _, shard := range shards {
@@ -161,4 +149,23 @@ func reasonsOfEach[T any](parts []T, ask func(T) []string) []string {
 	}
 	asking.Wait()
 	return slices.Concat(reasons...)
+}
+
+// Health returns the health checks of the server.
+func (r *Router) Health() *Health { return &r.readiness }
+
+// NotLeader says why the node does not lead the shard with this number, or any shard for "". A
+// leader must have applied an entry of its term.
+func (h *Health) NotLeader(shard string) []string {
+	r := h.router
+	if r.cfg.Local == nil {
+		return []string{"a router leads no shard"}
+	}
+	for _, local := range r.locals() {
+		c := local.Controller()
+		if c.Leading() && (shard == "" || shard == strconv.FormatUint(uint64(c.Shard()), 10)) {
+			return nil
+		}
+	}
+	return []string{fmt.Sprintf("node %s does not lead shard %s", r.cfg.Self.Node, cmp.Or(shard, "any"))}
 }

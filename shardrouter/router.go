@@ -52,17 +52,8 @@ type Config struct {
 	// half of RequestTimeout
 	ReadAttempt   time.Duration
 	MaxValueBytes int64 // largest value; default wire.MaxValueBytes
-	MaxRequests   int64 // in flight; more get 429; default 8192
 	// of what clients make this process hold; more gets 429; default: one of 256 MiB
 	Budget *budget.Budget
-
-	// AllowedHosts are names of the operator's under which clients may reach the router, and whose
-	// web pages may send requests; see CheckHostNames. OwnHosts are names that the server is known
-	// to have, with or without ports.
-	AllowedHosts, OwnHosts []string
-	// HostsEverywhere: names are checked on all addresses and not on loopback only, as also with
-	// AllowedHosts.
-	HostsEverywhere bool
 
 	// ReplaceAfter is how long a node may be silent before its replicas are created again on
 	// others; default 5 min.
@@ -76,21 +67,19 @@ type Config struct {
 
 	Security *peer.Security // of connections to nodes
 	Dial     peer.DialFunc  // opens them; default: network.Dial
-	Access   Access
 
 	Registerer prometheus.Registerer
-	Gatherer   prometheus.Gatherer // behind /metrics; default Registerer, if it is one
 	Logger     *slog.Logger
 }
 
-func (c Config) withDefaults() Config {
+// WithDefaults returns the configuration with its defaults filled in.
+func (c Config) WithDefaults() Config {
 	setDefault(&c.RequestTimeout, 10*time.Second)
 	c.LeaderWait = leaderWait(c.LeaderWait, c.RequestTimeout)
 	setDefault(&c.ReadAttempt, 3*time.Second)
 	c.ReadAttempt = min(c.ReadAttempt, c.RequestTimeout/2) // or a dead node could take all the time
 	setDefault(&c.MaxValueBytes, wire.MaxValueBytes)
 	setDefault(&c.ReplaceAfter, 5*time.Minute)
-	setDefault(&c.MaxRequests, 8192)
 	if c.Budget == nil {
 		c.Budget = budget.New(256 << 20)
 	}
@@ -102,9 +91,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Registerer == nil {
 		c.Registerer = prometheus.NewRegistry()
-	}
-	if gatherer, ok := c.Registerer.(prometheus.Gatherer); ok && c.Gatherer == nil {
-		c.Gatherer = gatherer
 	}
 	return c
 }
@@ -133,14 +119,12 @@ func setDefault[T int64 | time.Duration](field *T, value T) {
 type Router struct {
 	cfg        Config
 	log        *slog.Logger
-	limiter    *httpio.Limiter
 	ids        *httpio.RequestIDs
 	metrics    *metrics
 	transports [poolCount]*http.Transport
 	watches    remoteWatches
 	streams    writeStreams
 	directory
-	auth         authentication
 	leaders      leaderCache
 	silent       silentNodes
 	failingDisks silentNodes // counts a disk that is not ok as silent
@@ -151,35 +135,28 @@ type Router struct {
 	unresponsive unresponsiveNodes
 	search       *addressSearch
 	seeds        sharedAnswer[struct{}]
-	nextReplica  atomic.Uint32 // spreads reads that any replica may answer
-	hosts        hostRule
-	origins      originRule
-	handler      http.Handler
+	nextReplica  atomic.Uint32             // spreads reads that any replica may answer
 	self         atomic.Pointer[wire.Node] // as the local node registers; nil before it has joined
 
 	commitDeadlines commitDeadlines
 	hangs           hangDetector
-	readiness       readiness
+	readiness       Health
 
 	finished chan finishedTransaction
-	stopping context.Context // ends with EndWatches
-	stop     context.CancelFunc
+	bridge
 }
 
 // New makes a router. Its slot table stays up to date only while Run is running.
 func New(cfg Config) *Router {
-	cfg = cfg.withDefaults()
+	cfg = cfg.WithDefaults()
 	r := &Router{
 		cfg: cfg, log: cfg.Logger,
-		limiter:  httpio.NewLimiter(cfg.MaxRequests),
 		ids:      httpio.NewRequestIDs(),
 		started:  time.Now(),
 		finished: make(chan finishedTransaction, maxFinished),
 	}
-	r.stopping, r.stop = context.WithCancel(context.Background())
 	r.directory.init(cfg)
-	r.auth.init(cfg.Access)
-	r.hangs.router, r.readiness.router, r.auth.freshness.router = r, r, r
+	r.hangs.router, r.readiness.router = r, r
 	r.search = newAddressSearch(r)
 	r.leaders.init()
 	r.unresponsive.init()
@@ -189,27 +166,8 @@ func New(cfg Config) *Router {
 		r.transports[pool] = first.Clone() // all share its limit of handshakes
 	}
 	r.metrics = newMetrics(cfg.Registerer, r)
-	r.hosts = newHostRule(cfg.AllowedHosts, cfg.OwnHosts)
-	r.hosts.everywhere = r.hosts.everywhere || cfg.HostsEverywhere
-	// the caller has checked the names; an invalid one allows nothing
-	r.origins, _ = newOriginRule(cfg.AllowedHosts)
-	r.handler = r.front(r.routes())
 	return r
 }
-
-// SetMaxRequests changes how many requests may be in flight, here and at each local replica.
-func (r *Router) SetMaxRequests(n int64) {
-	r.limiter.SetLimit(n)
-	for _, local := range r.locals() {
-		local.SetMaxRequests(n)
-	}
-}
-
-// EndWatches ends all watches, which would otherwise go on for ever, and all later ones.
-func (r *Router) EndWatches() { r.stop() }
-
-// Handler is the public API.
-func (r *Router) Handler() http.Handler { return r.handler }
 
 // local is the replica of a shard in this process; nil if there is none.
 func (r *Router) local(shard uint32) *replica.Replica {

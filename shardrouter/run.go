@@ -28,10 +28,6 @@ func (r *Router) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	running.Go(func() { r.followTable(ctx) })
 	running.Go(func() { r.forgetFinished(ctx) })
-	if r.cfg.Access.isLimited() {
-		running.Go(func() { r.auth.freshness.run(ctx) })
-		running.Go(func() { r.keepRevoking(ctx) })
-	}
 	if r.cfg.Local != nil {
 		running.Go(func() { r.keepRegistered(ctx) })
 		running.Go(func() { r.search.run(ctx) })

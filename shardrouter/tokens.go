@@ -3,123 +3,17 @@ package shardrouter
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/gorilla/mux"
-
-	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // tokenPause is how often a node is asked whether it knows a change of the tokens.
 const tokenPause = 10 * time.Millisecond
-
-// maxTokenName is the length of the longest name, in bytes.
-const maxTokenName = 100
-
-// serveTokens answers /v1/tokens.
-func (r *Router) serveTokens() http.Handler {
-	const methods = "GET, POST"
-	list, create := r.administer("list-tokens", methods, r.serveListTokens), r.administer("create-token", methods, r.serveCreateToken)
-	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.Method == http.MethodPost {
-			create.ServeHTTP(w, req)
-			return
-		}
-		list.ServeHTTP(w, req)
-	})
-}
-
-func (r *Router) serveListTokens(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the list of tokens"); err != nil {
-		return err
-	}
-	reply := wire.Tokens{Tokens: slices.Clone(r.routing().table.Tokens)}
-	for i := range reply.Tokens {
-		reply.Tokens[i].Hash = ""
-	}
-	return httpio.WriteJSON(w, reply)
-}
-
-func (r *Router) serveCreateToken(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the creation of a token"); err != nil {
-		return err
-	}
-	var body wire.CreateToken
-	if err := r.readJSON(w, req, &body); err != nil {
-		return err
-	}
-	switch {
-	case body.Name == "" || len(body.Name) > maxTokenName:
-		return wire.Invalid("name is missing or too long: say in 1 to %d bytes whom the token is for", maxTokenName)
-	case body.None():
-		return wire.Invalid(`the token has no rights: give prefixes of keys in read or write ("" for all keys), or admin`)
-	}
-	for _, prefix := range slices.Concat(body.Read, body.Write) {
-		if len(prefix) > wire.MaxKeyBytes {
-			return wire.Errorf(wire.CodeKeyTooLong, "a prefix has %d bytes: keys have at most %d", len(prefix), wire.MaxKeyBytes)
-		}
-	}
-	noteChange(req, body.Name)
-	created, secret, err := tokenFor(body, r.routing())
-	if err != nil {
-		return err
-	}
-	if err := r.changeToken(req.Context(), replica.TokenChange{Token: created}); err != nil {
-		return err
-	}
-	r.awaitEverywhere(req.Context(), func(t *routingTable) bool { return t.callers[created.ID] != nil })
-	created.Hash = ""
-	return httpio.WriteJSON(w, wire.CreatedToken{Token: created, Secret: secret})
-}
-
-// tokenFor returns the token of a backup that a request names, or else a new one and its secret.
-func tokenFor(body wire.CreateToken, table *routingTable) (token wire.Token, secret string, err error) {
-	token = wire.Token{Name: body.Name, Rights: body.Rights, ID: body.ID, Hash: body.Hash, Created: body.Created}
-	switch other := table.callers[body.ID]; {
-	case body.ID == "" && body.Hash == "" && body.Created == 0:
-		token.ID, secret = access.NewToken()
-		token.Hash, token.Created = access.HashToken(secret), uint64(time.Now().Unix())
-	case !access.IsStoredToken(body.ID, body.Hash):
-		err = wire.Invalid("id, hash and created restore a token: give them as they are in the backup, or leave them out")
-	case other != nil && (other.name != body.Name || other.hash != body.Hash):
-		err = wire.Errorf(wire.CodeConflict, "the token %s has the same id: revoke it first", kv.Quote(other.name))
-	}
-	return token, secret, err
-}
-
-func (r *Router) serveRevokeToken(w http.ResponseWriter, req *http.Request) error {
-	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the revocation of a token"); err != nil {
-		return err
-	}
-	name := mux.Vars(req)["token"]
-	if decoded, err := url.PathUnescape(name); err == nil {
-		name = decoded
-	}
-	tokens := r.routing().table.Tokens
-	at := slices.IndexFunc(tokens, func(t wire.Token) bool { return t.Name == name })
-	if at < 0 {
-		var names []string
-		for _, t := range tokens[:min(10, len(tokens))] {
-			names = append(names, t.Name)
-		}
-		return wire.Errorf(wire.CodeNotFound, "there is no token %s; there are: %s", kv.Quote(name), strings.Join(names, ", "))
-	}
-	revoked := tokens[at]
-	if err := r.changeToken(req.Context(), replica.TokenChange{Token: wire.Token{Name: name}, Revoke: true}); err != nil {
-		return err
-	}
-	r.awaitEverywhere(req.Context(), func(t *routingTable) bool { return t.callers[revoked.ID] == nil })
-	revoked.Hash = ""
-	return httpio.WriteJSON(w, revoked)
-}
 
 // awaitEverywhere waits until the slot table has something, here and at all nodes that answer, at
 // most tableWait for each of the two.
@@ -155,4 +49,84 @@ func (r *Router) changeToken(ctx context.Context, change replica.TokenChange) er
 		}
 		return r.ask(ctx, to, http.MethodPost, replica.PathTokens, change, nil)
 	}))
+}
+
+// TokenStore reads and changes the tokens in the slot table. It implements auth.Store.
+type TokenStore struct{ router *Router }
+
+// TokenStore returns the tokens of the cluster.
+func (r *Router) TokenStore() *TokenStore { return &TokenStore{r} }
+
+// Tokens returns the tokens and the version of the local table.
+func (f *TokenStore) Tokens() ([]wire.Token, uint64) {
+	t := &f.router.routing().table
+	return t.Tokens, t.Version
+}
+
+// Changed is closed when a newer table is installed.
+func (f *TokenStore) Changed() <-chan struct{} { return f.router.tableChanged() }
+
+// Add has shard 0 store a token.
+func (f *TokenStore) Add(ctx context.Context, token wire.Token) error {
+	return f.change(ctx, token.ID, replica.TokenChange{Token: token})
+}
+
+// Remove has shard 0 revoke a token.
+func (f *TokenStore) Remove(ctx context.Context, token wire.Token) error {
+	return f.change(ctx, token.ID, replica.TokenChange{Token: wire.Token{Name: token.Name}, Revoke: true})
+}
+
+func (f *TokenStore) change(ctx context.Context, id string, change replica.TokenChange) error {
+	r := f.router
+	if err := r.changeToken(ctx, change); err != nil {
+		return err
+	}
+	r.awaitEverywhere(ctx, func(t *routingTable) bool {
+		return slices.ContainsFunc(t.table.Tokens, func(t wire.Token) bool { return t.ID == id }) != change.Revoke
+	})
+	return nil
+}
+
+// Confirm reads the table from shard 0. It does not wait for an election.
+func (f *TokenStore) Confirm(ctx context.Context) error {
+	r := f.router
+	var table wire.Table
+	reached, err := r.askInOrder(ctx, 0, r.readOrder(0, false), func(ctx context.Context, to target) (err error) {
+		if to.local != nil {
+			table, err = to.local.ConfirmedTable(ctx)
+			return err
+		}
+		return r.ask(ctx, to, http.MethodGet, replica.PathConfirmed, nil, &table)
+	})
+	if err != nil || !reached {
+		return r.gaveUpError(0, err)
+	}
+	r.install(table)
+	return nil
+}
+
+// Compare takes the newest table that any node has. Each was committed by shard 0.
+func (f *TokenStore) Compare(ctx context.Context) (majority bool) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	r := f.router
+	nodes := r.routing().table.Nodes
+	var answers atomic.Int32
+	var asking sync.WaitGroup
+	for _, n := range nodes {
+		asking.Go(func() {
+			report, err := r.reportOf(ctx, n)
+			if err == nil && report.TableVersion > r.routing().table.Version {
+				var table wire.Table
+				if err = r.ask(ctx, r.nodeTarget(n), http.MethodGet, replica.PathTable, nil, &table); err == nil {
+					r.install(table)
+				}
+			}
+			if err == nil {
+				answers.Add(1)
+			}
+		})
+	}
+	asking.Wait()
+	return 2*int(answers.Load()) > len(nodes)
 }

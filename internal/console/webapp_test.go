@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
@@ -36,7 +37,7 @@ func startOutageProxy(t *testing.T, c *cluster) *outageProxy {
 	check(t, err)
 	healthy := httputil.NewSingleHostReverseProxy(target)
 	healthy.ErrorLog = log.New(io.Discard, "", 0)
-	cutOff := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "demo"}, AllowedHosts: c.config.AllowedHosts}).Handler()
+	cutOff := node.NewStack(node.StackConfig{Router: shardrouter.Config{Self: peer.Identity{Cluster: "demo"}}, API: httpapi.Config{AllowedHosts: c.config.AllowedHosts}}).API
 	p := &outageProxy{refused: make(chan struct{}, 1000)}
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		isWatch := wire.IsOfEventSource(req)

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/internal/httpapi"
 )
 
 // checkAddress returns an error unless address is host:port. what is its name in the error, such as
@@ -41,7 +41,7 @@ func checkAddressList(what string, addresses []string) error {
 }
 
 func checkHosts(names []string) error {
-	if err := shardrouter.CheckHostNames(names); err != nil {
+	if err := httpapi.CheckHostNames(names); err != nil {
 		return fmt.Errorf("--allowed-hosts: %w", err)
 	}
 	return nil

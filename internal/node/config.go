@@ -43,7 +43,7 @@ type Config struct {
 	// ReplaceAfter is how long a node may be silent before its replicas are created again on
 	// others.
 	ReplaceAfter time.Duration
-	// names of the operator's under which clients may reach the node; see shardrouter.Config
+	// names of the operator's under which clients may reach the node; see httpapi.Config
 	AllowedHosts []string
 
 	MaxValueBytes int64

@@ -25,17 +25,17 @@ import (
 
 var sixMachines = []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "192.0.2.5", "192.0.2.6"}
 
-func askRouter(r *shardrouter.Router, method, path, token string) *httptest.ResponseRecorder {
+func askRouter(r *Stack, method, path, token string) *httptest.ResponseRecorder {
 	request, reply := httptest.NewRequest(method, "http://localhost"+path, nil), httptest.NewRecorder()
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	r.Handler().ServeHTTP(reply, request)
+	r.API.ServeHTTP(reply, request)
 	return reply
 }
 
 // wantReadiness expects "ready" if reason is "", and otherwise a refusal that contains it.
-func wantReadiness(t *testing.T, r *shardrouter.Router, reason string) {
+func wantReadiness(t *testing.T, r *Stack, reason string) {
 	t.Helper()
 	reply := askRouter(r, "GET", "/v1/health/ready", "")
 	if (reply.Code == http.StatusOK) != (reason == "") || !strings.Contains(reply.Body.String(), reason) {
@@ -47,11 +47,11 @@ func wantReadiness(t *testing.T, r *shardrouter.Router, reason string) {
 }
 
 // runRouter starts a standalone router that knows one node.
-func (c *virtualCluster) runRouter(security Security, seed int) *shardrouter.Router {
-	r := shardrouter.New(shardrouter.Config{
+func (c *virtualCluster) runRouter(security Security, seed int) *Stack {
+	r := NewStack(StackConfig{Auth: security.authConfig(), Router: shardrouter.Config{
 		Self: peer.Identity{Cluster: "virtual", Node: "router"}, Seeds: []string{c.hosts[seed] + ":7080"},
-		Security: peer.NewSecurity(security.Secrets), Access: security.access(), Dial: c.dialFrom("router"),
-	})
+		Security: peer.NewSecurity(security.Secrets), Dial: c.dialFrom("router"),
+	}})
 	go r.Run(c.t.Context())
 	return r
 }
@@ -88,12 +88,12 @@ func TestTokensOutlastShardZero(t *testing.T) {
 		c.links.slow.Store(c.hosts[one[0]])
 		c.start(one[0], security)
 		for range 600 {
-			if askRouter(c.nodes[one[0]].router, "GET", "/v1/cluster/table", revoked.Secret).Code == http.StatusOK {
+			if askRouter(c.nodes[one[0]].stack, "GET", "/v1/cluster/table", revoked.Secret).Code == http.StatusOK {
 				t.Fatal("a node accepts a token that was revoked while it was down")
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
-		for i, r := range []*shardrouter.Router{c.nodes[one[0]].router, c.nodes[one[1]].router, c.nodes[zero[2]].router, router} {
+		for i, r := range []*Stack{c.nodes[one[0]].stack, c.nodes[one[1]].stack, c.nodes[zero[2]].stack, router} {
 			wantReadiness(t, r, "")
 			valid, old := askRouter(r, "PUT", "/v1/kv/app:a", token), askRouter(r, "PUT", "/v1/kv/app:a", revoked.Secret)
 			if valid.Code/100 != 2 || old.Code != http.StatusUnauthorized {
@@ -103,7 +103,7 @@ func TestTokensOutlastShardZero(t *testing.T) {
 		security.StrictRevocation = true
 		c.restart(one[1], security)
 		time.Sleep(10 * time.Second)
-		wantReadiness(t, c.nodes[one[1]].router, "--strict-revocation")
+		wantReadiness(t, c.nodes[one[1]].stack, "--strict-revocation")
 	})
 }
 
@@ -117,11 +117,11 @@ func TestCutOffServersAreNotReady(t *testing.T) {
 		leader := c.awaitLeader(0)
 		c.links.cutOff(c.hosts[leader], "router")
 		for range 500 { // the election does not count
-			wantReadiness(t, c.nodes[(leader+1)%3].router, "")
+			wantReadiness(t, c.nodes[(leader+1)%3].stack, "")
 			time.Sleep(20 * time.Millisecond)
 		}
 		token := c.createToken(client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)})
-		for _, r := range []*shardrouter.Router{c.nodes[leader].router, router} {
+		for _, r := range []*Stack{c.nodes[leader].stack, router} {
 			wantReadiness(t, r, "reaches no shard")
 			if reply := askRouter(r, "GET", "/v1/cluster/table", token); reply.Code != http.StatusServiceUnavailable {
 				t.Errorf("a new token gets %d, so its client does not ask another node", reply.Code)
@@ -129,7 +129,7 @@ func TestCutOffServersAreNotReady(t *testing.T) {
 		}
 		c.links.cutOff()
 		time.Sleep(2 * time.Second)
-		wantReadiness(t, c.nodes[leader].router, "")
+		wantReadiness(t, c.nodes[leader].stack, "")
 		wantReadiness(t, router, "")
 	})
 }
@@ -147,12 +147,12 @@ func TestRemovedNodeIsReadyWhileItForwards(t *testing.T) {
 		})
 		c.await(3, "deleted its replicas", func() bool { return len(removed.replicas.All()) == 0 })
 		c.keepsRunning(3, 5*time.Second)
-		wantReadiness(t, removed.router, "")
+		wantReadiness(t, removed.stack, "")
 		_, err := c.connect(client.Config{}, c.hosts[3]).Put(t.Context(), "a", nil)
 		c.must(err)
 		go func() {
 			time.Sleep(DefaultDrainTime / 2)
-			wantReadiness(t, removed.router, "stopping")
+			wantReadiness(t, removed.stack, "stopping")
 		}()
 		c.must(removed.Close(t.Context()))
 	})
@@ -184,7 +184,7 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 			if err := c.nodes[0].Wait(ctx); err == nil || !strings.Contains(err.Error(), "deleted, replaced or unmounted") {
 				t.Errorf("the node ends with %v", err)
 			}
-			wantReadiness(t, c.nodes[0].router, "stopping")
+			wantReadiness(t, c.nodes[0].stack, "stopping")
 			if _, err := kv.Put(t.Context(), "a", []byte("lost")); err == nil {
 				t.Error("a write was acknowledged")
 			}
@@ -214,10 +214,10 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 		c.must(os.Remove(short.keyFile))
 		time.Sleep(5 * time.Second)
 		install(newCertificateFor(t, authority, -time.Second))
-		wantReadiness(t, c.nodes[0].router, "") // with the old one
+		wantReadiness(t, c.nodes[0].stack, "") // with the old one
 
 		time.Sleep(time.Until(short.parsed.NotAfter) + 2*time.Second)
-		wantReadiness(t, c.nodes[0].router, "renew it")
+		wantReadiness(t, c.nodes[0].stack, "renew it")
 		if _, findings := c.send(config, "GET", c.hosts[0], "/v1/cluster/findings", ""); !strings.Contains(findings, "renew it") {
 			t.Errorf("the findings are %s", findings)
 		}

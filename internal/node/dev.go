@@ -11,11 +11,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -56,15 +54,10 @@ func (sockets) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // Dev is a cluster in one process: nodes that communicate over a network, and a router in front.
 type Dev struct {
-	Nodes      []*Node
-	router     *shardrouter.Router
-	server     *httpserver.Server
-	apiAddress string
-	fatal      chan error
-	stopRouter context.CancelFunc
-	joined     sync.WaitGroup
-	once       sync.Once
-	closeErr   error
+	Nodes    []*Node
+	router   *Router
+	once     sync.Once
+	closeErr error
 }
 
 // OpenDev starts the cluster. The same DataDir may be opened again on other ports.
@@ -105,7 +98,7 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if cfg.Limits.Connections == nil {
 		cfg.Limits.Connections = newConnectionLimiter(network.OpenFiles(), nodes, cfg.Limits.Budget, cfg.Logger)
 	}
-	d := &Dev{apiAddress: front.Addr().String(), fatal: make(chan error, 1)}
+	d := &Dev{}
 	if err := d.openNodes(ctx, cfg); err != nil {
 		return nil, errors.Join(err, front.Close(), d.Close(ctx))
 	}
@@ -181,6 +174,7 @@ func (cfg DevConfig) nodeConfig(name string) Config {
 
 func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 	limits := cfg.Limits.withDefaults()
+	limits.Listen, limits.Security = cfg.Listen, Security{}
 	gatherers := prometheus.Gatherers{}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(cfg.Limits.Metrics...)
@@ -188,34 +182,21 @@ func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 	for _, n := range d.Nodes {
 		gatherers = append(gatherers, withLabel(n.registry, "node", n.cfg.Node))
 	}
-	d.router = shardrouter.New(shardrouter.Config{
-		Self: peer.Identity{Cluster: "dev", Node: "router-dev"}, Seeds: d.Nodes[0].cfg.Join, Addresses: d.Nodes[0].cfg.Addresses, ShardCount: uint32(cfg.Shards), SlotFunction: limits.SlotFunction,
-		MaxValueBytes: limits.MaxValueBytes, MaxRequests: limits.MaxRequests, Budget: limits.Budget, RequestTimeout: limits.RequestTimeout,
-		LeaderWait: limits.Timing.LeaderWait, ReadAttempt: limits.Timing.ReadAttempt, AllowedHosts: limits.AllowedHosts, OwnHosts: Config{Listen: cfg.Listen}.ownHosts(),
-		HostsEverywhere: true, // it may run in a container whose port is published on loopback
-		Logger:          cfg.Logger, Registerer: registry, Gatherer: gatherers, ReadyWhenAll: true, Dial: limits.dial,
-	})
-	registerConnections(registry, limits.Connections)
-	d.server = newServer(d.router.Handler(), limits, limits.Connections, nil)
-	d.server.OnShutdown(d.router.EndWatches)
-	ctx, cancel := context.WithCancel(context.Background())
-	d.stopRouter = cancel
-	d.joined.Go(func() { d.Nodes[0].initCluster(ctx) })
-	for _, part := range []func() error{func() error { return d.router.Run(ctx) }, func() error { return d.server.Serve(front) }} {
-		d.joined.Add(1)
-		go func() {
-			defer d.joined.Done()
-			_ = part() // ends with Close; a broken listener shows as a cluster that is not ready
-		}()
-	}
+	stack := limits.stackConfig(peer.Identity{Cluster: "dev", Node: "router-dev"}, registry, &protection{})
+	stack.Router.Seeds, stack.Router.Addresses, stack.Router.ShardCount = d.Nodes[0].cfg.Join, d.Nodes[0].cfg.Addresses, uint32(cfg.Shards)
+	stack.Router.ReadyWhenAll = true
+	stack.API.Gatherer = gatherers
+	stack.API.HostsEverywhere = true // it may run in a container whose port is published on loopback
+	d.router = startRouter(limits, stack, front, &protection{})
+	d.router.tasks.loop(d.Nodes[0].initCluster)
 }
 
 // APIAddress is where the router in front listens.
-func (d *Dev) APIAddress() string { return d.apiAddress }
+func (d *Dev) APIAddress() string { return d.router.address }
 
 // SetMaxRequests changes Config.MaxRequests, of each node and of the router in front.
 func (d *Dev) SetMaxRequests(requests int64) {
-	d.router.SetMaxRequests(maxRequests(requests))
+	d.router.SetMaxRequests(requests)
 	for _, n := range d.Nodes {
 		n.SetMaxRequests(requests)
 	}
@@ -246,12 +227,8 @@ func (d *Dev) Close(ctx context.Context) error {
 
 func (d *Dev) close(ctx context.Context) error {
 	var errs []error
-	if d.server != nil {
-		if err := d.server.Shutdown(ctx); err != nil {
-			errs = append(errs, d.server.Close())
-		}
-		d.stopRouter()
-		d.joined.Wait()
+	if d.router != nil {
+		errs = append(errs, d.router.Close(ctx))
 	}
 	var mu sync.Mutex
 	var closing sync.WaitGroup

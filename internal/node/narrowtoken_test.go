@@ -36,7 +36,7 @@ func FuzzNarrowToken(f *testing.F) {
 	for key, value := range map[string]string{"app": hiddenValue, "app;": hiddenValue, "other": hiddenValue, "conf:1": "1"} {
 		eventuallyStatus(c, http.StatusOK, "PUT", "/v1/kv/"+key, value, c.token())
 	}
-	handler := c.nodes["n1"].router.Handler()
+	handler := c.nodes["n1"].stack.API
 	before := outsideOf(c.nodes["n1"], "app:")
 	f.Fuzz(func(t *testing.T, method, path, header, body string) {
 		wait := callTimeout

@@ -37,14 +37,14 @@ func (c *growingCluster) wantOwner(kv *client.Client, want string) {
 // startRouter starts a standalone router, and returns a function that sends it a request for the
 // key of setOwner.
 func (c *growingCluster) startRouter(seeds ...string) func(method string) *httptest.ResponseRecorder {
-	router := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "grow", Node: "router-test"}, Seeds: seeds, Dial: c.network.Dial, RequestTimeout: time.Second})
+	router := NewStack(StackConfig{Router: shardrouter.Config{Self: peer.Identity{Cluster: "grow", Node: "router-test"}, Seeds: seeds, Dial: c.network.Dial, RequestTimeout: time.Second}})
 	var running sync.WaitGroup
 	running.Go(func() { _ = router.Run(c.t.Context()) })
 	c.t.Cleanup(running.Wait)
 	return func(method string) *httptest.ResponseRecorder {
 		time.Sleep(2 * time.Second) // virtual time, for the slot table
 		reply := httptest.NewRecorder()
-		router.Handler().ServeHTTP(reply, httptest.NewRequest(method, "http://localhost/v1/kv/owner", nil))
+		router.API.ServeHTTP(reply, httptest.NewRequest(method, "http://localhost/v1/kv/owner", nil))
 		return reply
 	}
 }

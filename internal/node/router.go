@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"net/http"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -15,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/shardrouter/proxysync"
 )
 
@@ -47,19 +46,17 @@ type RouterConfig struct {
 // Router is a running standalone router: the API for any key, and HAProxy's configuration kept up
 // to date. Its goroutines start in OpenRouter, and Close waits for them.
 type Router struct {
-	router  *shardrouter.Router
+	stack   *Stack
 	server  *httpserver.Server
 	address string
-	fatal   chan error
-	stop    context.CancelFunc
-	joined  sync.WaitGroup
+	tasks   *tasks
 	once    sync.Once
 	err     error
 }
 
 // OpenRouter starts a router. The nodes need not be up yet.
 func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
-	limits := Config{Listen: cfg.Listen, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger}.withDefaults()
+	limits := Config{Listen: cfg.Listen, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger, Security: cfg.Security}.withDefaults()
 	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name), checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
 		return nil, err
 	}
@@ -78,54 +75,34 @@ func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	if err = errors.Join(err, cfg.Security.check(front, nil)); err != nil {
 		return nil, errors.Join(err, front.Close())
 	}
-	router := shardrouter.New(shardrouter.Config{
-		Self: peer.Identity{Cluster: cfg.Cluster, Node: "router-" + cfg.Name}, Seeds: cfg.Seeds,
-		MaxValueBytes: limits.MaxValueBytes, MaxRequests: limits.MaxRequests, Budget: limits.Budget, RequestTimeout: limits.RequestTimeout,
-		LeaderWait: limits.Timing.LeaderWait, ReadAttempt: limits.Timing.ReadAttempt, AllowedHosts: cfg.AllowedHosts, OwnHosts: limits.ownHosts(),
-		Logger: limits.Logger, Registerer: registry, Gatherer: registry, Security: protection.peers, NotReady: protection.notReady, Dial: limits.dial, Access: cfg.Security.access(),
-	})
-	registerConnections(registry, limits.Connections)
-	running, stop := context.WithCancel(context.Background())
-	r := &Router{router: router, server: newServer(router.Handler(), limits, limits.Connections, protection.api), address: front.Addr().String(), fatal: make(chan error, 3), stop: stop}
-	protection.startReloading(running, limits.Logger)
-	r.server.OnShutdown(router.EndWatches)
-	r.run(func() error { return router.Run(running) })
-	r.run(func() error { return r.server.Serve(front) })
+	stack := limits.stackConfig(peer.Identity{Cluster: cfg.Cluster, Node: "router-" + cfg.Name}, registry, protection)
+	stack.Router.Seeds = cfg.Seeds
+	r := startRouter(limits, stack, front, protection)
 	if cfg.HAProxySocket != "" {
-		r.run(func() error { return cfg.haproxySync(router, registry).Run(running) })
+		haproxy := proxysync.Config{Socket: proxysync.Socket(cfg.HAProxySocket), Logger: cfg.Logger, Registerer: registry}
+		r.tasks.start(proxysync.New(haproxy, r.stack.Router).Run)
 	}
 	return r, nil
 }
 
-func (cfg RouterConfig) haproxySync(router *shardrouter.Router, registry *prometheus.Registry) *proxysync.Sync {
-	return proxysync.New(proxysync.Config{
-		Socket: proxysync.Socket(cfg.HAProxySocket), Logger: cfg.Logger, Registerer: registry,
-	}, router)
-}
-
-func (r *Router) run(part func() error) {
-	r.joined.Go(func() {
-		if err := part(); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			r.fatal <- err
-		}
-	})
+func startRouter(cfg Config, stack StackConfig, front net.Listener, tls *protection) *Router {
+	r := &Router{stack: NewStack(stack), address: front.Addr().String(), tasks: newTasks()}
+	r.server = r.stack.newServer(cfg, tls.api)
+	registerConnections(stack.Router.Registerer, cfg.Connections)
+	tls.startReloading(r.tasks.ctx, cfg.Logger)
+	r.tasks.start(r.stack.Run)
+	r.tasks.start(func(context.Context) error { return r.server.Serve(front) })
+	return r
 }
 
 // SetMaxRequests changes RouterConfig.MaxRequests.
-func (r *Router) SetMaxRequests(requests int64) { r.router.SetMaxRequests(maxRequests(requests)) }
+func (r *Router) SetMaxRequests(requests int64) { r.stack.API.SetMaxRequests(maxRequests(requests)) }
 
 // APIAddress is where the router listens.
 func (r *Router) APIAddress() string { return r.address }
 
 // Wait returns the error after which the router must end, or nil when ctx ends.
-func (r *Router) Wait(ctx context.Context) error {
-	select {
-	case err := <-r.fatal:
-		return err
-	case <-ctx.Done():
-		return nil
-	}
-}
+func (r *Router) Wait(ctx context.Context) error { return r.tasks.wait(ctx) }
 
 // Close ends requests under way, within ctx, and then the rest.
 func (r *Router) Close(ctx context.Context) error {
@@ -133,8 +110,8 @@ func (r *Router) Close(ctx context.Context) error {
 		if err := r.server.Shutdown(ctx); err != nil {
 			r.err = r.server.Close()
 		}
-		r.stop()
-		r.joined.Wait()
+		r.tasks.cancel()
+		r.tasks.running.Wait()
 	})
 	return r.err
 }

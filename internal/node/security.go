@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -27,9 +27,9 @@ type Security struct {
 	// Certificate and Key are files in PEM format for the API: see access.Certificate.
 	Certificate, Key string
 	PlainHTTP        bool // no TLS for clients on other machines
-	// Anonymous are the rights of clients without a token.
+	// Anonymous are the permissions of clients without a token.
 	Anonymous                   wire.Rights
-	PublicHealth, PublicMetrics bool // for clients without any right
+	PublicHealth, PublicMetrics bool // for clients without any permission
 	// StrictRevocation refuses tokens after a minute without the leader of shard 0.
 	StrictRevocation bool
 }
@@ -37,9 +37,9 @@ type Security struct {
 // ReadSecrets reads the file of --secret-file.
 func ReadSecrets(path string) ([]access.Secret, error) { return access.ReadSecrets(path) }
 
-// access are the rules of the API.
-func (s *Security) access() shardrouter.Access {
-	rules := shardrouter.Access{Anonymous: s.Anonymous, PublicHealth: s.PublicHealth, PublicMetrics: s.PublicMetrics, StrictRevocation: s.StrictRevocation}
+// authConfig has the rules of the API.
+func (s *Security) authConfig() auth.Config {
+	rules := auth.Config{Anonymous: s.Anonymous, PublicHealth: s.PublicHealth, PublicMetrics: s.PublicMetrics, StrictRevocation: s.StrictRevocation}
 	for _, secret := range s.Secrets {
 		rules.AdminTokens = append(rules.AdminTokens, secret.AdminToken())
 	}

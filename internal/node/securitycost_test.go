@@ -109,7 +109,7 @@ func serveAgain(b *testing.B, n *Node, certificate certificateFunc) (address str
 	if err != nil {
 		b.Fatal(err)
 	}
-	server := newServer(n.router.Handler(), n.cfg, n.cfg.Connections, certificate)
+	server := newServer(n.stack.API, n.cfg, n.cfg.Connections, certificate)
 	go func() { _ = server.Serve(l) }()
 	b.Cleanup(func() { server.Close() })
 	return l.Addr().String()

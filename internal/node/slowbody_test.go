@@ -30,7 +30,7 @@ func TestTokenRevokedBeforeTheEndOfTheBodyIsRefused(t *testing.T) {
 		request, reply := httptest.NewRequest(call.method, "http://localhost"+call.path, body), httptest.NewRecorder()
 		request.Header.Set("Authorization", "Bearer "+root.Secret)
 		serving.Go(func() {
-			c.nodes["n1"].router.Handler().ServeHTTP(reply, request)
+			c.nodes["n1"].stack.API.ServeHTTP(reply, request)
 			body.Close()
 		})
 		if _, err := io.WriteString(send, call.body); err == nil { // else it was answered without its body

@@ -133,7 +133,7 @@ func newExposedNode(f *testing.F) *exposedNode {
 	sign := access.NewAuthority(secret).Sign
 	for way, certificate := range map[int]certificateFunc{toPlainAPI: nil, toAPIInsideTLS: sign, toAPIBeforeTLS: sign} {
 		e.ports[way] = newPipeListener()
-		server := newServer(onlyPublicCalls(n.router.Handler(), cfg.Logger), cfg, cfg.Connections, certificate)
+		server := newServer(onlyPublicCalls(n.stack.API, cfg.Logger), cfg, cfg.Connections, certificate)
 		go func() { _ = server.Serve(e.ports[way]) }()
 		f.Cleanup(func() { server.Close() })
 	}

@@ -1,4 +1,4 @@
-package shardrouter
+package httpapi
 
 import (
 	"fmt"
@@ -23,8 +23,8 @@ type hostRule struct {
 
 // newHostRule allows the names that the operator has given, and those that the server is known to
 // have. "*" allows any name.
-func newHostRule(allowed, own []string) hostRule {
-	rule := hostRule{names: map[string]bool{}, everywhere: len(allowed) > 0}
+func newHostRule(allowed, own []string, everywhere bool) hostRule {
+	rule := hostRule{names: map[string]bool{}, everywhere: everywhere || len(allowed) > 0}
 	for _, name := range append(append([]string{}, allowed...), own...) {
 		rule.names[hostName(name)] = true
 	}

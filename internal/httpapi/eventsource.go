@@ -1,4 +1,4 @@
-package shardrouter
+package httpapi
 
 import (
 	"net/http"
@@ -13,24 +13,12 @@ import (
 // tokenParameter has the token of a watch in its URL, as in RFC 6750, 2.3.
 const tokenParameter = "access_token"
 
-// withTokenOfURL returns the request with the token of its URL as a header.
-func withTokenOfURL(req *http.Request) *http.Request {
+// tokenOfURL returns "" unless the request is a watch with a token in its URL.
+func tokenOfURL(req *http.Request) string {
 	if req.URL.Path != wire.PathWatch {
-		return req
+		return ""
 	}
-	if token := req.URL.Query().Get(tokenParameter); token != "" {
-		req = req.Clone(req.Context())
-		req.Header.Set("Authorization", "Bearer "+token)
-	}
-	return req
-}
-
-// mayBeInURL returns an error unless the caller's token can only read.
-func (c *caller) mayBeInURL() error {
-	if c == nil || !c.rights.Admin && len(c.rights.Write) == 0 {
-		return nil
-	}
-	return wire.Errorf(wire.CodeForbidden, "%s takes only tokens that cannot write, because proxies log URLs: create one with 'kvorum token create NAME --read PREFIX'", tokenParameter)
+	return req.URL.Query().Get(tokenParameter)
 }
 
 // eventSourceShouldRetry reports whether an EventSource has sent the request, and the error is

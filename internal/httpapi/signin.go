@@ -1,13 +1,13 @@
-package shardrouter
+package httpapi
 
 import (
 	"fmt"
 	"hash/crc32"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -18,31 +18,34 @@ const headerConsole = "Kvorum-Console"
 
 // signInState tells the console who uses it.
 type signInState struct {
-	HasTokens bool        `json:"has_tokens"` // false: everybody may do everything
-	Name      string      `json:"name"`       // of the token; "" without one
-	Rights    wire.Rights `json:"rights"`
+	HasTokens   bool        `json:"has_tokens"` // false: everybody may do everything
+	Name        string      `json:"name"`       // of the token; "" without one
+	Permissions wire.Rights `json:"rights"`
 }
 
-// serveSignIn says who the caller is (GET), exchanges a token for a cookie (POST), or has the
-// browser delete the cookie (DELETE).
-func (r *Router) serveSignIn(w http.ResponseWriter, req *http.Request) error {
-	who := callerOf(req.Context())
-	if who == nil {
-		return httpio.WriteJSON(w, signInState{Rights: wire.Rights{Admin: true}})
-	}
-	switch req.Method {
-	case http.MethodPost:
-		if who.name == "" {
-			return who.refusal("sign in")
+type signInHandler struct {
+	auth  *auth.Authorizer
+	audit auditLog
+}
+
+// serve says who the caller is (GET), exchanges a token for a cookie (POST), or has the browser
+// delete the cookie (DELETE).
+func (h signInHandler) serve(w http.ResponseWriter, req *http.Request) error {
+	who := h.auth.Caller(req.Context())
+	switch {
+	case !h.auth.Enabled():
+	case req.Method == http.MethodPost:
+		cookie, err := h.auth.SignIn(req.Context())
+		if err != nil {
+			return err
 		}
-		value := r.auth.cookies.Sign(access.Cookie{TokenID: who.id, Expires: time.Now().Add(access.CookieLifetime)})
-		setCookie(w, req, value, int(access.CookieLifetime.Seconds()))
-		r.logAdministration(who, "sign-in", "", req, w.Header().Get(wire.HeaderRequestID), nil)
-	case http.MethodDelete:
+		setCookie(w, req, cookie, int(access.CookieLifetime.Seconds()))
+		h.audit.record(w, req, "sign-in", "", nil)
+	case req.Method == http.MethodDelete:
 		setCookie(w, req, "", -1)
-		who = &r.auth.anonymous
+		who = h.auth.Anonymous()
 	}
-	return httpio.WriteJSON(w, signInState{HasTokens: true, Name: who.name, Rights: who.rights})
+	return httpio.WriteJSON(w, signInState{HasTokens: h.auth.Enabled(), Name: who.Name, Permissions: who.Permissions})
 }
 
 func setCookie(w http.ResponseWriter, req *http.Request, value string, maxAge int) {
@@ -59,28 +62,16 @@ func cookieName(req *http.Request) string {
 	return fmt.Sprintf("kvorum-%08x", crc32.ChecksumIEEE([]byte(req.Host)))
 }
 
-// signedIn returns the caller that the cookie of a request stands for; nil if there is none.
-func (r *Router) signedIn(req *http.Request) *caller {
+// cookieOf returns the console's cookie; "" if there is none, or if it does not count here.
+func cookieOf(req *http.Request) string {
 	if len(req.Header["Cookie"]) == 0 || !acceptsCookie(req) {
-		return nil
+		return ""
 	}
 	sent, err := req.Cookie(cookieName(req))
 	if err != nil {
-		return nil
+		return ""
 	}
-	cookie, valid := r.auth.cookies.Check(sent.Value, time.Now())
-	if !valid {
-		return nil
-	}
-	owner := holderOfSecret()
-	if cookie.TokenID != "" {
-		if owner = r.routing().callers[cookie.TokenID]; owner == nil || r.auth.freshness.check() != nil {
-			return nil
-		}
-	}
-	who := *owner
-	who.expires = cookie.Expires
-	return &who
+	return sent.Value
 }
 
 // acceptsCookie reports whether a cookie may stand for a token in this request.

@@ -1,4 +1,4 @@
-package shardrouter
+package httpapi
 
 import (
 	"net/http"

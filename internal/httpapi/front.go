@@ -1,11 +1,15 @@
-package shardrouter
+package httpapi
 
 import (
 	"mime"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -18,35 +22,46 @@ var (
 	connectionClose = []string{"close"}
 )
 
-// front is the outermost handler for clients. It checks what is the same for all paths.
-func (r *Router) front(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		h := w.Header()
-		h["Cache-Control"], h["X-Content-Type-Options"] = noStore, noSniff
-		r.origins.shareReply(h, req)
-		err := r.checkRequest(w, req)
-		if err == nil {
-			req, err = r.authenticate(withTokenOfURL(req))
-		}
-		if err == nil {
-			next.ServeHTTP(w, req)
-			return
-		}
-		start := time.Now()
-		r.ids.Name(w, req)
-		r.fail(w, req, "none", err, start)
-	})
+// ServeHTTP checks what is the same for all paths, and then serves the request's route.
+func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	h := w.Header()
+	h["Cache-Control"], h["X-Content-Type-Options"] = noStore, noSniff
+	s.ids.Name(w, req)
+	s.origins.shareReply(h, req)
+	err := s.checkRequest(w, req)
+	if err == nil {
+		req, err = s.authenticate(req)
+	}
+	if err != nil {
+		s.fail(w, req, "none", err, time.Now())
+		return
+	}
+	s.mux.ServeHTTP(w, req)
+}
+
+// authenticate returns the request with its caller in the context.
+func (s *Server) authenticate(req *http.Request) (*http.Request, error) {
+	if !s.cfg.Auth.Enabled() {
+		return req, nil // without copying it
+	}
+	sent := auth.Credentials{Cookie: cookieOf(req)}
+	sent.Token, sent.HasToken = access.TokenOf(req.Header)
+	if token := tokenOfURL(req); token != "" {
+		sent.Token, sent.HasToken = strings.TrimSpace(token), true
+	}
+	ctx, err := s.cfg.Auth.Authenticate(req.Context(), sent)
+	return req.WithContext(ctx), err
 }
 
 // checkRequest returns an error for requests that are refused whatever their path.
-func (r *Router) checkRequest(w http.ResponseWriter, req *http.Request) error {
-	if err := r.hosts.check(req); err != nil {
+func (s *Server) checkRequest(w http.ResponseWriter, req *http.Request) error {
+	if err := s.hosts.check(req); err != nil {
 		return err
 	}
-	if err := r.origins.check(req); err != nil {
+	if err := s.origins.check(req); err != nil {
 		return err
 	}
-	if err := r.identity.checkRequest(w, req); err != nil {
+	if err := s.cluster.check(w, req); err != nil {
 		return err
 	}
 	if strings.IndexByte(req.RequestURI, '#') >= 0 {
@@ -85,6 +100,37 @@ func checkContent(w http.ResponseWriter, h http.Header) error {
 	}
 	if kind, _, _ := mime.ParseMediaType(h.Get("Content-Type")); kind == "multipart/form-data" {
 		return wire.Errorf(wire.CodeContent, "a form of several parts is not understood, and would be stored with its separators: send the bytes alone (with curl: --data-binary @FILE instead of -F)")
+	}
+	return nil
+}
+
+// clusterRule keeps a client from using another cluster than it means to.
+type clusterRule struct {
+	cluster Cluster
+	header  atomic.Pointer[[1]string] // the id, shared by all replies; nil: not known yet
+}
+
+// check names the cluster in the reply to a client, and refuses a request that names
+// another. Both a client and a proxy may name one.
+func (c *clusterRule) check(w http.ResponseWriter, req *http.Request) error {
+	own := c.header.Load()
+	if own == nil && c.cluster.ClusterID() != "" {
+		own = &[1]string{c.cluster.ClusterID()}
+		c.header.Store(own)
+	}
+	if own != nil {
+		w.Header()[wire.HeaderCluster] = own[:]
+	}
+	for _, line := range req.Header[wire.HeaderCluster] {
+		for meant := range strings.SplitSeq(line, ",") {
+			switch meant = strings.TrimSpace(meant); {
+			case meant == "":
+			case own == nil:
+				return wire.Errorf(wire.CodeNotReady, "this server does not belong to a cluster yet")
+			case meant != own[0]:
+				return wire.Errorf(wire.CodeWrongCluster, "the request is for the cluster with id %s, but this is %q: check the address; if this cluster has replaced that one, as after a restore, start the application and any router again", kv.Quote(meant), own[0])
+			}
+		}
 	}
 	return nil
 }

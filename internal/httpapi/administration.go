@@ -1,0 +1,57 @@
+package httpapi
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// jsonBodies reads the bodies of requests for administration.
+type jsonBodies struct {
+	auth   *auth.Authorizer
+	budget *budget.Budget
+}
+
+// read checks the permission again: the sender may have held back the body until after the token
+// was revoked.
+func (b jsonBodies) read(w http.ResponseWriter, req *http.Request, into any) error {
+	if err := httpio.ReadJSON(w, req, b.budget, into); err != nil {
+		return err
+	}
+	return b.auth.Check(req.Context(), auth.Admin)
+}
+
+type noteKey struct{}
+
+// noteChange adds to the audit log what the path of a request does not say.
+func noteChange(req *http.Request, what string) {
+	if note, ok := req.Context().Value(noteKey{}).(*string); ok {
+		*note = what
+	}
+}
+
+// auditLog says who changed what. It has no secrets, keys or values.
+type auditLog struct {
+	auth *auth.Authorizer
+	log  *slog.Logger
+}
+
+// record logs a request that ended with err. The log of a node sums up lines that repeat, but not
+// those with admin=true.
+func (a auditLog) record(w http.ResponseWriter, req *http.Request, operation, what string, err error) {
+	who, outcome := a.auth.Caller(req.Context()), string(wire.Applied)
+	if err != nil {
+		if who.Name == "" && a.auth.Enabled() { // anybody can send any number of such requests
+			return
+		}
+		failed := wire.AsError(err)
+		outcome = string(failed.Outcome()) + ", " + string(failed.Code)
+	}
+	a.log.Info("administration", "operation", operation, "path", req.URL.EscapedPath(), "what", what, "by", cmp.Or(who.Name, "everybody"),
+		"from", req.RemoteAddr, "request", w.Header().Get(wire.HeaderRequestID), "outcome", outcome, "admin", who.Permissions.Admin)
+}

@@ -1,0 +1,116 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	pathListing    = "/v1/kv"
+	pathTransact   = "/v1/txn"
+	pathBatch      = "/v1/batch"
+	pathOperations = "/v1/operations/"
+	pathBackup     = "/v1/backup"
+	pathRestore    = "/v1/restore"
+	pathCluster    = "/v1/cluster"
+	pathInit       = "/v1/cluster/init"
+	pathFindings   = "/v1/cluster/findings"
+	pathPlan       = "/v1/cluster/plan"
+	pathTable      = "/v1/cluster/table"
+	pathTransfer   = "/v1/cluster/shards/{shard}/transfer-leader"
+	pathNode       = "/v1/cluster/nodes/{node}"
+	pathDrain      = "/v1/cluster/nodes/{node}/drain"
+	pathSplit      = "/v1/cluster/shards/{shard}/split"
+	pathSnapshot   = "/v1/cluster/shards/{shard}/snapshot"
+	pathTokens     = "/v1/tokens"
+	pathToken      = "/v1/tokens/{token}"
+	pathHealth     = "/v1/health/"
+	pathOpenAPI    = "/v1/openapi.yaml"
+	pathMetrics    = "/metrics"
+)
+
+// The paths below /console/api are for the console only, and may change with each version. For all
+// changes the console uses the public API.
+const (
+	pathConsole     = "/console"
+	pathConsoleFile = "/console/{file:[a-z.]*}"
+	pathSignIn      = "/console/api/sign-in"
+	pathOverview    = "/console/api/overview"
+	pathUsage       = "/console/api/usage"
+	pathSplitPlan   = "/console/api/split-plan/{shard}"
+	pathDrainPlan   = "/console/api/drain-plan/{node}"
+)
+
+// route is one operation of the API.
+type route struct {
+	path      string // a template of gorilla/mux, or a prefix if it ends with a slash
+	methods   string // as in the header Allow, without HEAD; "": the handler checks the method
+	operation string // in metrics and logs
+	// permission is checked before the handler runs. A route without one refuses everybody.
+	permission auth.Permission
+
+	// handle returns an error only if it has not begun its reply.
+	handle func(http.ResponseWriter, *http.Request) error
+	// stream replaces handle for a reply without end. While rest runs, the request does not count
+	// as in flight. rest may be nil.
+	stream func(http.ResponseWriter, *http.Request) (rest func(), err error)
+	raw    func(http.ResponseWriter, *http.Request) error
+
+	unlimited bool // does not count toward Config.MaxRequests
+	uncounted bool // only errors go to the metrics; the handler may count the rest
+}
+
+// routes lists all operations. If several have the same path, the last one also gets the methods
+// that none of them has.
+func (s *Server) routes() []route {
+	old := s.cfg.Old.Bridge(s.stopping, s.cfg.Auth, s.limiter, s.fail, s.metrics.countKey, s.metrics.countOther, s.metrics.watches, noteChange)
+	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
+	health := healthHandlers{s.cfg.Health, s.cfg.Node}
+	scrape := metricsHandler{s.cfg.Gatherer, s.cfg.Budget}
+	return []route{
+		// Keys.
+		{path: httpio.KeyPath, operation: "key", permission: auth.PerKey, raw: old("serveKey")},
+		{path: pathBatch, methods: "POST", operation: "batch", permission: auth.Any, handle: old("serveBatch")},
+		// Transactions and other writes of many keys.
+		{path: pathTransact, methods: "POST", operation: "transaction", permission: auth.Any, handle: old("serveTransaction")},
+		{path: pathOperations, methods: "GET", operation: "operation", permission: auth.Any, handle: old("serveOperation")},
+		{path: pathListing, methods: "DELETE", operation: "delete-prefix", permission: auth.PerKey, handle: old("serveDeletePrefix")},
+		// Streams.
+		{path: pathListing, methods: "GET", operation: "list", permission: auth.PerKey, handle: old("serveListing")},
+		{path: wire.PathWatch, methods: "GET", operation: "watch", permission: auth.PerKey, raw: old("serveWatch")},
+		{path: pathBackup, methods: "GET", operation: "backup", permission: auth.ReadAll, handle: old("serveBackup")},
+		{path: pathRestore, methods: "POST", operation: "restore", permission: auth.Admin, handle: old("servePrepareRestore")},
+		// The cluster.
+		{path: pathCluster, methods: "GET", operation: "cluster", permission: auth.Admin, handle: old("serveCluster")},
+		{path: pathInit, methods: "POST", operation: "init", permission: auth.Admin, handle: old("serveInit")},
+		{path: pathPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: old("servePlan")},
+		{path: pathFindings, methods: "GET", operation: "findings", permission: auth.Admin, handle: old("serveFindings")},
+		{path: pathTable, methods: "GET", operation: "table", permission: auth.Any, handle: old("serveTable")},
+		{path: pathTransfer, methods: "POST", operation: "transfer", permission: auth.Admin, handle: old("serveTransfer")},
+		{path: pathNode, methods: "DELETE", operation: "remove-node", permission: auth.Admin, handle: old("serveRemoveNode")},
+		{path: pathDrain, methods: "POST", operation: "drain", permission: auth.Admin, handle: old("serveDrain")},
+		{path: pathSplit, methods: "POST", operation: "split", permission: auth.Admin, handle: old("serveSplit")},
+		{path: pathSnapshot, methods: "POST", operation: "snapshot", permission: auth.Admin, handle: old("serveSnapshot")},
+		{path: pathUsage, methods: "GET", operation: "usage", permission: auth.PerKey, handle: old("serveUsage")},
+		{path: pathOverview, methods: "GET", operation: "overview", permission: auth.Admin, handle: old("serveOverview")},
+		{path: pathSplitPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: old("serveSplitPlan")},
+		{path: pathDrainPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: old("serveDrainPlan")},
+		// Tokens.
+		{path: pathTokens, methods: "POST", operation: "create-token", permission: auth.Admin, handle: tokens.create},
+		{path: pathTokens, methods: "GET", operation: "list-tokens", permission: auth.Admin, handle: tokens.list},
+		{path: pathToken, methods: "DELETE", operation: "revoke-token", permission: auth.Admin, handle: tokens.revoke},
+		{path: pathSignIn, methods: "GET, POST, DELETE", operation: "sign-in", permission: auth.Public, handle: signInHandler{s.cfg.Auth, s.audit}.serve},
+		// Monitoring is needed most when the limiter refuses requests.
+		{path: pathHealth + "live", methods: "GET", operation: "health", permission: auth.Health, handle: health.live, unlimited: true, uncounted: true},
+		{path: pathHealth + "ready", methods: "GET", operation: "health", permission: auth.Health, handle: health.ready, unlimited: true, uncounted: true},
+		{path: pathHealth + "leader", methods: "GET", operation: "health", permission: auth.Health, handle: health.leader, unlimited: true, uncounted: true},
+		{path: pathMetrics, methods: "GET", operation: "metrics", permission: auth.Metrics, handle: scrape.serve, unlimited: true, uncounted: true},
+		// Files.
+		{path: pathOpenAPI, methods: "GET", operation: "openapi", permission: auth.Public, handle: serveOpenAPI},
+		{path: pathConsole, methods: "GET", operation: "console", permission: auth.Public, handle: serveConsoleFile},
+		{path: pathConsoleFile, methods: "GET", operation: "console", permission: auth.Public, handle: serveConsoleFile},
+	}
+}

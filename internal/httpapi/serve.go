@@ -1,0 +1,155 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// newMux matches paths as they were sent, without cleaning or redirects: a key may be "a//b" or
+// "..".
+func (s *Server) newMux(routes []route) http.Handler {
+	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
+	m.NotFoundHandler = http.HandlerFunc(s.serveNoSuchPath)
+	for i, r := range routes {
+		match := m.NewRoute()
+		if strings.HasSuffix(r.path, "/") { // faster than PathPrefix, which uses a regular expression
+			match.MatcherFunc(func(req *http.Request, _ *mux.RouteMatch) bool {
+				return strings.HasPrefix(req.URL.EscapedPath(), r.path)
+			})
+		} else {
+			match.Path(r.path)
+		}
+		for j, other := range routes {
+			switch {
+			case other.path == r.path && j < i:
+				r.methods += ", " + other.methods // for the header Allow
+			case other.path == r.path && j > i:
+				match.Methods(strings.Split(r.methods, ", ")...)
+			}
+		}
+		match.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { s.serve(&r, w, req) })
+	}
+	return m
+}
+
+// serve answers a request and counts it.
+func (s *Server) serve(r *route, w http.ResponseWriter, req *http.Request) {
+	if r.raw != nil {
+		_ = r.raw(w, req)
+		return
+	}
+	start := time.Now()
+	rest, err := s.admit(r, w, req)
+	if err != nil {
+		s.fail(w, req, r.operation, err, start)
+		return
+	}
+	if !r.uncounted {
+		s.metrics.countOther(r.operation, nil, start)
+	}
+	if rest != nil {
+		rest()
+	}
+}
+
+// admit checks the request limit and the method, and calls the route. Requests that change the
+// cluster go to the audit log, also if they are refused.
+func (s *Server) admit(r *route, w http.ResponseWriter, req *http.Request) (rest func(), err error) {
+	if !r.unlimited {
+		if err := s.limiter.Enter(); err != nil {
+			return nil, err
+		}
+		defer s.limiter.Leave()
+	}
+	if r.methods != "" {
+		if err := httpio.Allow(w, req, r.methods); err != nil {
+			return nil, err
+		}
+	}
+	if r.permission != auth.Admin || reads(req) {
+		return s.call(r, w, req)
+	}
+	var note string
+	rest, err = s.call(r, w, req.WithContext(context.WithValue(req.Context(), noteKey{}, &note)))
+	s.audit.record(w, req, r.operation, note, err)
+	return rest, err
+}
+
+// call runs the handler if the caller has the route's permission.
+func (s *Server) call(r *route, w http.ResponseWriter, req *http.Request) (rest func(), err error) {
+	err = s.cfg.Auth.Check(req.Context(), r.permission)
+	if err == nil && tokenOfURL(req) != "" {
+		err = s.cfg.Auth.CheckTokenInURL(req.Context(), tokenParameter)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case r.stream != nil:
+		return r.stream(w, req)
+	}
+	return nil, r.handle(w, req)
+}
+
+// fail sends an error as its problem body, and counts and logs it.
+func (s *Server) fail(w http.ResponseWriter, req *http.Request, operation string, err error, start time.Time) {
+	failed := wire.AsError(err)
+	if failed.Code == wire.CodeMisdirected || failed.Code == wire.CodeSlotMoved { // clients have nobody else to ask
+		failed = wire.AsError(wire.Errorf(wire.CodeNoLeader, "%s: try again", failed.Detail))
+	}
+	if failed.Code == wire.CodeMethodNotAllowed {
+		h := w.Header()
+		h["Allow"] = []string{h.Get("Allow") + ", " + http.MethodOptions}
+		if req.Method == http.MethodOptions { // it asks for nothing but this header
+			h[wire.HeaderOutcome] = []string{string(wire.Applied)}
+			s.metrics.countOther(operation, nil, start)
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+	}
+	s.metrics.countOther(operation, failed, start)
+	if wire.Codes[failed.Code].Status >= http.StatusInternalServerError && failed.Code != wire.CodeNotImplemented {
+		s.cfg.Logger.Info("request failed", "request", w.Header().Get(wire.HeaderRequestID), "method", req.Method, "operation", operation,
+			"code", failed.Code, "outcome", failed.Outcome(), "detail", failed.Detail, "took", time.Since(start))
+	}
+	if failed.Code == wire.CodeUnauthorized && isFromScript(req) {
+		// With "Basic" the browser would ask for a password, in front of the console's own form.
+		w.Header()["Www-Authenticate"] = []string{wire.BearerChallenge}
+	}
+	if eventSourceShouldRetry(req, failed) {
+		failAsEvent(w, failed)
+		return
+	}
+	problemFor(req, failed).Write(w)
+}
+
+func (s *Server) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
+	start := time.Now()
+	if req.RequestURI == "*" { // OPTIONS *: what the server can do at all
+		w.Header()["Allow"] = []string{"GET, HEAD, PUT, POST, DELETE"}
+		s.fail(w, req, "none", wire.Errorf(wire.CodeMethodNotAllowed, "%s is not allowed for *", req.Method), start)
+		return
+	}
+	hint := "the console is at " + pathConsole + ", and the API's description is at " + pathOpenAPI
+	if strings.HasPrefix(req.URL.Path, httpio.KeyPath) {
+		hint = "percent-encode keys only, not " + httpio.KeyPath + " in front of them"
+	}
+	s.fail(w, req, "none", wire.Errorf(wire.CodeNoSuchPath, "there is nothing at this path; %s", hint), start)
+}
+
+// problemFor is the body of the reply to a request that has failed. The outcome of a write with an
+// idempotency key covers all its attempts, and an earlier one may have been applied.
+func problemFor(req *http.Request, failed *wire.Error) *wire.Problem {
+	problem := failed.Problem()
+	if !reads(req) && len(req.Header[wire.HeaderIdempotencyKey]) > 0 && problem.Code.IsTemporary() {
+		problem.Outcome = wire.Unknown
+	}
+	return problem
+}

@@ -1,0 +1,95 @@
+package httpapi
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/shardrouter"
+)
+
+// Config describes a Server. Only the fields for host names and Gatherer are optional.
+type Config struct {
+	Service kv.Service // wrapped by Auth
+
+	Auth *auth.Authorizer
+
+	Cluster Cluster
+	Health  Health
+
+	Old *shardrouter.Router // has the handlers that were not moved yet
+
+	ClusterName, Node string
+
+	RequestTimeout time.Duration  // of one request, until its reply begins
+	MaxValueBytes  int64          // largest value
+	MaxRequests    int64          // in flight; more get 429
+	Budget         *budget.Budget // of what clients make this process hold; more gets 429
+
+	// AllowedHosts are names of the operator's under which clients may reach the server, and whose
+	// web pages may send requests; see CheckHostNames. OwnHosts are names that the server is known
+	// to have, with or without ports.
+	AllowedHosts, OwnHosts []string
+	// HostsEverywhere: names are checked on all addresses and not on loopback only, as also with
+	// AllowedHosts.
+	HostsEverywhere bool
+
+	Registerer prometheus.Registerer
+	Gatherer   prometheus.Gatherer // behind /metrics
+	Logger     *slog.Logger
+}
+
+// Cluster says which cluster a server belongs to.
+type Cluster interface {
+	// ClusterID is "" while the cluster is not known. After that it does not change.
+	ClusterID() string
+}
+
+// Server is the http.Handler of the public API.
+type Server struct {
+	cfg     Config
+	mux     http.Handler
+	hosts   hostRule
+	origins originRule
+	cluster clusterRule
+	limiter *httpio.Limiter
+	ids     *httpio.RequestIDs
+	metrics *metrics
+	bodies  jsonBodies
+	audit   auditLog
+
+	stopping context.Context // ends with EndStreams
+	stop     context.CancelFunc
+}
+
+// New returns a server and registers its metrics.
+func New(cfg Config) *Server {
+	s := &Server{
+		cfg:     cfg,
+		hosts:   newHostRule(cfg.AllowedHosts, cfg.OwnHosts, cfg.HostsEverywhere),
+		cluster: clusterRule{cluster: cfg.Cluster},
+		limiter: httpio.NewLimiter(cfg.MaxRequests),
+		ids:     httpio.NewRequestIDs(),
+		bodies:  jsonBodies{cfg.Auth, cfg.Budget},
+		audit:   auditLog{cfg.Auth, cfg.Logger},
+	}
+	// the caller has checked the names; an invalid one allows nothing
+	s.origins, _ = newOriginRule(cfg.AllowedHosts)
+	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.metrics = newMetrics(cfg, s.limiter)
+	s.mux = s.newMux(s.routes())
+	return s
+}
+
+// SetMaxRequests changes Config.MaxRequests.
+func (s *Server) SetMaxRequests(n int64) { s.limiter.SetLimit(n) }
+
+// EndStreams ends all watches and other replies that would go on for ever, and all later ones.
+func (s *Server) EndStreams() { s.stop() }

@@ -1,0 +1,89 @@
+package node
+
+import (
+	"context"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/httpapi"
+	"github.com/kvorum/kvorum/internal/httpserver"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/shardrouter"
+)
+
+// StackConfig describes a Stack.
+type StackConfig struct {
+	Router shardrouter.Config
+	Auth   auth.Config
+	// API needs only its own settings. NewStack adds the services, and what Router has, too.
+	API httpapi.Config
+}
+
+// Stack is all that serves clients in a node, in a standalone router, and in front of a Dev.
+type Stack struct {
+	API     *httpapi.Server
+	Service kv.Service // with permission checks
+	Router  *shardrouter.Router
+
+	auth *auth.Authorizer
+}
+
+// NewStack connects the layers: HTTP, permissions, routing. It starts no goroutines.
+func NewStack(cfg StackConfig) *Stack {
+	s := &Stack{}
+	routing := cfg.Router.WithDefaults()
+	routing.NotReady = func() (reasons []string) {
+		if cfg.Router.NotReady != nil {
+			reasons = cfg.Router.NotReady()
+		}
+		return append(reasons, s.auth.NotReady()...)
+	}
+	s.Router = shardrouter.New(routing)
+	s.auth = auth.New(cfg.Auth, s.Router.TokenStore(), routing.Logger)
+	s.Service = s.auth.Wrap(s.Router)
+
+	api := cfg.API
+	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router, s.Router.Health()
+	api.Old = s.Router
+	api.ClusterName, api.Node = routing.Self.Cluster, routing.Self.Node
+	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, routing.MaxValueBytes, maxRequests(api.MaxRequests)
+	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, routing.Logger
+	if api.Gatherer == nil {
+		api.Gatherer, _ = api.Registerer.(prometheus.Gatherer)
+	}
+	s.API = httpapi.New(api)
+	return s
+}
+
+// Run does the work between requests until ctx ends, and joins its goroutines.
+func (s *Stack) Run(ctx context.Context) error {
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { s.auth.Run(ctx) })
+	return s.Router.Run(ctx)
+}
+
+// stackConfig has the settings that are the same for serve, router and dev.
+func (c Config) stackConfig(self peer.Identity, registry *prometheus.Registry, tls *protection) StackConfig {
+	return StackConfig{
+		Router: shardrouter.Config{
+			Self: self, Seeds: c.Join, Addresses: c.Addresses, ShardCount: c.ShardCount, SlotFunction: c.SlotFunction,
+			MaxValueBytes: c.MaxValueBytes, Budget: c.Budget,
+			RequestTimeout: c.RequestTimeout, LeaderWait: c.Timing.LeaderWait, ReadAttempt: c.Timing.ReadAttempt,
+			Security: tls.peers, Dial: c.dial, NotReady: tls.notReady,
+			Logger: c.Logger, Registerer: registry,
+		},
+		Auth: c.Security.authConfig(),
+		API:  httpapi.Config{MaxRequests: c.MaxRequests, AllowedHosts: c.AllowedHosts, OwnHosts: c.ownHosts()},
+	}
+}
+
+// newServer makes the HTTP server for clients.
+func (s *Stack) newServer(cfg Config, certificate certificateFunc) *httpserver.Server {
+	server := newServer(s.API, cfg, cfg.Connections, certificate)
+	server.OnShutdown(s.API.EndStreams)
+	return server
+}
