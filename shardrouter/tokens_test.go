@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -102,7 +102,7 @@ func TestQuotedIdempotencyKeyIsTheSame(t *testing.T) {
 
 func TestAllowedHostNamesAreChecked(t *testing.T) {
 	for name, ok := range map[string]bool{"kv.example.org": true, "kv.example.org:8443": true, "*": true, "": false, "http://kv.example.org": false, "a/b": false, "a b": false, "a:b:c": false} {
-		if err := shardrouter.CheckHostNames([]string{name}); (err == nil) != ok {
+		if err := httpapi.CheckHostNames([]string{name}); (err == nil) != ok {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
