@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -24,7 +24,7 @@ func TestAdminActionsAreCarriedOut(t *testing.T) {
 			var log bytes.Buffer
 			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 8 * second,
 				Workload: schedule.Workload{Clients: 3, Keys: 4, Rate: 20, ValueBytes: 64}, Flags: []string{"--snapshot-interval=1h", "--snapshot-threshold=1000000"},
-				Faults: []schedule.Fault{{ID: id, At: 4 * second, For: 3 * second, Mode: "0"}}}, sim.Options{Log: &log})
+				Faults: []schedule.Fault{{ID: id, At: 4 * second, For: 3 * second, Mode: "0"}}}, cluster.Options{Log: &log})
 			if r.Fired[id] != 1 || len(r.Failures) > 0 {
 				t.Errorf("fired %v, failures %v", r.Fired, r.Failures)
 			}
@@ -58,7 +58,7 @@ func TestNodeSurvivesUnreadableSnapshot(t *testing.T) {
 	var log bytes.Buffer
 	r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 16 * second,
 		Workload: schedule.Workload{Clients: 3, Keys: 4, Rate: 30, ValueBytes: 64}, Flags: []string{"--snapshot-threshold=8", "--trailing-logs=4"},
-		Faults: []schedule.Fault{{ID: "left-behind", At: 3 * second, For: 12 * second, Nodes: []string{"follower:0"}, Mode: "bad sector", Bytes: 1500, Amount: 1}}}, sim.Options{Log: &log})
+		Faults: []schedule.Fault{{ID: "left-behind", At: 3 * second, For: 12 * second, Nodes: []string{"follower:0"}, Mode: "bad sector", Bytes: 1500, Amount: 1}}}, cluster.Options{Log: &log})
 	if r.Fired["left-behind"] < 2 || len(r.Failures) > 0 {
 		t.Errorf("fired %v, failures %v", r.Fired, r.Failures)
 	}
@@ -75,7 +75,7 @@ func TestLeadersAreCutOffInARow(t *testing.T) {
 	second := schedule.Duration(1e9)
 	r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 14 * second,
 		Workload: schedule.Workload{Clients: 8, Keys: 3, Rate: 50, ValueBytes: 64}, Flags: []string{"--heartbeat-timeout=500ms", "--election-timeout=500ms", "--leader-lease-timeout=500ms"},
-		Faults: []schedule.Fault{{ID: "cut-on-event", On: &schedule.Event{Kind: "wire", Match: "has its entries taken", Count: 20}, At: 3 * second, For: 8 * second, Mode: "in a row"}}}, sim.Options{})
+		Faults: []schedule.Fault{{ID: "cut-on-event", On: &schedule.Event{Kind: "wire", Match: "has its entries taken", Count: 20}, At: 3 * second, For: 8 * second, Mode: "in a row"}}}, cluster.Options{})
 	if len(r.Failures) > 0 {
 		t.Errorf("failures %v", r.Failures)
 	}

@@ -2,7 +2,7 @@
 // nodes are the real program, compiled for WebAssembly. Time, network, disks, the order of
 // goroutines and all faults come from a seed, so the same seed gives the same run.
 //
-// Start reading at Run (run.go). Simulation holds the state of one run, the files faults_*.go have
-// the fault classes, and judge.go has the checks at the end. The example shows how to run a
+// Start reading at Run (run.go). It builds a cluster (internal/cluster), injects faults
+// (internal/faults) and checks the result (internal/oracles). The example shows how to run a
 // simulation; docs/simulator.md explains the command kvsim.
 package sim

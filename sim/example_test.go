@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -23,6 +23,6 @@ func Example() {
 	s := schedule.Schedule{Version: schedule.Version, Seed: 42, Shards: 1, Nodes: 3, Duration: schedule.Duration(20 * time.Second)}
 	s.Workload = schedule.Workload{Clients: 8, Keys: 12, Rate: 50}
 	s.Faults = []schedule.Fault{{ID: "kill", Nodes: []string{"leader:0"}, At: schedule.Duration(5 * time.Second), For: schedule.Duration(2 * time.Second)}}
-	result := l.Run(ctx, &s, sim.Options{})
+	result := l.Run(ctx, &s, cluster.Options{})
 	fmt.Println(result.Verdict, result.Failures)
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/model"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/internal/faults"
+	"github.com/kvorum/kvorum/sim/internal/oracles"
 	"github.com/kvorum/kvorum/sim/internal/overlap"
 	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
@@ -18,25 +20,25 @@ import (
 // featurePeriods collects when each feature was in progress on one shard. Package overlap defines
 // the features.
 type featurePeriods struct {
-	log  committedLog
+	log  oracles.CommittedLog
 	end  timeline.Time // of the run
 	list []overlap.Period
 }
 
 // countOverlaps uses only what the host has observed: logs, messages, requests and faults.
-func (w *Simulation) countOverlaps(logs committedLogs) overlap.Table {
+func (w *simulation) countOverlaps(logs oracles.CommittedLogs) overlap.Table {
 	var all []overlap.Period
 	for _, log := range logs {
-		p := featurePeriods{log: log, end: w.timeline.Now()}
+		p := featurePeriods{log: log, end: w.Timeline.Now()}
 		p.addEntries()
 		p.addRetries(logs)
 		p.addLocks()
 		p.addSplits(logs)
 		p.addElectionsAndMoves()
-		p.addSnapshots(w.monitor.tap.Messages())
-		p.addReads(w.history.ops)
-		p.addCalls(w.monitor.tap.Calls())
-		p.addFaults(w.recorder.Periods(), w.monitor.tap.Messages())
+		p.addSnapshots(w.Tap.Messages())
+		p.addReads(w.History.Ops)
+		p.addCalls(w.Tap.Calls())
+		p.addFaults(w.Journal.Recorder.Periods(), w.Tap.Messages())
 		all = append(all, p.list...)
 	}
 	return overlap.Count(all)
@@ -47,11 +49,11 @@ func (p *featurePeriods) add(f overlap.Feature, from, to timeline.Time) {
 }
 
 // firstCommit is when a shard began to work, or the end of the run.
-func (p *featurePeriods) firstCommit(log committedLog) timeline.Time {
+func (p *featurePeriods) firstCommit(log oracles.CommittedLog) timeline.Time {
 	if len(log.Steps) == 0 {
 		return p.end
 	}
-	return log.entry(log.Steps[0].Index).Committed
+	return log.Entry(log.Steps[0].Index).Committed
 }
 
 func (p *featurePeriods) addEntries() {
@@ -62,7 +64,7 @@ func (p *featurePeriods) addEntries() {
 		store.CommandSetExpiry: overlap.Write, store.CommandTransact: overlap.Write,
 	}
 	for _, step := range p.log.Steps {
-		e := p.log.entry(step.Index)
+		e := p.log.Entry(step.Index)
 		for _, c := range step.Commands {
 			if f, isFeature := byKind[c.Kind]; isFeature {
 				p.add(f, e.Sent, e.Committed)
@@ -75,16 +77,16 @@ func (p *featurePeriods) addEntries() {
 }
 
 // addRetries reads all logs, as the first write may be in that of a parent.
-func (p *featurePeriods) addRetries(logs committedLogs) {
+func (p *featurePeriods) addRetries(logs oracles.CommittedLogs) {
 	first := map[[2]string]timeline.Time{}
 	for _, log := range logs {
 		for _, step := range log.Steps {
 			for i, c := range step.Commands {
 				switch request := [2]string{c.IdempotencyKey, string(c.Key)}; {
 				case step.Results[i].Replayed && log.Shard == p.log.Shard:
-					p.add(overlap.Retry, first[request], log.entry(step.Index).Committed)
+					p.add(overlap.Retry, first[request], log.Entry(step.Index).Committed)
 				case c.IdempotencyKey != "" && first[request] == 0:
-					first[request] = log.entry(step.Index).Sent
+					first[request] = log.Entry(step.Index).Sent
 				}
 			}
 		}
@@ -94,16 +96,16 @@ func (p *featurePeriods) addRetries(logs committedLogs) {
 func (p *featurePeriods) addLocks() {
 	for i, step := range p.log.Steps {
 		if step.HasLocks && i+1 < len(p.log.Steps) {
-			p.add(overlap.Lock, p.log.entry(step.Index).Committed, p.log.entry(p.log.Steps[i+1].Index).Committed)
+			p.add(overlap.Lock, p.log.Entry(step.Index).Committed, p.log.Entry(p.log.Steps[i+1].Index).Committed)
 		}
 	}
 }
 
-func (p *featurePeriods) addSplits(logs committedLogs) {
+func (p *featurePeriods) addSplits(logs oracles.CommittedLogs) {
 	for _, parent := range logs {
 		for _, child := range logs {
 			if part := parent.Parts[child.Shard]; part != nil && (parent.Shard == p.log.Shard || child.Shard == p.log.Shard) {
-				p.add(overlap.Split, parent.entry(part.Index).Sent, p.firstCommit(child))
+				p.add(overlap.Split, parent.Entry(part.Index).Sent, p.firstCommit(child))
 			}
 		}
 	}
@@ -112,8 +114,8 @@ func (p *featurePeriods) addSplits(logs committedLogs) {
 // addElectionsAndMoves leaves out the first election, which every shard has.
 func (p *featurePeriods) addElectionsAndMoves() {
 	var members tap.Entry // the last change
-	for i, e := range p.log.sent {
-		if i > 0 && e.Term != p.log.sent[i-1].Term && e.Election > 0 {
+	for i, e := range p.log.Sent {
+		if i > 0 && e.Term != p.log.Sent[i-1].Term && e.Election > 0 {
 			p.add(overlap.Election, e.Election, e.Committed)
 		}
 		if members.HasLearners {
@@ -169,7 +171,7 @@ func (p *featurePeriods) addCalls(calls []*tap.Call) {
 func (p *featurePeriods) ownsUntil(key string) timeline.Time {
 	slot := p.log.Final.Slots[p.log.Final.SlotOf(key)]
 	if split := p.log.Parts[uint32(slot.MovedTo)]; split != nil {
-		return p.log.entry(split.Index).Committed
+		return p.log.Entry(split.Index).Committed
 	}
 	if slot.Owned {
 		return p.end
@@ -202,12 +204,8 @@ func (p *featurePeriods) addFaults(periods []traceviewer.Period, messages []*tra
 
 // featureOfFault returns "" if the period is no feature.
 func featureOfFault(p traceviewer.Period) overlap.Feature {
-	switch {
-	case p.State != traceviewer.Fault:
-	case diskFaults()[p.Text].inject != nil:
-		return overlap.DiskFault
-	case clockFaults()[p.Text].inject != nil:
-		return overlap.ClockFault
+	if p.State == traceviewer.Fault {
+		return faults.FeatureOfClass(p.Text)
 	}
 	return map[traceviewer.State]overlap.Feature{traceviewer.Down: overlap.NodeDown, traceviewer.Paused: overlap.Pause, traceviewer.Cut: overlap.Partition}[p.State]
 }

@@ -1,6 +1,12 @@
 package sim
 
-import "github.com/kvorum/kvorum/sim/internal/tap"
+import (
+	"github.com/kvorum/kvorum/internal/testkit/workload"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/faults"
+	"github.com/kvorum/kvorum/sim/internal/steps"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+)
 
 // Probe is a rare situation that a campaign must have reached. If it did not, its seeds did not
 // test enough.
@@ -9,18 +15,11 @@ type Probe struct {
 	Rare     bool // it needs a fault that few seeds have
 }
 
-// Probes that campaigns are judged by.
-const (
-	ProbeLeader  = "another leader"
-	ProbeInstall = "InstallSnapshot sent"
-	ProbeLoss    = "unsynced data lost"
-)
-
 // Probes lists all situations with their descriptions, which kvsim probes prints.
 func Probes() []Probe {
 	list := []Probe{
-		{ID: ProbeLeader, Line: "a shard got another leader"},
-		{ID: ProbeLoss, Line: "a node lost its power and data that was not synced"},
+		{ID: cluster.ProbeLeader, Line: "a shard got another leader"},
+		{ID: cluster.ProbeLoss, Line: "a node lost its power and data that was not synced"},
 		{ID: "write torn", Line: "a power loss left a write half done"},
 		{ID: "splits and moves have ended", Line: "the check unfinished-changes ran, and nothing was left to do"},
 		{ID: "lost node replaced", Line: "a node died for good, and at the end all shards had their replicas on other nodes", Rare: true},
@@ -51,6 +50,49 @@ func Probes() []Probe {
 	list = append(list, stepProbes()...)
 	for _, p := range tap.Probes() {
 		list = append(list, Probe{ID: p.Name, Line: p.Text})
+	}
+	return list
+}
+
+// applicationProbes are the successes of the applications. If one never occurs, a promise was not
+// checked.
+func applicationProbes() []Probe {
+	probe := func(s workload.Success, line string) Probe { return Probe{ID: string(s), Line: line} }
+	return []Probe{
+		probe(workload.Transferred, "a transaction moved money between two accounts"),
+		probe(workload.Audited, "a transaction read all accounts, and their total was checked"),
+		probe(workload.Incremented, "an increment was answered with its sum"),
+		probe(workload.Expired, "a key with a time to live was read until it was gone"),
+		probe(workload.DeadlinePassed, "a key with a deadline was found absent"),
+		probe(workload.Watched, "a watcher got a change after the present state"),
+		probe(workload.Serialized, "a transaction took effect and was part of the checked history"),
+		probe(workload.Locked, "a program got a lock with a fencing token"),
+		probe(workload.Compared, "a transaction compared two keys and chose its operations"),
+		probe(workload.PrefixDeleted, "keys were deleted by their prefix and then read"),
+		probe(workload.Leased, "a lease began and got its keys"),
+		probe(workload.JobTaken, "a worker took a job from a queue"),
+		probe(workload.Elected, "a program became the leader in an election"),
+		probe(workload.WatchResumed, "a watcher connected again, at any node, and went on after its last event"),
+		probe(workload.LockTakenOver, "a program got a lock that its holder had not released"),
+		probe(workload.Modeled, "the only writer of a key checked the result of an operation"),
+		probe(workload.TransactionModeled, "the only writer of some keys got the reply to a transaction"),
+		probe(workload.ChangeModeled, "a watcher got exactly the next version of a key"),
+		probe(workload.Raced, "a transaction and another write were sent together for the same key"),
+		probe(workload.Repeated, "a write was sent again later under its idempotency key"),
+		probe(workload.Listed, "the only writer of a prefix listed it"),
+		probe(workload.ReadByHTTP, "a read with tags or a range was checked"),
+		probe(workload.BulkChecked, "more than 1,000 keys were stored, listed or removed"),
+		probe(workload.HandedOver, "a waiter got a lock, a leadership or a job"),
+		probe(workload.CallAllowed, "a node accepted a call within the rights of its token"),
+		probe(workload.CallForbidden, "a node refused a call beyond the rights of its token"),
+		probe(workload.TokenRevoked, "a token with a running watch was revoked"),
+		probe(workload.WatchGap, "a watcher had to begin anew"),
+	}
+}
+
+func stepProbes() (list []Probe) {
+	for _, s := range steps.All() {
+		list = append(list, Probe{ID: faults.FaultAt(s.Name), Line: "a fault began at this step of the protocol, or hit its message", Rare: true})
 	}
 	return list
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
@@ -34,7 +35,7 @@ func TestRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer engine.Close(t.Context())
-	programs, err := Load(t.Context(), engine, built)
+	programs, err := cluster.Load(t.Context(), engine, built)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,12 +52,12 @@ func TestRecord(t *testing.T) {
 		Faults: []schedule.Fault{
 			{ID: "isolate", At: 3 * second, For: 7 * second, Nodes: []string{"follower:0"}, Mode: "both"},
 			{ID: "kill", At: 11 * second, For: second / 10, Nodes: []string{"leader:0"}},
-		}}, Options{Programs: programs})
-	r := &recorder{tap: w.network.Tap, w: text, ports: map[uint64]bool{}}
-	w.network.Tap = r
-	w.monitor.onStart = func(node string) { r.put('N', 0, false, []byte(node)) }
+		}}, cluster.Options{Programs: programs})
+	r := &recorder{tap: w.Network.Tap, w: text, ports: map[uint64]bool{}}
+	w.Network.Tap = r
+	w.Supervisor.Observers = append(w.Supervisor.Observers, r)
 	w.runFaults()
-	w.end()
+	w.Close()
 	for _, err := range []error{text.Flush(), packed.Close(), file.Close()} {
 		if err != nil {
 			t.Fatal(err)
@@ -82,7 +83,7 @@ func (r *recorder) put(event byte, number uint64, back bool, b []byte) {
 
 func (r *recorder) Opened(number uint64, from, to *vnet.Host, port int, at timeline.Time) {
 	r.tap.Opened(number, from, to, port, at)
-	if port == peerPort {
+	if port == cluster.PeerPort {
 		r.ports[number] = true
 		r.put('O', number, false, nil)
 	}
@@ -108,3 +109,9 @@ func (r *recorder) Closed(number uint64, at timeline.Time) {
 		r.put('C', number, false, nil)
 	}
 }
+
+func (r *recorder) Started(n *cluster.Node) { r.put('N', 0, false, []byte(n.Name)) }
+
+func (r *recorder) Crashed(*cluster.Node) {}
+
+func (r *recorder) Wiped(*cluster.Node) {}

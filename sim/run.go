@@ -4,57 +4,71 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"hash"
-	"io"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/faults"
+	"github.com/kvorum/kvorum/sim/internal/oracles"
 	"github.com/kvorum/kvorum/sim/internal/overlap"
-	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// Options do not affect what happens in a run, except that Until ends it earlier.
-type Options struct {
-	Programs   *Programs
-	Trace      io.Writer   // gets every record of the trace; nil: only its hash is kept
-	Log        io.Writer   // gets the logs of the nodes and of the simulation
-	Goroutines hash.Hash64 // gets every choice of the goroutine scheduler
-	// Until names an oracle: the run ends when it fails. Default: AnyOracle.
-	Until string
-	// Without names oracles that are switched off, to see whether others find the same bug
-	Without []string
-	Find    []string // texts to look for in the log
-
-	Progress func(time.Duration) // if set, gets the simulated time in each simulated second
-	Failed   func(Failure)       // if set, gets each failure at once
+// simulation is one run.
+type simulation struct {
+	*cluster.Cluster
+	nemesis          *faults.Nemesis
+	checker          *oracles.Checker
+	writesWithFaults int // acknowledged before the faults ended
 }
 
-// AnyOracle as Options.Until ends a run at its first failure.
-const AnyOracle = "*"
-
-// Programs are compiled. Any number of simulations can use them at the same time.
-type Programs struct {
-	Node, Client vm.Program
-	Hash         string
+func newSimulation(s *schedule.Schedule, o cluster.Options) *simulation {
+	x := faults.NewNemesis(cluster.New(s, o))
+	return &simulation{Cluster: x.Cluster, nemesis: x, checker: oracles.NewChecker(x)}
 }
 
-// Load compiles built programs.
-func Load(ctx context.Context, e vm.Engine, b build.Programs) (*Programs, error) {
-	node, err := e.Load(ctx, b.Node)
-	if err != nil {
-		return nil, err
+// startHistoryClients starts the clients whose operations are checked for linearizability.
+func (w *simulation) startHistoryClients(end timeline.Time) *cluster.Client {
+	c := w.Schedule.Workload
+	clients := w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-seed", fmt.Sprint(w.Schedule.Seed),
+		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes", fmt.Sprint(c.ValueBytes),
+		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.Timeline.Now()).String(),
+		fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-backups=%v", c.Has(workload.FeatureBackups)), fmt.Sprintf("-restore=%v", c.Has(workload.FeatureRestore)))
+	clients.VM.MemoryHash = w.Journal.MemoryHash
+	return clients
+}
+
+// startApplications starts the programs of the features. It returns nil if there are none. A
+// restore needs an empty cluster, so the simulation first runs until that has ended.
+func (w *simulation) startApplications(end timeline.Time) *cluster.Client {
+	c := w.Schedule.Workload
+	if len(c.ApplicationFeatures()) == 0 {
+		return nil
 	}
-	client, err := e.Load(ctx, b.Client)
-	if err != nil {
-		return nil, err
+	if c.Has(workload.FeatureRestore) {
+		w.Advance(end, func() bool { return len(w.History.Ops) > 0 && w.History.Ops[0].Return != lin.NoReturn })
 	}
-	return &Programs{Node: node, Client: client, Hash: b.Hash}, nil
+	return w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-action", "applications "+strings.Join(c.Features, ","), "-seed", fmt.Sprint(w.Schedule.Seed),
+		"-pause", time.Duration(c.FeaturePause).String(), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.Timeline.Now()).String(), "-catch-up", oracles.CatchUpTime.String())
+}
+
+// whyVacuous says why the run proves too little, or returns "". A feature that achieves too little
+// is a failure: see workload.FeatureProgress.
+func (w *simulation) whyVacuous() string {
+	if n := w.History.Writes(); n < oracles.MinWrites {
+		return fmt.Sprintf("%d writes were acknowledged, fewer than %d", n, oracles.MinWrites)
+	}
+	if n := w.writesWithFaults; n < oracles.MinWritesWithFaults {
+		return fmt.Sprintf("%d writes were acknowledged before the faults ended, fewer than %d", n, oracles.MinWritesWithFaults)
+	}
+	return ""
 }
 
 // Verdict is the result of a run in one word.
@@ -82,15 +96,15 @@ type Result struct {
 	Writes   int                 `json:"writes_acknowledged"`
 	Fired    map[string]int      `json:"faults"`
 	// Faults that occurred and that Raft does not tolerate. Failures are then normal.
-	Beyond   []string       `json:"beyond_raft,omitempty"`
-	Reached  map[string]int `json:"reached"`
-	Met      overlap.Table  `json:"features_met"`
-	Failures []Failure      `json:"failures"`
-	Verdict  Verdict        `json:"verdict"`
-	Virtual  float64        `json:"virtual_seconds"`
-	Wall     float64        `json:"wall_seconds"`
-	Records  uint64         `json:"records"`
-	Found    []string       `json:"found,omitempty"` // texts of Options.Find that were found
+	Beyond   []string          `json:"beyond_raft,omitempty"`
+	Reached  map[string]int    `json:"reached"`
+	Met      overlap.Table     `json:"features_met"`
+	Failures []cluster.Failure `json:"failures"`
+	Verdict  Verdict           `json:"verdict"`
+	Virtual  float64           `json:"virtual_seconds"`
+	Wall     float64           `json:"wall_seconds"`
+	Records  uint64            `json:"records"`
+	Found    []string          `json:"found,omitempty"` // texts of Options.Find that were found
 	// why a check of the applications came to no verdict
 	Undecided string `json:"undecided,omitempty"`
 	Vacuous   string `json:"vacuous,omitempty"` // why the run proves too little
@@ -135,96 +149,70 @@ func (r *Result) Reason() string {
 }
 
 // Run simulates a schedule: first clients and faults, then the recovery, then all checks.
-func Run(ctx context.Context, s *schedule.Schedule, o Options) *Result {
+func Run(ctx context.Context, s *schedule.Schedule, o cluster.Options) *Result {
 	began := time.Now() // only for Result.Wall; the simulation does not use real time
-	o.Until = cmp.Or(o.Until, AnyOracle)
+	o.Until = cmp.Or(o.Until, cluster.AnyOracle)
 	w := newSimulation(s, o)
-	defer w.end()
+	defer w.Close()
 	w.runFaults()
-	if !w.stopped {
-		w.recover()
-		w.recoverFromDisasters()
-	}
+	w.checker.CheckAfterFaults()
 	r := w.checkAll(ctx)
 	r.Wall = time.Since(began).Seconds()
 	return r
 }
 
 // runFaults is the part of the run with clients and faults.
-func (w *Simulation) runFaults() {
-	draw := w.stream("start", 0)
-	for _, n := range w.entrances() {
-		w.timeline.After(time.Duration(1+draw.IntN(100))*time.Millisecond, func() { w.nemesis.switchOn(n) })
+func (w *simulation) runFaults() {
+	draw := w.Schedule.Random("start", 0)
+	for _, n := range w.Topology.EntryPoints() {
+		w.Timeline.After(time.Duration(1+draw.IntN(100))*time.Millisecond, func() { w.Supervisor.SwitchOn(n) })
 	}
-	w.timeline.After(100*time.Millisecond, w.initCluster)
-	w.nemesis.arm()
-	w.watchStepDown()
-	w.watchSlowLeaders()
-	w.watchDigests()
-	w.planDisasters()
-	c, end := w.Workload, w.timeline.Now().Add(time.Duration(w.Duration))
+	w.Timeline.After(100*time.Millisecond, w.Clients.InitCluster)
+	w.nemesis.Arm()
+	w.checker.Watch()
+	c, end := w.Schedule.Workload, w.Timeline.Now().Add(time.Duration(w.Schedule.Duration))
 	if c.Begin > 0 {
-		w.advance(w.timeline.Now().Add(time.Duration(c.Begin)), nil)
+		w.Advance(w.Timeline.Now().Add(time.Duration(c.Begin)), nil)
 	}
 	clients := w.startHistoryClients(end)
 	applications := w.startApplications(end)
-	w.advance(end, nil)
-	w.writesWithFaults = w.history.writes()
-	w.nemesis.heal(w.coreOf())
-	w.endHistoryClients(clients)
-	w.endApplications(applications)
-}
-
-// coreOf selects the nodes that recover at the end: all nodes, or with Core as few as possible, so
-// that each shard has a majority.
-func (w *Simulation) coreOf() map[*Node]bool {
-	core := map[*Node]bool{}
-	for _, n := range w.present() {
-		core[n] = true
-	}
-	if !w.Core || len(w.leaders) < w.Shards { // a new cluster needs all its nodes
-		return core
-	}
-	draw, list := w.stream("core", 0), w.present()
-	draw.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	slices.SortStableFunc(list, func(a, b *Node) int { return cmp.Compare(w.nemesis.usefulness(a), w.nemesis.usefulness(b)) })
-	for _, n := range list {
-		delete(core, n)
-		if !w.hasMajority(core) {
-			core[n] = true
-		}
-	}
-	return core
+	w.Advance(end, nil)
+	w.writesWithFaults = w.History.Writes()
+	w.nemesis.Heal(w.nemesis.CoreOf())
+	w.checker.EndHistoryClients(clients)
+	w.checker.EndApplications(applications)
 }
 
 // checkAll runs the final checks and fills in the result.
-func (w *Simulation) checkAll(ctx context.Context) *Result {
-	w.nemesis.endAnnotations()
-	r := &Result{Seed: w.Seed, Programs: w.options.Programs.Hash, Outcomes: w.history.outcomes(), Writes: w.history.writes(), History: w.history.ops, Virtual: w.now().Seconds(), Fired: w.nemesis.fired, Annotations: w.annotations}
-	for _, id := range ClassesOf(Beyond) {
-		if r.Fired[id] > 0 {
-			r.Beyond = append(r.Beyond, id)
-		}
-	}
-	logs := w.replayLogs()
-	w.checkHistory(ctx, w.checkLogs(logs), r)
+func (w *simulation) checkAll(ctx context.Context) *Result {
+	w.nemesis.EndAnnotations()
+	r := &Result{Seed: w.Schedule.Seed, Programs: w.Launcher.Programs.Hash, Outcomes: w.History.Outcomes(), Writes: w.History.Writes(), History: w.History.Ops, Virtual: w.Timeline.Elapsed().Seconds(), Fired: w.nemesis.Fired, Annotations: w.Journal.Annotations}
+	r.Beyond = w.nemesis.FiredBeyondRaft()
+	logs := w.checker.Logs.Replay()
+	r.Commits = w.checker.Logs.Check(logs)
+	report, undecided := w.checker.CheckHistory(ctx, r.Commits)
+	r.Report = &report
 	r.Met = w.countOverlaps(logs)
-	r.Reached = w.monitor.reach()
-	for _, n := range w.nodes {
-		if n.machine != nil {
-			n.machine.HashMemory(w.memoryHash)
-		}
-		n.disk.Hash(w.memoryHash)
+	r.Reached = maps.Clone(w.Journal.Reached)
+	for id, n := range w.Tap.Reach() {
+		r.Reached[id] += n
 	}
-	sum := w.trace.Sum()
-	r.Trace, r.Memory, r.Records = hex.EncodeToString(sum[:]), hex.EncodeToString(w.memoryHash.Sum(nil)), w.trace.Count()
-	r.Failures, r.Found = w.failures, slices.Sorted(maps.Keys(w.found))
+	for _, n := range w.Topology.Nodes {
+		if n.VM != nil {
+			n.VM.HashMemory(w.Journal.MemoryHash)
+		}
+		n.Disk.Hash(w.Journal.MemoryHash)
+	}
+	sum := w.Journal.Trace.Sum()
+	r.Trace, r.Memory, r.Records = hex.EncodeToString(sum[:]), hex.EncodeToString(w.Journal.MemoryHash.Sum(nil)), w.Journal.Trace.Count()
+	r.Failures, r.Found = w.Journal.Failures, slices.Sorted(maps.Keys(w.Journal.Found))
 	switch {
 	case len(r.Failures) > 0:
 		r.Verdict = Failed
-	case r.Verdict != "":
-	case w.undecided != "":
-		r.Verdict, r.Undecided = Undecided, w.undecided
+	case undecided:
+		r.Verdict = Undecided
+	case w.checker.Undecided != "":
+		r.Verdict, r.Undecided = Undecided, w.checker.Undecided
 	case w.whyVacuous() != "":
 		r.Verdict, r.Vacuous = Vacuous, w.whyVacuous()
 	default:
@@ -232,17 +220,4 @@ func (w *Simulation) checkAll(ctx context.Context) *Result {
 	}
 	r.Viewer = w.viewer(r)
 	return r
-}
-
-// end frees all machines.
-func (w *Simulation) end() {
-	w.ended = true
-	for _, c := range w.clients {
-		c.machine.Kill()
-	}
-	for _, n := range append(w.nodes, w.router) {
-		if n != nil && n.machine != nil {
-			n.machine.Kill()
-		}
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -32,7 +33,7 @@ func TestSchedulesOfFixedBugsPass(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, f := range l.Run(t.Context(), s, sim.Options{}).Failures {
+			for _, f := range l.Run(t.Context(), s, cluster.Options{}).Failures {
 				t.Errorf("%.3f s, %s: %s", f.At, f.Oracle, f.Detail)
 			}
 		})
@@ -44,10 +45,10 @@ func TestSchedulesOfFixedBugsPass(t *testing.T) {
 func TestSameSeedGivesSameTrace(t *testing.T) {
 	l := openLab(t)
 	s := lab.Draw(1000, schedule.Defaults{Duration: 8 * time.Second})
-	first := l.Run(t.Context(), s, sim.Options{})
+	first := l.Run(t.Context(), s, cluster.Options{})
 	beside := l.Campaign(t.Context(), lab.Campaign{From: s.Seed, To: s.Seed + 1, Workers: 2, Defaults: schedule.Defaults{Duration: 8 * time.Second}})[0]
 	before := runtime.GOMAXPROCS(1)
-	alone := l.Run(t.Context(), s, sim.Options{})
+	alone := l.Run(t.Context(), s, cluster.Options{})
 	runtime.GOMAXPROCS(before)
 	for name, again := range map[string]*sim.Result{"beside another": beside, "on one processor": alone} {
 		if again.Trace != first.Trace || again.Memory != first.Memory {
@@ -69,7 +70,7 @@ func TestFaultsHitStepsOfProtocols(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := openLab(t).Run(t.Context(), s, sim.Options{})
+	r := openLab(t).Run(t.Context(), s, cluster.Options{})
 	for _, f := range s.Faults {
 		step := f.Mode
 		if f.On != nil {

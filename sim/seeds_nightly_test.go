@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// TestClientsAddMissingWrites: both runs have fewer than sim.MinWrites writes when the faults end.
+// TestClientsAddMissingWrites: both runs have fewer than oracles.MinWrites writes when the faults end.
 // Clients add the rest after the recovery, but a run that had almost none stays vacuous.
 func TestClientsAddMissingWrites(t *testing.T) {
 	l := openLab(t)
@@ -20,7 +21,7 @@ func TestClientsAddMissingWrites(t *testing.T) {
 		t.Run(duration.String(), func(t *testing.T) {
 			t.Parallel()
 			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: schedule.Duration(duration),
-				Workload: schedule.Workload{Clients: 1, Keys: 4, Pause: schedule.Duration(time.Second), ValueBytes: 64}}, sim.Options{})
+				Workload: schedule.Workload{Clients: 1, Keys: 4, Pause: schedule.Duration(time.Second), ValueBytes: 64}}, cluster.Options{})
 			if r.Verdict != want || len(r.Failures) > 0 {
 				t.Errorf("%s after %d writes, %v; want %s", r.Verdict, r.Writes, r.Failures, want)
 			}
@@ -37,7 +38,7 @@ func TestGoroutineOrdersDiffer(t *testing.T) {
 		s := lab.Draw(7, schedule.Defaults{Duration: 5 * time.Second, All: true})
 		s.Stock, s.GoroutineSeed = false, uint64(i+1)
 		h := fnv.New64a()
-		l.Run(t.Context(), s, sim.Options{Goroutines: h})
+		l.Run(t.Context(), s, cluster.Options{Goroutines: h})
 		seen[h.Sum64()] = true
 	}
 	if len(seen) != orders {
@@ -61,11 +62,11 @@ func TestHeartbeatsDuringFsync(t *testing.T) {
 			t.Parallel()
 			r := l.Run(t.Context(), &schedule.Schedule{Version: schedule.Version, Seed: 1, Shards: 1, Nodes: 3, Duration: 10 * second,
 				Workload: schedule.Workload{Clients: 3, Keys: 4, Rate: 20, ValueBytes: 64},
-				Flags:    []string{"--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms", "--disk-stall-timeout=30s"}, Faults: []schedule.Fault{c.fault}}, sim.Options{})
+				Flags:    []string{"--heartbeat-timeout=300ms", "--election-timeout=300ms", "--leader-lease-timeout=300ms", "--disk-stall-timeout=30s"}, Faults: []schedule.Fault{c.fault}}, cluster.Options{})
 			if r.Fired[c.fault.ID] == 0 || len(r.Failures) > 0 {
 				t.Errorf("fired %v, failures %v", r.Fired, r.Failures)
 			}
-			if lost := r.Reached[sim.ProbeLeader] > 0; lost != c.lost {
+			if lost := r.Reached[cluster.ProbeLeader] > 0; lost != c.lost {
 				t.Errorf("another leader: %t, want %t", lost, c.lost)
 			}
 		})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -118,10 +119,10 @@ func seedRange(t *testing.T) (from, to uint64) {
 }
 
 func TestCommonClassesAreTolerated(t *testing.T) {
-	tolerated := sim.ClassesOf(sim.Tolerated)
-	for _, id := range sim.CommonClasses() {
+	tolerated := faults.ClassesOf(faults.Tolerated)
+	for _, id := range faults.CommonClasses() {
 		if !slices.Contains(tolerated, id) {
-			t.Errorf("%s is no class of the tier %s", id, sim.Tolerated)
+			t.Errorf("%s is no class of the tier %s", id, faults.Tolerated)
 		}
 	}
 }

@@ -7,63 +7,23 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/oracles"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
 // Nothing in this file draws a random number, schedules an event or writes to the trace. So the
 // trace viewer does not change its run.
 
-// record says for the trace viewer whether a state holds from now on.
-func (w *Simulation) record(s traceviewer.Subject, holds bool) {
-	w.recorder.Set(int64(w.now()), s, holds)
-}
-
-func (n *Node) recordDown(how string) {
-	n.simulation.recorder.Down(int64(n.simulation.now()), n.Name, how)
-}
-
-func (n *Node) recordLeader(shard int, leads bool) {
-	n.simulation.record(traceviewer.Subject{State: traceviewer.Leader, Node: n.Name, Shard: uint32(shard)}, leads)
-}
-
-func (n *Node) recordCrash(power bool, loss disk.Loss) {
-	switch {
-	case !power:
-		n.recordDown("is killed")
-	case loss == disk.Loss{}:
-		n.recordDown("loses power")
-	default:
-		n.recordDown("loses power, and its disk loses data that was not synced")
-	}
-}
-
-func (w *Simulation) recordFault(id, about string, nodes []*Node) (ends func()) {
-	var names []string
-	for _, n := range nodes {
-		names = append(names, n.Name)
-	}
-	end := w.recorder.Fault(int64(w.now()), id, about, strings.Join(names, ", "))
-	return func() { end(int64(w.now())) }
-}
-
-func (w *Simulation) recordFailure(at timeline.Time, oracle, detail string) {
-	f := traceviewer.Failure{Check: oracle, Detail: detail, At: int64(at)}
-	if w.monitor != nil {
-		f.Evidence = w.monitor.tap.Evidence()
-	}
-	w.viewerFailures = append(w.viewerFailures, f)
-}
-
 // viewer collects what was recorded, after the verdict.
-func (w *Simulation) viewer(r *Result) *traceviewer.Run {
-	run := &traceviewer.Run{Title: fmt.Sprintf("Simulated run, seed %d", w.Seed), Verdict: string(r.Verdict), End: int64(w.now()),
-		Periods: w.recorder.Periods(), Messages: w.monitor.tap.Messages(), Operations: r.History}
-	for _, n := range w.nodes {
+func (w *simulation) viewer(r *Result) *traceviewer.Run {
+	run := &traceviewer.Run{Title: fmt.Sprintf("Simulated run, seed %d", w.Schedule.Seed), Verdict: string(r.Verdict), End: int64(w.Timeline.Elapsed()),
+		Periods: w.Journal.Recorder.Periods(), Messages: w.Tap.Messages(), Operations: r.History}
+	for _, n := range w.Topology.Nodes {
 		run.Nodes = append(run.Nodes, n.Name)
 	}
-	if w.Router {
-		run.Nodes = append(run.Nodes, routerName)
+	if w.Schedule.Router {
+		run.Nodes = append(run.Nodes, cluster.RouterName)
 	}
 	switch {
 	case len(r.Beyond) > 0:
@@ -94,12 +54,12 @@ func addTerms(periods []traceviewer.Period, messages []*traceviewer.Message) {
 	}
 }
 
-func (w *Simulation) explainFailures(r *Result) []traceviewer.Failure {
+func (w *simulation) explainFailures(r *Result) []traceviewer.Failure {
 	rules := map[string]string{}
-	for _, o := range Oracles() {
+	for _, o := range oracles.All() {
 		rules[o.ID] = o.Line
 	}
-	list := slices.Clone(w.viewerFailures)
+	list := slices.Clone(w.Journal.ViewerFailures)
 	for i := range list {
 		list[i].Rule = rules[list[i].Check]
 		if who, _, ok := strings.Cut(list[i].Detail, " at index "); ok && list[i].Check == "digest" {
@@ -111,25 +71,25 @@ func (w *Simulation) explainFailures(r *Result) []traceviewer.Failure {
 	ofHistory := func(f traceviewer.Failure) bool {
 		return slices.Contains([]string{"linearizability", "porcupine", "replay"}, f.Check)
 	}
-	if violations := traceviewer.Violations(r.Report, int64(w.now())); len(violations) > 0 && slices.ContainsFunc(list, ofHistory) {
+	if violations := traceviewer.Violations(r.Report, int64(w.Timeline.Elapsed())); len(violations) > 0 && slices.ContainsFunc(list, ofHistory) {
 		return append(slices.DeleteFunc(list, ofHistory), violations...)
 	}
 	return list
 }
 
 // addWrongRead finds the read of a check that fails at the time of its reply, and quotes it.
-func (w *Simulation) addWrongRead(f *traceviewer.Failure) {
-	i := slices.IndexFunc(w.history.ops, func(o lin.Operation) bool { return o.Return == f.At && strings.Contains(f.Detail, o.String()) })
+func (w *simulation) addWrongRead(f *traceviewer.Failure) {
+	i := slices.IndexFunc(w.History.Ops, func(o lin.Operation) bool { return o.Return == f.At && strings.Contains(f.Detail, o.String()) })
 	if i < 0 {
 		return
 	}
-	read := &w.history.ops[i]
+	read := &w.History.Ops[i]
 	f.Reply = read
 	switch f.Check {
 	case "read index":
-		committed := w.monitor.tap.CommittedBefore(read.Receipt.Shard, timeline.Time(read.Call))
+		committed := w.Tap.CommittedBefore(read.Receipt.Shard, timeline.Time(read.Call))
 		f.Summary = fmt.Sprintf("%s answered a read from old data: it had applied the log up to entry %d, but entry %d was already committed", read.Node, read.Receipt.Index, committed)
-		f.Messages = w.monitor.tap.Acknowledgement(read.Receipt.Shard, committed)
+		f.Messages = w.Tap.Acknowledgement(read.Receipt.Shard, committed)
 	case "bounded reads":
 		f.Summary = read.Node + " answered a read with a value that is older than its limit allows"
 	case "session reads":

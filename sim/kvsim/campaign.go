@@ -12,7 +12,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/internal/oracles"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -199,11 +201,11 @@ type faultsCmd struct{}
 // Run lists the fault classes.
 func (faultsCmd) Run(p *program) error {
 	t := tabwriter.NewWriter(p.stdout, 0, 4, 2, ' ', 0)
-	for _, c := range sim.Classes() {
+	for _, c := range faults.Classes() {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", c.ID, c.Tier, c.Line)
 	}
 	fmt.Fprintln(t, "\nnot simulated, and why:")
-	for _, c := range sim.LeftOut() {
+	for _, c := range faults.LeftOut() {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", c.ID, c.Tier, c.Line)
 	}
 	return t.Flush()
@@ -214,11 +216,11 @@ type oraclesCmd struct{}
 // Run lists the checks.
 func (oraclesCmd) Run(p *program) error {
 	t := tabwriter.NewWriter(p.stdout, 0, 4, 2, ' ', 0)
-	for _, o := range sim.Oracles() {
+	for _, o := range oracles.All() {
 		fmt.Fprintf(t, "%s\t%s\n", o.ID, o.Line)
 	}
 	fmt.Fprintln(t, "\nnot checked, and why:")
-	for _, o := range sim.OraclesLeftOut() {
+	for _, o := range oracles.LeftOut() {
 		fmt.Fprintf(t, "%s\t%s\n", o.ID, o.Line)
 	}
 	return t.Flush()

@@ -15,7 +15,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -54,8 +53,8 @@ func (c shell) kvsim(want int, args ...string) (last map[string]any, said string
 	return last, stderr.String()
 }
 
-// oracles returns the failed checks in a last line.
-func oracles(last map[string]any) (list []string) {
+// failedOracles returns the failed checks in a last line.
+func failedOracles(last map[string]any) (list []string) {
 	names, _ := last["oracles"].([]any)
 	for _, name := range names {
 		text, _ := name.(string)
@@ -95,15 +94,15 @@ func TestMutantIsKilledShrunkAndReplayed(t *testing.T) {
 		t.Errorf("%v", found)
 	}
 	again := kvsim(exitFailed, "replay", at("kill.json"), "--out", at("again"))
-	if again["trace"] != found["trace"] || again["memory"] != found["memory"] || !slices.Equal(oracles(again), oracles(found)) {
+	if again["trace"] != found["trace"] || again["memory"] != found["memory"] || !slices.Equal(failedOracles(again), failedOracles(found)) {
 		t.Errorf("the replay was another run: %v, before %v", again, found)
 	}
 	many := kvsim(exitFailed, "campaign", "--seeds", fmt.Sprint(found["seed"]), "--out", at("campaign"))
 	profile, err := os.ReadFile(at("campaign/" + lab.CoverageFile))
-	if !slices.Equal(oracles(many), oracles(found)) || !regexp.MustCompile(`/controller/\S+ \d+ 1\n`).Match(profile) {
+	if !slices.Equal(failedOracles(many), failedOracles(found)) || !regexp.MustCompile(`/controller/\S+ \d+ 1\n`).Match(profile) {
 		t.Errorf("the campaign has another failure, or no coverage of the nodes (%v): %v", err, many)
 	}
-	kvsim(exitGood, "shrink", at("again"), "--oracle", oracles(found)[0], "--runs", "2", "--out", at("small.json"))
+	kvsim(exitGood, "shrink", at("again"), "--oracle", failedOracles(found)[0], "--runs", "2", "--out", at("small.json"))
 	if before, after := c.schedule(at("kill.json")), c.schedule(at("small.json")); after.Duration > before.Duration {
 		t.Errorf("%s were shrunk to %s", before.Duration, after.Duration)
 	}
@@ -113,7 +112,7 @@ func TestMutantIsKilledShrunkAndReplayed(t *testing.T) {
 
 func allOraclesBut(kept string) string {
 	var names []string
-	for _, o := range sim.Oracles() {
+	for _, o := range oracles.All() {
 		if o.ID != kept {
 			names = append(names, o.ID)
 		}
@@ -133,11 +132,11 @@ func expectWrongReplyInViewer(t *testing.T, name string) {
 	t.Helper()
 	page, err := os.ReadFile(name)
 	_, data, _ := bytes.Cut(page, []byte(`id="data">`))
-	var page struct{ Stories []viewerStory }
-	if err := errors.Join(err, json.NewDecoder(bytes.NewReader(data)).Decode(&page)); err != nil {
+	var content struct{ Stories []viewerStory }
+	if err := errors.Join(err, json.NewDecoder(bytes.NewReader(data)).Decode(&content)); err != nil {
 		t.Fatal(err)
 	}
-	for _, story := range page.Stories {
+	for _, story := range content.Stories {
 		key := regexp.MustCompile(`key "[^"]+"`).FindString(story.Headline)
 		reply := story.Steps[len(story.Steps)-1]
 		if story.Check != "linearizability" || key == "" || reply.Role != "violation" || !strings.Contains(reply.Text, key) {
@@ -149,7 +148,7 @@ func expectWrongReplyInViewer(t *testing.T, name string) {
 			}
 		}
 	}
-	t.Errorf("no story leads from a request to its wrong reply: %+v", page.Stories)
+	t.Errorf("no story leads from a request to its wrong reply: %+v", content.Stories)
 }
 
 func (c shell) schedule(name string) *schedule.Schedule {

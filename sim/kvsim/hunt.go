@@ -5,7 +5,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/internal/oracles"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -20,7 +22,7 @@ type huntCmd struct {
 // oraclesExist returns an error for an unknown name, which would otherwise have no effect.
 func oraclesExist(names []string) error {
 	for _, name := range names {
-		if !slices.ContainsFunc(sim.Oracles(), func(o sim.Oracle) bool { return o.ID == name }) {
+		if !slices.ContainsFunc(oracles.All(), func(o oracles.Oracle) bool { return o.ID == name }) {
 			return cli.Usagef("there is no oracle %q: kvsim oracles lists them", name)
 		}
 	}
@@ -84,7 +86,7 @@ func (p *program) hunt(l *lab.Lab, campaign lab.Campaign) (lab.HuntResult, error
 
 // passes reports whether the program without a patch passes a schedule that failed with one.
 func (p *program) passes(plain *lab.Lab, s *schedule.Schedule) bool {
-	r := plain.Run(p.ctx, s, sim.Options{})
+	r := plain.Run(p.ctx, s, cluster.Options{})
 	if !lab.Passes(r) {
 		p.say("seed %d does not count: without the patch its verdict is %s", s.Seed, r.Reason())
 	}

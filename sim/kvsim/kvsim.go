@@ -17,7 +17,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
-	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -190,7 +190,7 @@ func (w runFlags) defaults() (schedule.Defaults, error) {
 		d.Clients = *w.Clients
 	}
 	known := map[string]bool{}
-	for _, c := range sim.Classes() {
+	for _, c := range faults.Classes() {
 		known[c.ID] = true
 	}
 	switch w.Faults {
@@ -199,8 +199,8 @@ func (w runFlags) defaults() (schedule.Defaults, error) {
 		d.All = true
 	case "all":
 		d.All = true
-		for _, c := range sim.Classes() {
-			if c.Tier == sim.Tolerated {
+		for _, c := range faults.Classes() {
+			if c.Tier == faults.Tolerated {
 				d.Classes = append(d.Classes, c.ID)
 			}
 		}

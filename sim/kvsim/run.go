@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -150,7 +151,7 @@ func (p *program) printResult(r *lab.Record, out string) {
 const maxDetail = 400
 
 // printFailures prints the first failure of each oracle, and how many more it has.
-func (p *program) printFailures(failures []sim.Failure) {
+func (p *program) printFailures(failures []cluster.Failure) {
 	count := map[string]int{}
 	for _, f := range failures {
 		count[f.Oracle]++

@@ -3,10 +3,13 @@ package schedule
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 )
@@ -47,6 +50,15 @@ type Schedule struct {
 	// Patch that the program was built with when this schedule failed; nil: none.
 	Patch *Patch `json:"patch,omitempty"`
 }
+
+// Random returns the random numbers of a run for one purpose. They do not depend on how many
+// numbers are used for other purposes.
+func (s *Schedule) Random(purpose string, number int) *rand.Rand {
+	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendf(nil, "%d/%s/%d", s.Seed, purpose, number))))
+}
+
+// IsSecured reports whether all connections use TLS, and clients need a token.
+func (s *Schedule) IsSecured() bool { return slices.Contains(s.Flags, "--secret-file="+SecretFile) }
 
 // Patch identifies the patch that a program was built with.
 type Patch struct {

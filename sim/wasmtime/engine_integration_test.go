@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -33,7 +33,7 @@ func TestEnginesGiveTheSameRuns(t *testing.T) {
 	const seed = 1
 	s := lab.Draw(seed, d)
 	s.Faults = append(s.Faults, schedule.Fault{ID: "kill", At: schedule.Duration(2500 * time.Millisecond), For: schedule.Duration(time.Second), Nodes: []string{"n1", "n2"}})
-	wazero, wasmtime := labs[0].Run(t.Context(), s, sim.Options{}), labs[1].Run(t.Context(), s, sim.Options{})
+	wazero, wasmtime := labs[0].Run(t.Context(), s, cluster.Options{}), labs[1].Run(t.Context(), s, cluster.Options{})
 	if wazero.Fired["kill"] == 0 {
 		t.Errorf("seed %d: nobody was killed", seed)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -128,7 +129,7 @@ type Record struct {
 // NewRecord describes a result. Lists are never nil, so that JSON has [] and not null.
 func NewRecord(r *sim.Result, p *Patch) *Record {
 	if r.Failures == nil {
-		r.Failures = []sim.Failure{}
+		r.Failures = []cluster.Failure{}
 	}
 	return &Record{Result: r, Failed: oraclesOf(r), Why: r.Reason(), Patch: p}
 }
@@ -207,7 +208,7 @@ func (f *Folder) replace() error {
 // itself.
 func findings(r *Record) (list []lin.Finding) {
 	told := map[string]bool{"linearizability": true, "porcupine": true, "replay": true, "methods agree": true}
-	for _, f := range slices.SortedStableFunc(slices.Values(r.Failures), func(a, b sim.Failure) int { return cmp.Compare(a.ShownAt(), b.ShownAt()) }) {
+	for _, f := range slices.SortedStableFunc(slices.Values(r.Failures), func(a, b cluster.Failure) int { return cmp.Compare(a.ShownAt(), b.ShownAt()) }) {
 		if !told[f.Oracle] {
 			list = append(list, lin.Finding{At: int64(f.ShownAt() * float64(time.Second)), Text: f.Oracle + ": " + f.Detail})
 		}

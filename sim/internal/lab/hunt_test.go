@@ -8,13 +8,14 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
 func failing(seed uint64) *sim.Result {
 	return &sim.Result{
 		Seed: seed, Verdict: sim.Failed, Trace: "a trace", Memory: "a memory", Outcomes: map[lin.Outcome]int{lin.Applied: 600}, Fired: map[string]int{"kill": 2}, Virtual: 60,
-		Failures: []sim.Failure{{Oracle: "digest"}, {Oracle: "replay"}, {Oracle: "digest"}},
+		Failures: []cluster.Failure{{Oracle: "digest"}, {Oracle: "replay"}, {Oracle: "digest"}},
 	}
 }
 

@@ -11,7 +11,9 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/coverage"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -20,7 +22,7 @@ import (
 type Lab struct {
 	// A lab has either engine and programs, or, if it is patched, a worker.
 	engine   vm.Engine
-	programs *sim.Programs
+	programs *cluster.Programs
 	worker   *worker
 	sources  build.Config // of a patched lab
 	tests    sync.Map     // by directory, a func() error that builds its tests once
@@ -65,7 +67,7 @@ func load(ctx context.Context, newEngine NewEngine, options vm.Options, built bu
 	if err != nil {
 		return nil, err
 	}
-	programs, err := sim.Load(ctx, engine, built)
+	programs, err := cluster.Load(ctx, engine, built)
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +83,12 @@ func (l *Lab) Close() error {
 }
 
 // Run runs one simulation in this process. A patched lab cannot: see Do.
-func (l *Lab) Run(ctx context.Context, s *schedule.Schedule, o sim.Options) *sim.Result {
+func (l *Lab) Run(ctx context.Context, s *schedule.Schedule, o cluster.Options) *sim.Result {
 	r, _ := l.simulate(ctx, s, o, nil)
 	return r
 }
 
-func (l *Lab) simulate(ctx context.Context, s *schedule.Schedule, o sim.Options, env []string) (*sim.Result, vm.Counters) {
+func (l *Lab) simulate(ctx context.Context, s *schedule.Schedule, o cluster.Options, env []string) (*sim.Result, vm.Counters) {
 	counters, programs := vm.Counters{}, *l.programs
 	programs.Node, programs.Client = observed{programs.Node, env, counters}, observed{programs.Client, env, counters}
 	o.Programs = &programs
@@ -123,18 +125,18 @@ func (l *Lab) Coverage() coverage.Profile {
 // and rarely one that it must detect.
 func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 	if len(d.Classes) == 0 && !d.All {
-		for _, c := range sim.Classes() {
-			if c.Tier == sim.Tolerated && !slices.Contains(sim.GrowthClasses(), c.ID) {
+		for _, c := range faults.Classes() {
+			if c.Tier == faults.Tolerated && !slices.Contains(faults.GrowthClasses(), c.ID) {
 				d.Classes = append(d.Classes, c.ID)
 			}
 		}
-		d.Common, d.Creation, d.Lasting = sim.CommonClasses(), sim.CreationClasses(), sim.LastingClasses()
-		d.Rare, d.Topology, d.Aimed = sim.ClassesOf(sim.Detectable), sim.DrawTopology, sim.DrawAimed
+		d.Common, d.Creation, d.Lasting = faults.CommonClasses(), faults.CreationClasses(), faults.LastingClasses()
+		d.Rare, d.Topology, d.Aimed = faults.ClassesOf(faults.Detectable), faults.DrawTopology, faults.DrawAimed
 	}
 	if d.AlwaysGrow {
-		d.Topology = sim.DrawTopology
+		d.Topology = faults.DrawTopology
 	}
-	return schedule.Draw(seed, d, sim.DrawFault)
+	return schedule.Draw(seed, d, faults.DrawFault)
 }
 
 // Root is the folder of the Go module that contains the current folder.

@@ -12,6 +12,8 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -101,7 +103,7 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &sim.Result{Viewer: &traceviewer.Run{}, Verdict: sim.Vacuous, Vacuous: "3 writes acknowledged", Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []sim.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
+	r := &sim.Result{Viewer: &traceviewer.Run{}, Verdict: sim.Vacuous, Vacuous: "3 writes acknowledged", Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []cluster.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
 	if err := folder.Finish(&schedule.Schedule{Seed: 4711}, NewRecord(r, nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -123,9 +125,9 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 }
 
 func results(n int, change func(i int, r *sim.Result)) (list []*sim.Result) {
-	classes, probes := sim.Classes(), sim.Probes()
+	classes, probes := faults.Classes(), sim.Probes()
 	for i := range n {
-		r := &sim.Result{Seed: uint64(i + 1), Verdict: sim.Good, Virtual: 60, Fired: map[string]int{}, Reached: map[string]int{sim.ProbeLeader: 4, sim.ProbeInstall: 1, sim.ProbeLoss: 1}}
+		r := &sim.Result{Seed: uint64(i + 1), Verdict: sim.Good, Virtual: 60, Fired: map[string]int{}, Reached: map[string]int{cluster.ProbeLeader: 4, cluster.ProbeInstall: 1, cluster.ProbeLoss: 1}}
 		for _, c := range classes {
 			r.Fired[c.ID] = 1
 		}
@@ -163,9 +165,9 @@ func TestSummaryVerdicts(t *testing.T) {
 		"detectable fault in fewer":                 {judgedRarer, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%400 == 0) }, sim.Vacuous},
 		"too small to judge a rare fault":           {judgedRarer - 1, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
 		"dead probe":                                {judged, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Vacuous},
-		"few leaders":                               {judged, func(_ int, r *sim.Result) { r.Reached[sim.ProbeLeader] = 2 }, sim.Vacuous},
-		"few snapshots":                             {judged, func(i int, r *sim.Result) { r.Reached[sim.ProbeInstall] = btoi(i%4 == 0) }, sim.Vacuous},
-		"few losses":                                {judged, func(i int, r *sim.Result) { r.Reached[sim.ProbeLoss] = btoi(i%4 == 0) }, sim.Vacuous},
+		"few leaders":                               {judged, func(_ int, r *sim.Result) { r.Reached[cluster.ProbeLeader] = 2 }, sim.Vacuous},
+		"few snapshots":                             {judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeInstall] = btoi(i%4 == 0) }, sim.Vacuous},
+		"few losses":                                {judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeLoss] = btoi(i%4 == 0) }, sim.Vacuous},
 		"too small to judge all":                    {judged - 1, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Good},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -27,7 +28,7 @@ func coincidence(original *schedule.Schedule) func(s *schedule.Schedule) *sim.Re
 		h := fnv.New64a()
 		fmt.Fprint(h, s.Seed, s.Duration, s.Workload, len(s.Faults))
 		if hasFault && operations >= 10 && (h.Sum64()%5 == 0 || len(s.Faults) == len(original.Faults) && reflect.DeepEqual(s.Workload, original.Workload) && s.Duration == original.Duration) {
-			r.Verdict, r.Failures = sim.Failed, []sim.Failure{{Oracle: "linearizability", At: time.Duration(s.Duration).Seconds()}}
+			r.Verdict, r.Failures = sim.Failed, []cluster.Failure{{Oracle: "linearizability", At: time.Duration(s.Duration).Seconds()}}
 		}
 		return r
 	}
@@ -69,7 +70,7 @@ func TestShorterScheduleWithAnotherSeedIsFound(t *testing.T) {
 func TestShrinkingTerminates(t *testing.T) {
 	s := &schedule.Schedule{Version: schedule.Version, Seed: 7, Shards: 1, Nodes: 3, Duration: schedule.Duration(time.Minute), Workload: schedule.Workload{Clients: 8, Keys: 3, Rate: 50}}
 	always := func(s *schedule.Schedule) *sim.Result {
-		return &sim.Result{Seed: s.Seed, Verdict: sim.Failed, Outcomes: map[lin.Outcome]int{lin.Applied: 2*fewOperations + s.Workload.Operations}, Failures: []sim.Failure{{Oracle: "final writes", At: 99}}}
+		return &sim.Result{Seed: s.Seed, Verdict: sim.Failed, Outcomes: map[lin.Outcome]int{lin.Applied: 2*fewOperations + s.Workload.Operations}, Failures: []cluster.Failure{{Oracle: "final writes", At: 99}}}
 	}
 	const most = 1000
 	if got := shrink(t.Context(), s, Shrinking{Oracle: "final writes", Runs: most}, always); got.Runs == most || got.Schedule.Workload.Operations > 5 {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
-	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -28,7 +28,7 @@ func ReadSchedule(path string) (*schedule.Schedule, error) {
 	defer file.Close()
 	s, err := schedule.Read(file)
 	if err == nil {
-		err = sim.CheckSchedule(s)
+		err = faults.CheckSchedule(s)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -164,7 +165,7 @@ func (k *shrinker) bound() int {
 // duration ends the run soon after the failure. Some failures are only found at the end; then it
 // tries half of the time, and half of that.
 func (k *shrinker) duration() {
-	i := slices.IndexFunc(k.best.Result.Failures, func(f sim.Failure) bool { return f.Oracle == k.Oracle })
+	i := slices.IndexFunc(k.best.Result.Failures, func(f cluster.Failure) bool { return f.Oracle == k.Oracle })
 	at := schedule.Duration((k.best.Result.Failures[i].At + 1) * float64(time.Second))
 	if at < k.best.Schedule.Duration && k.until(at) {
 		return

@@ -10,7 +10,9 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/coverage"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/internal/overlap"
 )
 
@@ -104,7 +106,7 @@ func Summarize(results []*sim.Result, wall time.Duration) Summary {
 		s.add(r)
 	}
 	s.Leaders = medianLeaders(results)
-	s.Installs, s.Losses = s.shareThatReached(sim.ProbeInstall), s.shareThatReached(sim.ProbeLoss)
+	s.Installs, s.Losses = s.shareThatReached(cluster.ProbeInstall), s.shareThatReached(cluster.ProbeLoss)
 	s.NeverMet = s.Met.Missing()
 	s.sortFailing()
 	s.dead()
@@ -133,7 +135,7 @@ func (s *Summary) add(r *sim.Result) {
 func medianLeaders(results []*sim.Result) int {
 	leaders := make([]int, len(results))
 	for i, r := range results {
-		leaders[i] = r.Reached[sim.ProbeLeader]
+		leaders[i] = r.Reached[cluster.ProbeLeader]
 	}
 	slices.Sort(leaders)
 	return leaders[len(leaders)/2]
@@ -189,15 +191,15 @@ const rareEvery = 11
 // few seeds have one, of all classes. Each class must reach half of its expected share, or 1
 // % if that is less, and only in a large campaign. Faults beyond Raft are not drawn at all.
 func (s *Summary) dead() {
-	detectable := len(sim.ClassesOf(sim.Detectable))
-	for _, c := range sim.Classes() {
+	detectable := len(faults.ClassesOf(faults.Detectable))
+	for _, c := range faults.Classes() {
 		seen := s.Fired[c.ID].Seeds
 		switch {
-		case c.Tier == sim.Tolerated && seen*100 < s.Seeds:
+		case c.Tier == faults.Tolerated && seen*100 < s.Seeds:
 			s.Dead = append(s.Dead, "fault "+c.ID)
-		case c.Tier == sim.Detectable && s.Seeds >= judgedRarer && seen*max(100, 2*rareEvery*detectable) < s.Seeds:
+		case c.Tier == faults.Detectable && s.Seeds >= judgedRarer && seen*max(100, 2*rareEvery*detectable) < s.Seeds:
 			s.Dead = append(s.Dead, "fault "+c.ID)
-		case c.Tier == sim.Detectable && s.Seeds >= judged && seen == 0:
+		case c.Tier == faults.Detectable && s.Seeds >= judged && seen == 0:
 			s.Unseen = append(s.Unseen, "fault "+c.ID)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/faults"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -94,7 +95,7 @@ func TestUnseenRareFaultsAreListed(t *testing.T) {
 // verdict of a campaign assumes.
 func TestShareOfSeedsWithDetectableFaults(t *testing.T) {
 	// Clusters that heal by themselves lose more disks: see sim/SCHEDULE.md.
-	all := sim.ClassesOf(sim.Detectable)
+	all := faults.ClassesOf(faults.Detectable)
 	rare, with := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return id == "wiped-disk" || id == "wiped-first-node" }), 0
 	const seeds = 600
 	for seed := range uint64(seeds) {

@@ -6,6 +6,7 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -14,8 +15,8 @@ import (
 // it.
 type Task struct {
 	Schedule      *schedule.Schedule
-	Until         string   // see sim.Options
-	Without, Find []string // see sim.Options
+	Until         string   // see cluster.Options
+	Without, Find []string // see cluster.Options
 	Env           []string // NAME=value, for the simulated programs and a patched simulator
 
 	Viewer string // file for the trace viewer; "": none
@@ -56,8 +57,8 @@ func (l *Lab) result(ctx context.Context, t Task) *sim.Result {
 	return outcome.Result
 }
 
-func (l *Lab) doHere(ctx context.Context, t Task, failed func(sim.Failure)) (outcome Outcome, err error) {
-	options := sim.Options{Until: t.Until, Without: t.Without, Find: t.Find, Progress: t.Progress, Failed: failed}
+func (l *Lab) doHere(ctx context.Context, t Task, failed func(cluster.Failure)) (outcome Outcome, err error) {
+	options := cluster.Options{Until: t.Until, Without: t.Without, Find: t.Find, Progress: t.Progress, Failed: failed}
 	var folder *Folder
 	if t.Folder != "" {
 		if folder, err = NewFolder(t.Folder, t.Schedule); err != nil {

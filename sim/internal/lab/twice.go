@@ -11,6 +11,7 @@ import (
 	"runtime"
 
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
@@ -60,12 +61,12 @@ func explain(ctx context.Context, a, b *Lab, s *schedule.Schedule) (string, erro
 	}
 	defer os.Remove(kept.Name())
 	defer kept.Close()
-	a.Run(ctx, s, sim.Options{Trace: kept})
+	a.Run(ctx, s, cluster.Options{Trace: kept})
 	if _, err := kept.Seek(0, io.SeekStart); err != nil {
 		return "", fmt.Errorf("keep a trace: %w", err)
 	}
 	part := &firstDifference{kept: bufio.NewReaderSize(kept, 1<<20)}
-	b.Run(ctx, s, sim.Options{Trace: part})
+	b.Run(ctx, s, cluster.Options{Trace: part})
 	return part.text(), ctx.Err()
 }
 

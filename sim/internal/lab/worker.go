@@ -20,6 +20,7 @@ import (
 	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/build"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 )
 
@@ -45,10 +46,10 @@ type request struct {
 
 // message is one line of a worker's standard output. The last one has the outcome.
 type message struct {
-	Progress time.Duration `json:",omitempty"`
-	Failure  *sim.Failure  `json:",omitempty"`
-	Outcome  *Outcome      `json:",omitempty"`
-	Error    string        `json:",omitempty"`
+	Progress time.Duration    `json:",omitempty"`
+	Failure  *cluster.Failure `json:",omitempty"`
+	Outcome  *Outcome         `json:",omitempty"`
+	Error    string           `json:",omitempty"`
 }
 
 // install builds the worker, and lets it compile the programs once for all tasks.
@@ -165,7 +166,7 @@ func Work(ctx context.Context, engine NewEngine, stdin io.Reader, stdout io.Writ
 	}
 	out := json.NewEncoder(stdout) // if nobody reads any more, SIGPIPE ends this process
 	r.Task.Progress = func(now time.Duration) { _ = out.Encode(message{Progress: now}) }
-	outcome, err := l.doHere(ctx, r.Task, func(f sim.Failure) { _ = out.Encode(message{Failure: &f}) })
+	outcome, err := l.doHere(ctx, r.Task, func(f cluster.Failure) { _ = out.Encode(message{Failure: &f}) })
 	last := message{Outcome: &outcome}
 	if err != nil {
 		last.Error = err.Error()

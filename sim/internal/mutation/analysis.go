@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/patch"
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/lab"
 	"github.com/kvorum/kvorum/sim/mutants"
 	"github.com/kvorum/kvorum/sim/results"
@@ -171,7 +172,7 @@ func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedul
 	if err != nil {
 		return r, err
 	}
-	if without := plain.Run(ctx, s, sim.Options{}); !lab.Passes(without) {
+	if without := plain.Run(ctx, s, cluster.Options{}); !lab.Passes(without) {
 		r.Verdict, r.PlainFails = sim.Undecided, without.Verdict == sim.Failed
 	}
 	return r, nil

@@ -47,6 +47,25 @@ func (t *Timeline) At(at Time, f func()) *Event {
 // After calls f after the duration d.
 func (t *Timeline) After(d time.Duration, f func()) *Event { return t.At(t.now.Add(d), f) }
 
+// Elapsed is Now as the time since the start of the run.
+func (t *Timeline) Elapsed() time.Duration { return time.Duration(t.now) }
+
+// Repeat calls do again and again, with a pause before each call, until stop is called. A pause is
+// at least a millisecond, so that the simulated time goes on.
+func (t *Timeline) Repeat(pause func() time.Duration, do func()) (stop func()) {
+	stopped := false
+	var next func()
+	wait := func() { t.After(max(pause(), time.Millisecond), next) }
+	next = func() {
+		if !stopped {
+			do()
+			wait()
+		}
+	}
+	wait()
+	return func() { stopped = true }
+}
+
 // Cancel prevents e. It does nothing if e is nil or has already happened.
 func (t *Timeline) Cancel(e *Event) {
 	if e != nil {

@@ -37,8 +37,8 @@ type Config struct {
 	// DiskDelay returns how long a sync, read or write takes. Only the calling goroutine waits. nil
 	// means no time.
 	DiskDelay func(kind disk.Kind, path string, bytes int) time.Duration
-	// Called, if set, is called at each system call. If it returns true, the machine crashes there.
-	Called func(function string) bool
+	// Called, if set, is called at each system call.
+	Called func(function string)
 	// MemoryHash, if set, gets every byte of the memory when the program ends by itself.
 	MemoryHash hash.Hash
 	// Counters, if set, gets the counters of the program when it exits or is killed.
@@ -141,8 +141,8 @@ func (m *Machine) Now() timeline.Time { return m.now() }
 // enter adds the CPU time of a system call, and stops the machine if it must stop here.
 func (m *Machine) enter(number uint32, cost time.Duration) {
 	m.ran += time.Duration(float64(cost) * m.slowness)
-	if m.Called != nil && m.Called(m.functions[number].name) {
-		m.killed = true
+	if m.Called != nil {
+		m.Called(m.functions[number].name)
 	}
 	if m.halt && !m.parked {
 		m.halt = false

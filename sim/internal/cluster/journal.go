@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"hash"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/sim/internal/vm"
+)
+
+// Journal records what happens in a run: failures, probes, the log and the trace.
+type Journal struct {
+	options        Options
+	timeline       *timeline.Timeline
+	Trace          *vm.Trace
+	evidence       func() traceviewer.Evidence // for the failure that is being reported
+	Failures       []Failure
+	failed         map[string]int // failures by oracle
+	Annotations    []lin.Annotation
+	Reached        map[string]int  // rare situations that occurred, by name
+	MemoryHash     hash.Hash       // of the memories of VMs that have ended for good
+	ended          bool            // the run is over; later failures do not count
+	Stopped        bool            // the oracle Options.Until has failed
+	Found          map[string]bool // texts of Options.Find that were found
+	Recorder       traceviewer.Recorder
+	ViewerFailures []traceviewer.Failure // failures with their evidence
+}
+
+// Probes that campaigns are judged by.
+const (
+	ProbeLeader  = "another leader"
+	ProbeInstall = "InstallSnapshot sent"
+	ProbeLoss    = "unsynced data lost"
+)
+
+// Failure is an error that an oracle has found.
+type Failure struct {
+	Oracle string  `json:"oracle"`
+	At     float64 `json:"at"` // simulated time in seconds
+	Detail string  `json:"detail"`
+	// time of the error itself if the oracle found it later; 0: the same as At
+	Since float64 `json:"since,omitempty"`
+}
+
+// ShownAt is the simulated time of the error in seconds.
+func (f Failure) ShownAt() float64 { return cmp.Or(f.Since, f.At) }
+
+// maxFailures is the maximum number of failures that are kept for one oracle, so that one that
+// fails all the time does not hide the others.
+const maxFailures = 20
+
+func (j *Journal) Fail(oracle, detail string) { j.FailSince(0, oracle, detail) }
+
+// FailSince is fail for an error that occurred at an earlier time; 0 means now.
+func (j *Journal) FailSince(since timeline.Time, oracle, detail string) {
+	if j.ended || j.Stopped || j.failed[oracle] >= maxFailures || slices.Contains(j.options.Without, oracle) {
+		return
+	}
+	j.failed[oracle]++
+	j.Failures = append(j.Failures, Failure{oracle, j.timeline.Elapsed().Seconds(), detail, time.Duration(since).Seconds()})
+	if j.options.Failed != nil {
+		j.options.Failed(j.Failures[len(j.Failures)-1])
+	}
+	j.Stopped = j.Stopped || oracle == j.options.Until || j.options.Until == AnyOracle
+	j.recordFailure(cmp.Or(since, j.timeline.Now()), oracle, detail)
+	j.LogEvent("FAIL %s: %s", oracle, detail)
+}
+
+// Reach counts a rare situation, see Probes.
+func (j *Journal) Reach(probe string) { j.Reached[probe]++ }
+
+// LogEvent writes a line to the log of the run and to the trace. Changing the text of a line
+// therefore changes the hashes of all runs.
+func (j *Journal) LogEvent(format string, args ...any) {
+	line := fmt.Sprintf(format, args...)
+	switch {
+	case strings.Contains(line, " leads shard "):
+		j.Annotate("leader", "", line)
+	case strings.HasPrefix(line, "FAIL "):
+		j.Annotate("failure", "", line)
+	}
+	j.Trace.Note(int64(j.timeline.Now()), line)
+	j.log("sim", line+"\n")
+}
+
+// maxAnnotations limits the size of the report.
+const maxAnnotations = 1000
+
+// Annotate marks the current time in the report, for a node, or for all if node is "". Calling the
+// returned function makes it a period that ends at that time.
+func (j *Journal) Annotate(kind, node, text string) (ends func()) {
+	if len(j.Annotations) == maxAnnotations {
+		return func() {}
+	}
+	i := len(j.Annotations)
+	j.Annotations = append(j.Annotations, lin.Annotation{Kind: kind, Node: node, Text: text, Start: int64(j.timeline.Now())})
+	return func() { j.Annotations[i].End = int64(j.timeline.Now()) }
+}
+
+func (j *Journal) log(who, text string) {
+	for _, wanted := range j.options.Find {
+		if !j.Found[wanted] && strings.Contains(text, wanted) {
+			j.Found[wanted] = true
+		}
+	}
+	if j.options.Log != nil {
+		fmt.Fprintf(j.options.Log, "%12.6f %-7s %s", j.timeline.Elapsed().Seconds(), who, text)
+	}
+}
+
+// record says for the trace viewer whether a state holds from now on.
+func (j *Journal) record(s traceviewer.Subject, holds bool) {
+	j.Recorder.Set(int64(j.timeline.Elapsed()), s, holds)
+}
+
+func (j *Journal) recordDown(n *Node, how string) {
+	j.Recorder.Down(int64(j.timeline.Elapsed()), n.Name, how)
+}
+
+func (j *Journal) recordLeader(n *Node, shard int, leads bool) {
+	j.record(traceviewer.Subject{State: traceviewer.Leader, Node: n.Name, Shard: uint32(shard)}, leads)
+}
+
+func (j *Journal) recordCrash(n *Node, power bool, loss disk.Loss) {
+	switch {
+	case !power:
+		j.recordDown(n, "is killed")
+	case loss == disk.Loss{}:
+		j.recordDown(n, "loses power")
+	default:
+		j.recordDown(n, "loses power, and its disk loses data that was not synced")
+	}
+}
+
+func (j *Journal) RecordFault(id, about string, nodes []*Node) (ends func()) {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	end := j.Recorder.Fault(int64(j.timeline.Elapsed()), id, about, strings.Join(names, ", "))
+	return func() { end(int64(j.timeline.Elapsed())) }
+}
+
+func (j *Journal) recordFailure(at timeline.Time, oracle, detail string) {
+	f := traceviewer.Failure{Check: oracle, Detail: detail, At: int64(at)}
+	f.Evidence = j.evidence()
+	j.ViewerFailures = append(j.ViewerFailures, f)
+}

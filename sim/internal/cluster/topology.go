@@ -1,0 +1,215 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/placement"
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/store"
+)
+
+// Topology knows the nodes, and where the replicas and leaders are.
+type Topology struct {
+	schedule *schedule.Schedule
+	tap      *tap.Tap
+	Nodes    []*Node
+	Router   *Node                     // nil without Schedule.Router; not one of Nodes
+	Leaders  map[int]*Node             // by shard: the node that last became leader
+	Elected  map[Replica]time.Duration // when it last became leader
+}
+
+// MayLoseDisk reports whether the node's disk may be damaged. A majority of each shard must keep
+// good disks.
+func (t *Topology) MayLoseDisk(n *Node) bool {
+	if n.HasLostDisk() || n.Swapped || n == t.Router {
+		return false
+	}
+	others := map[*Node]bool{}
+	for _, other := range t.Nodes {
+		others[other] = other != n
+	}
+	for _, shard := range t.ShardsOf(n) {
+		// Before its first leader, a shard cannot replace a lost disk. This is by design.
+		if t.Leaders[shard] == nil || !IsMajority(others, t.Voters(shard)) {
+			return false
+		}
+	}
+	return true
+}
+
+// ShardOf is the shard that answered an operation, or for one without an answer the first shard of
+// its key.
+func (t *Topology) ShardOf(o *lin.Operation) int {
+	if o.Receipt != nil {
+		return int(o.Receipt.Shard)
+	}
+	function, _ := store.ParseSlotFunction(cmp.Or(t.schedule.Flag("slot-function"), "last-byte"))
+	return int(function.Slot([]byte(o.Key))) % t.schedule.Shards
+}
+
+// Founders are the nodes that create the cluster; the others are spare ones.
+func (t *Topology) Founders() []*Node { return t.Nodes[:t.schedule.Nodes] }
+
+// Present lists the nodes that were switched on.
+func (t *Topology) Present() (list []*Node) {
+	for _, n := range t.Nodes {
+		if n.IsOn {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
+// Alive lists the nodes that were switched on and are not broken for good.
+func (t *Topology) Alive() []*Node {
+	return slices.DeleteFunc(t.Present(), func(n *Node) bool { return n.Broken })
+}
+
+func (t *Topology) Node(name string) *Node {
+	if name == RouterName {
+		return t.Router
+	}
+	for _, n := range t.Nodes {
+		if n.Name == name {
+			return n
+		}
+	}
+	return nil
+}
+
+// WallClockErrors is a workload.WallClockErrors. A frozen node answers nothing, so its clock does
+// not count.
+func (t *Topology) WallClockErrors(from, to time.Time) (least, most time.Duration) {
+	least, most = math.MaxInt64, math.MinInt64
+	for _, n := range t.Nodes {
+		for i, p := range n.clockPeriods {
+			begin, end := max(p.since, vm.TimeOf(from).Add(-clockMargin)), vm.TimeOf(to).Add(clockMargin)
+			if i+1 < len(n.clockPeriods) {
+				end = min(end, n.clockPeriods[i+1].since)
+			}
+			if begin < end && p.rate > 0 {
+				least, most = min(least, p.aheadAt(begin), p.aheadAt(end)), max(most, p.aheadAt(begin), p.aheadAt(end))
+			}
+		}
+	}
+	return least, most
+}
+
+// Image reads the part of the replica's folder that would survive a power loss now.
+func (r Replica) Image() (nodedisk.Image, error) {
+	return nodedisk.Read(nodedisk.Folder(r.Node.Disk.Durable(), DataDir+"/"+nodedisk.ReplicaFolder(uint32(r.Shard))))
+}
+
+// MaxReplicas is how many replicas a shard has if there are enough nodes.
+const MaxReplicas = 3
+
+// firstVoters returns the names of the nodes with the first replicas of each shard of a new
+// cluster. Later the cluster moves replicas by itself.
+func firstVoters(shards, nodes int) map[uint32][]string {
+	var places []placement.Node
+	for i := range nodes {
+		places = append(places, placement.Node{Name: schedule.NodeName(i)})
+	}
+	voters := map[uint32][]string{}
+	for shard, first := range placement.Create(places, shards, MaxReplicas) {
+		voters[uint32(shard)] = first.Voters
+	}
+	return voters
+}
+
+// Replica names a replica: a node can have one of each shard.
+type Replica struct {
+	Shard int
+	Node  *Node
+}
+
+// String names the replica in the texts of failures.
+func (r Replica) String() string { return fmt.Sprintf("%s, shard %d", r.Node.Name, r.Shard) }
+
+// Voters returns the nodes whose replicas vote in the shard.
+func (t *Topology) Voters(shard int) []*Node { return t.NodesOf(t.tap.Voters(uint32(shard))) }
+
+// NodesOf returns the nodes of the replicas with these ids.
+func (t *Topology) NodesOf(ids []string) (list []*Node) {
+	for _, id := range ids {
+		if n := t.Node(tap.NodeOf(id)); n != nil {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
+// ShardNumbers returns the numbers of all shards, also of those that a split has made.
+func (t *Topology) ShardNumbers() (list []int) {
+	for _, shard := range t.tap.Shards() {
+		list = append(list, int(shard))
+	}
+	return list
+}
+
+// HasReplica reports whether the node has a replica that votes in the shard.
+func (t *Topology) HasReplica(n *Node, shard int) bool { return slices.Contains(t.Voters(shard), n) }
+
+// ShardsOf returns the numbers of the shards in which the node has a replica that votes.
+func (t *Topology) ShardsOf(n *Node) (list []int) {
+	for _, shard := range t.ShardNumbers() {
+		if t.HasReplica(n, shard) {
+			list = append(list, shard)
+		}
+	}
+	return list
+}
+
+// HasMajority reports whether the nodes in the set with a good disk are a majority of each shard.
+func (t *Topology) HasMajority(set map[*Node]bool) bool {
+	return !slices.ContainsFunc(t.ShardNumbers(), func(shard int) bool { return !IsMajority(set, t.Voters(shard)) })
+}
+
+func IsMajority(set map[*Node]bool, all []*Node) bool {
+	good := 0
+	for _, n := range all {
+		if set[n] && !n.HasLostDisk() {
+			good++
+		}
+	}
+	return good > len(all)/2
+}
+
+// AllReplicas returns the replicas of all shards that vote.
+func (t *Topology) AllReplicas() (list []Replica) {
+	for _, shard := range t.ShardNumbers() {
+		for _, n := range t.Voters(shard) {
+			list = append(list, Replica{Shard: shard, Node: n})
+		}
+	}
+	return list
+}
+
+// ShardOfPath returns the shard whose replica has this file, or NoShard.
+func ShardOfPath(path string) int {
+	var shard int
+	if _, err := fmt.Sscanf(strings.TrimPrefix(path, DataDir+"/"), "shard-%d/", &shard); err != nil {
+		return NoShard
+	}
+	return shard
+}
+
+// RouterName is the name of the computer that runs 'kvorum router'.
+const RouterName = "router"
+
+// EntryPoints are the computers that clients use: the router, if there is one, and the first nodes.
+func (t *Topology) EntryPoints() []*Node {
+	if t.Router == nil {
+		return t.Founders()
+	}
+	return append([]*Node{t.Router}, t.Founders()...)
+}

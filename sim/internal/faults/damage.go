@@ -1,0 +1,248 @@
+package faults
+
+import (
+	"bytes"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+// damageFaults lists the faults that damage a disk while its node is down. At most a minority of a
+// shard is ever damaged. The node must refuse to serve, and the checks then ignore it.
+func damageFaults() map[string]class {
+	draw := func(d *schedule.Drawer) schedule.Fault {
+		return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 4*time.Second), Amount: d.Float64(), Mode: d.Of("raft.db", "raft.db", "snapshots", "identity.json", nodeRecord, "")}
+	}
+	// atRest crashes a node, damages its disk, and starts it.
+	atRest := func(line string, tier Tier, damage func(n *cluster.Node, inj *injection) string) class {
+		return class{line: line, tier: tier, draw: draw, inject: func(inj *injection) func() { return inj.damageWhileDown(damage) }}
+	}
+	all := map[string]class{
+		"bit-flip": atRest("one bit of a file changes while the node is down", Detectable, func(n *cluster.Node, inj *injection) string {
+			e, ok := pickFile(n, inj)
+			if !ok || !n.Disk.Flip(e.Name, int64(inj.draw.Float64()*float64(e.Size)), uint(inj.draw.IntN(8))) {
+				return ""
+			}
+			return "a bit of " + e.Name + " flipped"
+		}),
+		"record-flip": atRest("one bit of node.json, which names the node's cluster and its replicas, changes while the node is down", Detectable, flipRecord),
+		"truncation": atRest("the end of a file is lost while the node is down", Detectable, func(n *cluster.Node, inj *injection) string {
+			e, ok := pickFile(n, inj)
+			if !ok || !n.Disk.Cut(e.Name, int64(inj.fault.Amount*float64(e.Size))) {
+				return ""
+			}
+			return e.Name + " truncated"
+		}),
+		"vanished-file": atRest("a file is missing when the node starts again", Detectable, func(n *cluster.Node, inj *injection) string {
+			e, ok := pickFile(n, inj)
+			if !ok || !n.Disk.Vanish(e.Name) {
+				return ""
+			}
+			return e.Name + " gone"
+		}),
+		"wiped-disk": {
+			line: "a node comes back with an empty disk and its old name: its old replicas must not take part again, and the cluster gives it new ones",
+			tier: Detectable, draw: draw, inject: wipe,
+		},
+		"swapped-disks": {
+			line: "two nodes come back with each other's disks, and later with their own",
+			tier: Detectable,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: d.Pair(), For: d.Between(2*time.Second, 6*time.Second)}
+			},
+			inject: swapDisks,
+		},
+		"old-image": {
+			line: "a node comes back with an old copy of its disk, so it has forgotten votes and acknowledgements",
+			tier: Beyond, draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 10*time.Second)}
+			},
+			inject: oldImage,
+		},
+	}
+	maps.Copy(all, readDamage())
+	for id, what := range map[string]disk.Kind{"lying-sync": disk.Sync, "lost-write": disk.Write} {
+		all[id] = class{
+			line: "a disk reports that a " + what.String() + " succeeded but keeps nothing of it; then the power fails",
+			tier: Beyond,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 5*time.Second), Amount: []float64{0.1, 1}[d.IntN(2)]}
+			},
+			inject: func(inj *injection) func() { return inj.fakeSuccess(what) },
+		}
+	}
+	all["misdirected-write"] = class{
+		line: "a write goes to a wrong place in its file and overwrites what is there; then the power fails, and the node reads the damaged file",
+		tier: Beyond,
+		draw: func(d *schedule.Drawer) schedule.Fault {
+			return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 5*time.Second), Mode: d.Of("raft.db", "raft.db", ""), Bytes: 1 + int64(d.IntN(20))}
+		},
+		inject: misdirect,
+	}
+	return all
+}
+
+// nodeRecord is the file that names a node's cluster and its replicas.
+const nodeRecord = "node.json"
+
+// flipRecord inverts a bit of the node's record. It never only changes the case of a letter,
+// because the names of JSON fields may have any case.
+func flipRecord(n *cluster.Node, inj *injection) string {
+	name := cluster.DataDir + "/" + nodeRecord
+	text := n.Disk.Durable()[name]
+	if !bytes.Contains(text, []byte(`"created": true`)) {
+		return "" // a field that is false may be missing
+	}
+	bit := []uint{0, 1, 2, 3, 4, 6, 7}[inj.draw.IntN(7)]
+	n.MustRefuse = n.Disk.Flip(name, int64(inj.fault.Amount*float64(len(text))), bit)
+	return "a bit of " + name + " flipped"
+}
+
+// pickFile returns a random file of the node, one of those that the mode names if there are any.
+func pickFile(n *cluster.Node, inj *injection) (disk.Entry, bool) {
+	var some []disk.Entry
+	for _, e := range n.Disk.Files(cluster.DataDir) {
+		if e.Size > 0 && strings.Contains(e.Name, inj.fault.Mode) && !strings.HasSuffix(e.Name, "reserve") {
+			some = append(some, e)
+		}
+	}
+	if len(some) == 0 {
+		return disk.Entry{}, false
+	}
+	return some[inj.draw.IntN(len(some))], true
+}
+
+// diskToLose returns the first node of the fault whose disk may be damaged, or nil.
+func (inj *injection) diskToLose() *cluster.Node {
+	for _, n := range inj.nodes {
+		if inj.Topology.MayLoseDisk(n) {
+			return n
+		}
+	}
+	return nil
+}
+
+func (inj *injection) damageWhileDown(damage func(n *cluster.Node, inj *injection) string) (end func()) {
+	n := inj.diskToLose()
+	if n == nil {
+		return nil
+	}
+	up := inj.Supervisor.PowerOff(n)
+	if what := damage(n, inj); what != "" {
+		inj.countEffect()
+		n.Damage = what
+		inj.Journal.LogEvent("%s: %s", n.Name, what)
+	}
+	return up
+}
+
+func wipe(inj *injection) func() {
+	n := inj.diskToLose()
+	if n == nil {
+		return nil
+	}
+	inj.countEffect()
+	return inj.Supervisor.WipeDisk(n)
+}
+
+func swapDisks(inj *injection) func() {
+	if len(inj.nodes) < 2 || inj.nodes[0] == inj.nodes[1] || inj.nodes[0].HasLostDisk() || inj.nodes[1].HasLostDisk() || inj.nodes[0].Swapped || inj.nodes[1].Swapped {
+		return nil
+	}
+	a, b := inj.nodes[0], inj.nodes[1]
+	exchange := func(swapped bool) {
+		upA, upB := inj.Supervisor.PowerOff(a), inj.Supervisor.PowerOff(b)
+		a.Disk.Swap(b.Disk)
+		a.Swapped, b.Swapped = swapped, swapped
+		inj.Timeline.After(50*time.Millisecond, func() {
+			upA()
+			upB()
+		})
+	}
+	inj.countEffect()
+	exchange(true)
+	return func() { exchange(false) }
+}
+
+// oldImage copies the disk now and restores the copy at the end.
+func oldImage(inj *injection) func() {
+	n := inj.diskToLose()
+	if n == nil {
+		return nil
+	}
+	image := n.Disk.Clone()
+	return func() {
+		up := inj.Supervisor.PowerOff(n)
+		n.Disk.Restore(image)
+		n.BeyondRaft = true
+		inj.countEffect()
+		up()
+	}
+}
+
+// fakeSuccess makes calls succeed without an effect. A power loss at the end destroys their data.
+func (inj *injection) fakeSuccess(kind disk.Kind) (end func()) {
+	return inj.failSilently(func(_ *cluster.Node, c disk.Call) (disk.Verdict, bool) {
+		return disk.Verdict{NotDurable: true}, c.Kind == kind && inj.draw.Float64() < inj.fault.Amount
+	})
+}
+
+// failSilently makes disk calls report success although they do something else. A power loss at the
+// end makes this visible.
+func (inj *injection) failSilently(call func(*cluster.Node, disk.Call) (disk.Verdict, bool)) (end func()) {
+	n := inj.diskToLose()
+	if n == nil {
+		return nil
+	}
+	inj.nodes = []*cluster.Node{n}
+	stop := inj.failCalls(func(c disk.Call) (disk.Verdict, bool) {
+		if !n.BeyondRaft && !inj.Topology.MayLoseDisk(n) {
+			return disk.Verdict{}, false // only the disk of the first such call is affected
+		}
+		v, decided := call(n, c)
+		n.BeyondRaft = n.BeyondRaft || decided
+		return v, decided
+	})
+	return func() {
+		stop()
+		inj.Supervisor.PowerOff(n)()
+	}
+}
+
+// misdirect writes to a wrong place. Bytes is the number of the affected write among those to the
+// files that the mode names.
+func misdirect(inj *injection) (end func()) {
+	left := inj.fault.Bytes
+	return inj.failSilently(func(n *cluster.Node, c disk.Call) (disk.Verdict, bool) {
+		if left <= 0 || c.Kind != disk.Write || !strings.Contains(c.Path, inj.fault.Mode) {
+			return disk.Verdict{}, false
+		}
+		info, _ := n.Disk.Stat(c.Path)
+		to := anotherSector(inj, c, info.Size)
+		if left--; left > 0 || to == c.Offset {
+			left = max(left, 1) // if there is no other place, try the next write
+			return disk.Verdict{}, false
+		}
+		left = 0
+		inj.Journal.LogEvent("%s: a write of %d bytes to %s at %d goes to %d", n.Name, c.Bytes, c.Path, c.Offset, to)
+		return disk.Verdict{MisdirectTo: &to}, true
+	})
+}
+
+// anotherSector returns a random other sector of the file with enough space for the write, or the
+// write's own offset if there is none.
+func anotherSector(inj *injection, c disk.Call, size int64) int64 {
+	sector := drawSector(inj)
+	places := (size-int64(c.Bytes))/sector + 1
+	if places < 1 || int64(c.Bytes) > size {
+		return c.Offset
+	}
+	return inj.draw.Int64N(places) * sector
+}
+
+// drawSector returns a size: 512 bytes, or 4096 as on newer disks, which is also a page of bbolt.
+func drawSector(inj *injection) int64 { return disk.SectorBytes << (3 * inj.draw.IntN(2)) }

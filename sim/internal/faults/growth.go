@@ -1,0 +1,120 @@
+package faults
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/sim/internal/vnet"
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+// growth lists what an administrator does to make a cluster larger or smaller. Like the other
+// operations, these are not faults, but they must work during faults.
+func growth() map[string]class {
+	return map[string]class{
+		"split": {
+			line: "an administrator splits a shard in two",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Mode: d.ShardName(), For: schedule.Duration(6 * time.Second)}
+			},
+			inject: func(inj *injection) func() {
+				return inj.adminAction(fmt.Sprint("split ", inj.shardNamed(inj.fault.Mode)), inj.Topology.Present(), true)
+			},
+		},
+		"new-node": {
+			line: "a spare computer is switched on and joins the cluster",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: []string{d.SpareName()}}
+			},
+			inject: func(inj *injection) func() {
+				for _, n := range inj.nodes {
+					if !n.IsOn {
+						inj.countEffect()
+						inj.Supervisor.SwitchOn(n)
+					}
+				}
+				return nil
+			},
+		},
+		"drain": {
+			line: "an administrator drains a node, so that its replicas move to others, and later lets it have some again",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Share(0.05, 0.6)}
+			},
+			inject: func(inj *injection) func() {
+				stop := inj.adminAction("drain "+inj.nodes[0].Name, inj.Topology.Present(), true)
+				return func() {
+					stop()
+					inj.adminAction("undrain "+inj.nodes[0].Name, inj.Topology.Present(), false)
+				}
+			},
+		},
+		"remove-node": {
+			line: "an administrator drains a node and removes it from the cluster for good",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Schedule.Duration}
+			},
+			inject: func(inj *injection) func() {
+				name, asked := inj.nodes[0].Name, inj.Topology.Present()
+				return allOf([]func(){inj.adminAction("drain "+name, asked, false), inj.adminAction("remove "+name, asked, true)})
+			},
+		},
+		allVote: {
+			line: "a shard gets a voter on each node, spare ones included, and no replica moves meanwhile",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Mode: d.ShardName(), For: d.Schedule.Duration}
+			},
+			inject: letAllVote,
+		},
+		"lost-node": {
+			line: "a node dies for good, and after --replace-after the cluster creates its replicas again on other nodes",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				replaceSoon(d)
+				return schedule.Fault{Nodes: d.OneNode()}
+			},
+			inject: loseNode,
+		},
+	}
+}
+
+// replaceSoon lets the cluster replace a silent node within a run. This also affects nodes that are
+// only down or cut off for a while, and then come back.
+func replaceSoon(d *schedule.Drawer) {
+	if s := d.Schedule; s.Flag("replace-after") == "" {
+		s.Flags = append(s.Flags, "--replace-after="+d.Of("1s", "2s", "5s"))
+	}
+}
+
+func loseNode(inj *injection) func() {
+	n := inj.diskToLose()
+	if n == nil || !n.IsOn {
+		return nil
+	}
+	inj.Supervisor.PowerOff(n)
+	n.Broken, n.Lost = true, true
+	inj.countEffect()
+	return nil
+}
+
+// GrowthClasses lists the ids of these operations.
+func GrowthClasses() []string { return slices.Sorted(maps.Keys(growth())) }
+
+const allVote = "all-vote"
+
+// letAllVote hides the reports of the nodes from the leader of shard 0, which would otherwise
+// remove the further voters at once. It does so when the fault ends.
+func letAllVote(inj *injection) (end func()) {
+	command := "add-voters " + inj.fault.Mode
+	for _, n := range inj.Topology.Nodes {
+		command += " " + n.Name
+	}
+	return allOf([]func(){inj.disturbMessages("move: report request", vnet.Fate{Reset: true}), inj.adminAction(command, inj.Topology.Founders(), true)})
+}

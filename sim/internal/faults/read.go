@@ -1,0 +1,143 @@
+package faults
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/schedule"
+)
+
+// readDamage lists faults of single reads: the file is correct, but the program gets wrong data. A
+// process reads most when it starts, so it is killed and started. If the affected read does not
+// happen then, a later one is affected while the fault lasts.
+func readDamage() map[string]class {
+	// The fault ends before the node can become leader. Otherwise the wrong bit could be in a
+	// snapshot that the node sends, and the follower, not the node itself, would detect it.
+	flip := func(line string, tier Tier, mark func(n *cluster.Node, what string), modes ...string) class {
+		return class{
+			line: line, tier: tier,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(50*time.Millisecond, 250*time.Millisecond), Amount: d.Float64(), Mode: d.Of(modes...)}
+			},
+			inject: func(inj *injection) func() { return flipRead(inj, mark) },
+		}
+	}
+	return map[string]class{
+		"read-flip": flip("when a node starts, it reads one wrong bit, once, from a snapshot or from identity.json; the file itself is correct",
+			Detectable, func(n *cluster.Node, what string) { n.Damage = what }, "snapshots", "snapshots", "snapshots", "identity.json"),
+		// A node checks its log at the start and then reads it again. In the second read, a wrong
+		// bit in an entry is detected by a checksum, and the node ends. The pages of bbolt,
+		// the term and the vote have no checksum then.
+		"log-read-flip": flip("when a node starts, it reads one wrong bit, once, from raft.db, which holds the log, the term and the vote; the file itself is correct",
+			Beyond, func(n *cluster.Node, _ string) { n.BeyondRaft = true }, logFile),
+		"stale-read": {
+			line: "when a node starts, it reads one sector of its log as it was some time ago, once; the file itself is correct",
+			tier: Beyond,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 8*time.Second), Amount: d.Float64(), Mode: logFile}
+			},
+			inject: staleRead,
+		},
+	}
+}
+
+// logFile has the log, the term and the vote of a node.
+const logFile = "raft.db"
+
+// flipRead inverts one bit of a read.
+func flipRead(inj *injection, mark func(n *cluster.Node, what string)) (end func()) {
+	n := inj.diskToLose()
+	if n == nil {
+		return nil
+	}
+	end = inj.alterRead(n, func(_ disk.Call, p []byte, at int) string {
+		p[at] ^= 1 << inj.draw.IntN(8)
+		return "a bit flipped"
+	}, func(what string) { mark(n, what) })
+	inj.Supervisor.RestartProcess(n)
+	return end
+}
+
+// staleRead copies the disk now, and restarts the process in the middle of the fault.
+func staleRead(inj *injection) (end func()) {
+	n := inj.diskToLose()
+	if n == nil {
+		return nil
+	}
+	image := n.Disk.Clone()
+	image.Watch = nil
+	sector := drawSector(inj)
+	over := false
+	end = func() { over = true }
+	inj.Timeline.After(time.Duration(inj.fault.For)/2, func() {
+		if over || n.HasLostDisk() || n.Swapped {
+			return
+		}
+		end = inj.alterRead(n, func(c disk.Call, p []byte, at int) string {
+			return restoreOldSector(image, c, p, at, sector)
+		}, func(string) { n.BeyondRaft = true })
+		inj.Supervisor.RestartProcess(n)
+	})
+	return func() { end() }
+}
+
+// restoreOldSector replaces one sector of the data that was read by its old bytes. It is the first
+// sector with a change after the position at.
+func restoreOldSector(image *disk.Disk, c disk.Call, p []byte, at int, sector int64) string {
+	f, errno := image.Open(c.Path, disk.Open{})
+	if errno != 0 {
+		return ""
+	}
+	old := make([]byte, len(p)) // zeros after the old end, as in a file that has grown
+	_, _ = f.ReadAt(old, c.Offset)
+	end := c.Offset + int64(len(p))
+	for start := (c.Offset + int64(at)) / sector * sector; start < end; start += sector {
+		from, to := max(start-c.Offset, 0), min(start+sector, end)-c.Offset
+		if !bytes.Equal(p[from:to], old[from:to]) {
+			copy(p[from:to], old[from:to])
+			return fmt.Sprintf("%d stale bytes", to-from)
+		}
+	}
+	return ""
+}
+
+// readsAtStart is about how many times a node reads its files when it starts. kvorum reads its log
+// three times to map it and once page by page.
+const readsAtStart = 4
+
+// alterRead changes one read of the files that the mode names. Amount selects a byte among all that
+// are read at a start; the read with this byte is changed, or the next one for which change has an
+// effect. change gets the data and the position of the byte, and returns a description of what it
+// did, which is passed to mark with the name of the file.
+func (inj *injection) alterRead(n *cluster.Node, change func(c disk.Call, p []byte, at int) string, mark func(what string)) (end func()) {
+	var total int64
+	for _, e := range n.Disk.Files(cluster.DataDir) {
+		if strings.Contains(e.Name, inj.fault.Mode) {
+			total += e.Size
+		}
+	}
+	left, done := int64(inj.fault.Amount*readsAtStart*float64(total)), false
+	alter := func(c disk.Call, p []byte) {
+		at := min(left, int64(len(p)))
+		if left -= at; done || at == int64(len(p)) || !inj.Topology.MayLoseDisk(n) {
+			return
+		}
+		if what := change(c, p, int(at)); what != "" {
+			done = true
+			what = fmt.Sprintf("%s in a read of %s, %d bytes at %d, from byte %d on", what, c.Path, len(p), c.Offset, at)
+			inj.countEffect()
+			inj.Journal.LogEvent("%s: %s", n.Name, what)
+			mark(what)
+		}
+	}
+	return inj.Rules.AddDisk(&cluster.DiskRule{Node: n, Call: func(c disk.Call) (disk.Verdict, bool) {
+		if done || c.Kind != disk.Read || !strings.Contains(c.Path, inj.fault.Mode) {
+			return disk.Verdict{}, false
+		}
+		return disk.Verdict{Alter: func(p []byte) { alter(c, p) }}, true
+	}})
+}

@@ -1,0 +1,154 @@
+package oracles
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// finishTime is the time in which a cluster must finish all splits and moves after the last fault.
+// Replicas move one after the other, about one step a second, and leaders stay for 10 s.
+const finishTime = 90 * time.Second
+
+// eventually fails the oracle unless problem returns "" within the limit. It asks less and less
+// often, because each question takes CPU time.
+func (lv *liveness) eventually(oracle string, limit time.Duration, problem func() string) {
+	end := lv.Timeline.Now().Add(limit)
+	for pause := 500 * time.Millisecond; !lv.Journal.Stopped; pause += pause / 4 {
+		why := problem()
+		if why == "" {
+			return
+		}
+		if lv.Timeline.Now() >= end {
+			lv.Journal.Fail(oracle, fmt.Sprintf("after %s without faults: %s", limit, why))
+			return
+		}
+		lv.Advance(lv.Timeline.Now().Add(pause), nil)
+	}
+}
+
+// checkChangesEnd repairs all nodes. Then splits and moves must end as the administrators were
+// told, lost replicas must be replaced, and logs compacted.
+func (lv *liveness) checkChangesEnd() {
+	if lv.Journal.Stopped || slices.ContainsFunc(lv.Topology.Nodes, func(n *cluster.Node) bool { return n.BeyondRaft }) {
+		return
+	}
+	lv.nemesis.HealAll()
+	var status wire.ClusterStatus
+	lv.eventually("unfinished-changes", finishTime, func() string {
+		lv.replaceDisks(status.Table.Nodes)
+		return lv.unfinished(&status)
+	})
+	lv.Journal.Reach("splits and moves have ended")
+	if len(lv.Topology.Alive()) < len(lv.Topology.Present()) {
+		lv.Journal.Reach("lost node replaced")
+	}
+	lv.eventually("administration", convergenceTime, func() string {
+		if lv.administration.contradictedAction(status.Table) == "" {
+			return ""
+		}
+		return cmp.Or(lv.unfinished(&status), lv.administration.contradictedAction(status.Table)) // it may be old
+	})
+	lv.checkCompaction()
+}
+
+// replaceDisks starts the nodes that have refused their disks with empty ones, as an administrator
+// would. It does the same for a lost node if too few others are left to take its replicas.
+func (lv *liveness) replaceDisks(registered []wire.Node) {
+	tooFew := len(registered) > 0 && len(lv.usable(registered)) < cluster.MaxReplicas
+	for _, n := range lv.Topology.Present() {
+		if n.Broken && (!n.Lost || tooFew) {
+			start := lv.Supervisor.WipeDisk(n)
+			n.Broken, n.Lost, n.MustRefuse = false, false, false
+			start()
+		}
+	}
+}
+
+// leadersMoveIn: one seed in this many also waits for leaders to move, which takes 10 s.
+const leadersMoveIn = 10
+
+// unfinished says what is not finished yet, or "". It stores the status of the cluster.
+func (lv *liveness) unfinished(status *wire.ClusterStatus) (why string) {
+	if *status, why = lv.disagreement(lv.Topology.Alive()); why != "" {
+		return why
+	}
+	if splits := status.Table.Splits; len(splits) > 0 {
+		return fmt.Sprintf("shard %d is still being split: %+v", splits[0].Shard, splits[0])
+	}
+	if why := lv.misplaced(status.Table.Nodes); why != "" {
+		return why
+	}
+	var plan wire.PlacementPlan
+	if why := lv.call("plan", &plan); why != "" {
+		return why
+	}
+	for _, step := range plan.Steps {
+		if lv.Schedule.Seed%leadersMoveIn == 0 || !strings.HasPrefix(step.Step, "hand over") {
+			return "there is a step left: " + step.Step
+		}
+	}
+	return strings.Join(plan.Blocked, "; ")
+}
+
+// usable names the nodes that can have replicas.
+func (lv *liveness) usable(nodes []wire.Node) (names []string) {
+	for _, n := range nodes {
+		if !n.Draining && !lv.Topology.Node(n.Name).Lost {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// misplaced compares the members of all shards, and the folders on all disks, with the nodes of the
+// cluster.
+func (lv *liveness) misplaced(nodes []wire.Node) string {
+	usable := lv.usable(nodes)
+	for _, shard := range lv.Topology.ShardNumbers() {
+		voters := lv.Tap.Voters(uint32(shard))
+		on := map[string]bool{}
+		for _, id := range voters {
+			on[tap.NodeOf(id)] = slices.Contains(usable, tap.NodeOf(id))
+		}
+		if want := min(cluster.MaxReplicas, len(usable)); len(voters) != want || len(on) != want || slices.ContainsFunc(voters, func(id string) bool { return !on[tap.NodeOf(id)] }) {
+			return fmt.Sprintf("shard %d has the voters %q, and should have %d of the nodes %q", shard, voters, want, usable)
+		}
+		for _, n := range lv.Topology.Alive() {
+			_, missing := n.Disk.Stat(cluster.DataDir + "/" + nodedisk.ReplicaFolder(uint32(shard)))
+			has := missing == 0
+			if _, votes := on[n.Name]; has != votes {
+				return fmt.Sprintf("shard %d has the voters %q, and %s has a folder for it: %t", shard, voters, n.Name, has)
+			}
+		}
+	}
+	return ""
+}
+
+// call gets the reply to an administrator's question. It returns an error text or "".
+func (lv *liveness) call(action string, reply any) string {
+	c := lv.query(lv.Topology.Alive(), action)
+	if len(c.Replies) == 0 {
+		return fmt.Sprintf("no node answers %q: %s", action, c.LastOutput())
+	}
+	if err := json.Unmarshal(c.Replies[0], reply); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// query runs a client for one request of an administrator.
+func (lv *liveness) query(nodes []*cluster.Node, action string) *cluster.Client {
+	c := lv.Clients.Start(lv.Clients.Host, cluster.Endpoints(nodes), "-action", action, "-for", "5s")
+	lv.Advance(lv.Timeline.Now().Add(6*time.Second), func() bool { return c.Done })
+	c.VM.Kill()
+	return c
+}

@@ -1,0 +1,168 @@
+package oracles
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
+	"github.com/kvorum/kvorum/sim/internal/faults"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// liveness checks what the cluster must achieve after the last fault.
+type liveness struct {
+	*cluster.Cluster
+	nemesis        *faults.Nemesis
+	logs           *LogChecker
+	administration *administration
+}
+
+// convergenceTime is the time in which a shard must recover after the last fault. It is several
+// times as long as an election, the transfer of a snapshot or the longest retransmission.
+const convergenceTime = 30 * time.Second
+
+// check checks what must happen after the last fault. Without new writes, every running replica
+// applies all committed entries. Then every replica answers reads of every key, and every key can
+// be written.
+func (lv *liveness) check() {
+	alive := lv.Topology.Alive()
+	lv.eventually("convergence", convergenceTime, func() string {
+		_, why := lv.disagreement(alive)
+		return why
+	})
+	lv.checkExpiry()
+	lv.finalReads(alive)
+	lv.runFinalAction("final writes", "not every key can be written", alive, "write-all", "2000")
+	lv.addMissingWrites(alive)
+	lv.checkTransactionsEnd()
+	lv.checkChangesEnd()
+}
+
+// checkTransactionsEnd checks that nodes end the transactions of others that have failed.
+func (lv *liveness) checkTransactionsEnd() {
+	lv.eventually("transactions end", convergenceTime, lv.openTransactions)
+}
+
+// openTransactions names a shard in which a transaction has not ended, or returns "".
+func (lv *liveness) openTransactions() string {
+	for _, log := range lv.logs.Replay() {
+		if keys := log.Final.UnfinishedKeys(); len(keys) > 0 {
+			return fmt.Sprintf("shard %d keeps locks or decisions for the keys %q", log.Shard, keys)
+		}
+	}
+	return ""
+}
+
+// addMissingWrites runs more clients if the faults left fewer than MinWrites acknowledged writes.
+// It does nothing if the schedule limits the number of operations.
+func (lv *liveness) addMissingWrites(alive []*cluster.Node) {
+	missing := MinWrites - lv.History.Writes()
+	if missing <= 0 || lv.Schedule.Workload.Operations > 0 || lv.Journal.Stopped {
+		return
+	}
+	const perWrite = 4 // about one operation in four is an acknowledged write
+	c := lv.Clients.Start(lv.Clients.Host, cluster.Endpoints(alive), "-clients", fmt.Sprint(lv.Schedule.Workload.Clients), "-first", "3000", "-seed", fmt.Sprint(lv.Schedule.Seed), "-keys", fmt.Sprint(lv.Schedule.Workload.Keys),
+		"-value-bytes", fmt.Sprint(lv.Schedule.Workload.ValueBytes), "-rate", "100", "-operations", fmt.Sprint(perWrite*(missing+5)), "-for", convergenceTime.String())
+	lv.AwaitClient(c, convergenceTime+maxOperationTime)
+	c.VM.Kill()
+}
+
+// finalReads reads every key at every running node. A node that cannot answer forwards the read to
+// another one. Nodes that did not answer all reads of their own shards themselves are asked
+// again.
+func (lv *liveness) finalReads(asked []*cluster.Node) {
+	const oracle = "final reads"
+	for end, first := lv.Timeline.Now().Add(convergenceTime), 1000; len(asked) > 0 && !lv.Journal.Stopped; first += len(asked) {
+		if lv.Timeline.Now() >= end {
+			lv.Journal.Fail(oracle, fmt.Sprintf("%s does not itself answer reads of its own shards within %s", asked[0].Name, convergenceTime))
+			return
+		}
+		before := len(lv.History.Ops)
+		if !lv.runFinalAction(oracle, "not every replica serves every key", asked, "read-all", fmt.Sprint(first)) {
+			return
+		}
+		asked = lv.notAnsweredBySelf(asked, lv.History.Ops[before:], first)
+	}
+}
+
+// notAnsweredBySelf returns the nodes that forwarded a read of a key of their own shards. Client
+// first+i asked node i.
+func (lv *liveness) notAnsweredBySelf(asked []*cluster.Node, reads []lin.Operation, first int) (list []*cluster.Node) {
+	for i, n := range asked {
+		if slices.ContainsFunc(reads, func(o lin.Operation) bool {
+			return o.Client == first+i && o.Output.Result != "" && o.Node != n.Name && lv.Topology.HasReplica(n, lv.Topology.ShardOf(&o))
+		}) {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
+// runFinalAction runs a client that reads or writes every key, which must succeed.
+func (lv *liveness) runFinalAction(oracle, failure string, alive []*cluster.Node, action, first string) (good bool) {
+	if lv.Journal.Stopped {
+		return false
+	}
+	c := lv.Clients.Start(lv.Clients.Host, cluster.Endpoints(alive), "-action", action, "-first", first, "-keys", fmt.Sprint(lv.Schedule.Workload.Keys), "-for", convergenceTime.String())
+	lv.Advance(lv.Timeline.Now().Add(convergenceTime+maxOperationTime), func() bool { return c.Done })
+	if good = c.Done && c.Code == 0; !good {
+		lv.Journal.Fail(oracle, fmt.Sprintf("%s within %s: %s", failure, convergenceTime, c.LastOutput()))
+	}
+	c.VM.Kill()
+	return good
+}
+
+// disagreement asks all nodes for their states. It returns "" if the running nodes agree and each
+// shard has a leader, otherwise an error text.
+func (lv *liveness) disagreement(alive []*cluster.Node) (wire.ClusterStatus, string) {
+	asked := lv.Timeline.Now() // leaders go on writing entries while keys have a time to live
+	c := lv.query(alive, "status")
+	status, err := lv.logs.readDigests(c)
+	if err != nil {
+		return status, err.Error()
+	}
+	living := map[string]bool{}
+	for _, n := range alive {
+		living[n.Name] = true
+	}
+	for _, shard := range status.Shards {
+		if why := disagreementOf(shard, living, lv.Tap.CommittedBefore(shard.Shard, asked)); why != "" {
+			return status, why
+		}
+	}
+	if want := len(lv.Topology.ShardNumbers()); len(status.Shards) != want {
+		return status, fmt.Sprintf("the status has %d shards, want %d", len(status.Shards), want)
+	}
+	return status, ""
+}
+
+// disagreementOf compares the states that the replicas of a shard report, also with the commit
+// index that is known from their messages. Otherwise a leader that does not commit would agree with
+// its followers.
+func disagreementOf(s wire.ShardStatus, living map[string]bool, commit uint64) string {
+	if s.Leader == "" {
+		return fmt.Sprintf("shard %d has no leader", s.Shard)
+	}
+	for _, r := range s.Replicas {
+		if living[r.ID] && r.Status != nil {
+			commit = max(commit, r.Status.CommitIndex)
+		}
+	}
+	digests := map[uint64]string{}
+	for _, r := range s.Replicas {
+		switch {
+		case !living[r.ID]:
+		case r.Status == nil:
+			return fmt.Sprintf("%s does not answer: %s", r.ID, r.Error)
+		case r.Status.AppliedIndex < commit:
+			return fmt.Sprintf("%s has applied %d of %d", r.ID, r.Status.AppliedIndex, commit)
+		case digests[r.Status.AppliedIndex] != "" && digests[r.Status.AppliedIndex] != r.Status.Digest:
+			return fmt.Sprintf("%s has another digest than its peers at index %d", r.ID, r.Status.AppliedIndex)
+		default:
+			digests[r.Status.AppliedIndex] = r.Status.Digest
+		}
+	}
+	return ""
+}

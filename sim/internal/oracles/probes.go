@@ -1,0 +1,63 @@
+package oracles
+
+import (
+	"github.com/kvorum/kvorum/internal/testkit/commitlog"
+	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/store"
+)
+
+// reachedByTransactions counts the steps of transactions across shards in a shard's log. Clients
+// cannot count them, because a reply does not say which shards took part.
+func (lc *LogChecker) reachedByTransactions(steps []commitlog.Step) {
+	for i := range steps {
+		for _, c := range steps[i].Commands {
+			switch {
+			case c.Kind == store.CommandFinish && c.Transaction.Decision != store.Abort:
+				lc.Journal.Reach("transaction across shards")
+			case c.Kind == store.CommandDecide && c.Transaction.Decision == store.Abort:
+				lc.Journal.Reach("transaction resolved after a failure")
+			}
+		}
+	}
+}
+
+// reachedByCommits counts the situations that the committed log of a shard shows.
+func (lc *LogChecker) reachedByCommits(commits []lin.Commit, log CommittedLog) {
+	// term in which a write was executed, by key and idempotency key
+	first := map[string]uint64{}
+	for i := range commits {
+		c := &commits[i]
+		if c.Input.IdempotencyKey == "" {
+			continue
+		}
+		name := c.Key + "\x00" + c.Input.IdempotencyKey
+		switch {
+		case !c.Replayed:
+			first[name] = log.Entry(c.Index).Term
+		case log.Entry(c.Index).Term > first[name]:
+			lc.Journal.Reach("retry under a key after failover")
+			fallthrough
+		default:
+			lc.Journal.Reach("write repeated under its idempotency key")
+		}
+	}
+}
+
+// reachedByOutcomes counts whether writes with an unknown outcome were executed.
+func (ch *Checker) reachedByOutcomes(commits []lin.Commit) {
+	executed := map[string]bool{} // by value and idempotency key, which clients use only once
+	for i := range commits {
+		executed[commits[i].Input.Value+"\x00"+commits[i].Input.IdempotencyKey] = true
+	}
+	for i := range ch.History.Ops {
+		o := &ch.History.Ops[i]
+		name := o.Input.Value + "\x00" + o.Input.IdempotencyKey
+		switch {
+		case o.Outcome != lin.Unknown || o.Kind == lin.Get || o.Kind == lin.List || name == "\x00":
+		case executed[name]:
+			ch.Journal.Reach("write of unknown outcome executed")
+		default:
+			ch.Journal.Reach("write of unknown outcome not executed")
+		}
+	}
+}
