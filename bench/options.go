@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/bench/report"
 )
 
-const allSystems = "etcd,kvorum,secure,wal,baseline,bare,log,http-log,store,tree,tree-go,redis"
+const allSystems = "etcd,kvorum,secure,wal,baseline,bare,log,http-log,redis"
 
 type options struct {
 	only, sides, systems          string
@@ -55,9 +55,6 @@ func parseOptions(args []string) (*options, error) {
 	_ = f.Parse(args) // exits after an error
 	if o.quick {
 		o.only = cmp.Or(o.only, "^(put-|get-|client-|batch|memory)")
-		if o.systems == allSystems { // the last line of the output needs no bare store
-			o.systems = strings.Replace(allSystems, ",store,tree,tree-go", "", 1)
-		}
 		o.duration, o.rounds, o.keys = cmp.Or(o.duration, 500*time.Millisecond), cmp.Or(o.rounds, 5), cmp.Or(o.keys, 10_000)
 	}
 	o.duration, o.rounds, o.keys = cmp.Or(o.duration, 700*time.Millisecond), cmp.Or(o.rounds, 9), cmp.Or(o.keys, 100_000)

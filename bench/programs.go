@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kvorum/kvorum/bench/cluster"
-	"github.com/kvorum/kvorum/bench/driver"
 )
 
 // preparePrograms builds the programs that the scenarios need and no flag names. It finds what is
@@ -42,7 +41,7 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 	if err == nil && o.etcd == "" && needed["etcd"] {
 		o.etcd, err = build(ctx, "bench", "etcd", "go.etcd.io/etcd/server/v3")
 	}
-	if err == nil && (needed["bare"] || needed["log"] || needed["http-log"] || needed["store"] || needed["tree"] || needed["tree-go"]) {
+	if err == nil && (needed["bare"] || needed["log"] || needed["http-log"]) {
 		o.ceiling, err = build(ctx, "bench", "ceiling", "-buildvcs=false", "./ceiling")
 	}
 	return err
@@ -80,9 +79,6 @@ func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Clust
 		"redis":    cluster.Redis(o.redis),
 		"bare":     cluster.BareHTTP(o.ceiling),
 		"http-log": cluster.BareHTTPLog(o.ceiling),
-		"store":    cluster.BareStore(o.ceiling, "store", d.shards, driver.Packing),
-		"tree":     cluster.BareStore(o.ceiling, "tree", d.shards, driver.Packing),
-		"tree-go":  cluster.BareStore(o.ceiling, "tree", d.shards, driver.KvorumLibrary),
 		"log":      cluster.BareLog(o.ceiling, d.shards),
 	}
 	return cluster.Start(ctx, systems[d.system], o.work, filepath.Join(o.out, "logs", s.name+"-"+d.name()))

@@ -87,14 +87,14 @@ func (o *options) scenarios() []scenario {
 	reads, large := o.side(load.Get, 16), o.side(load.Put, 64).withKeys(o.sizes.ManyKeys)
 	return []scenario{
 		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
-		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "http-log", "tree")},
-		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "http-log", "tree")},
-		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare", "store", "tree")},
-		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare", "store", "tree")},
-		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal", "store", "tree", "tree-go")},
+		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
+		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
+		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare")},
+		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare")},
+		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal")},
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
 		{"batch", inShortRounds, slices.Concat(
-			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log", "store", "tree"))},
+			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log"))},
 		o.shardScenario(64), o.shardScenario(256), o.manyShardsScenario(),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum", "bare"), reads.while(writersSaturate).on("kvorum", "etcd", "bare"))},
@@ -113,8 +113,7 @@ func (o *options) shardScenario(clients int) scenario {
 	three.shards = 3
 	forwarded := three.atAnyNode().as("forwarded")
 	return scenario{fmt.Sprint("shards-", clients), inShortRounds,
-		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"),
-			one.on("tree"), three.on("store", "tree"), forwarded.on("store"))}
+		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"))}
 }
 
 func (o *options) manyShardsScenario() scenario {
@@ -122,8 +121,7 @@ func (o *options) manyShardsScenario() scenario {
 	many := one.as("12-shards")
 	many.shards = 12
 	return scenario{"shards-many", inShortRounds, slices.Concat(one.on("kvorum"), many.on("kvorum"),
-		one.atAnyNode().as("forwarded").on("kvorum"), many.atAnyNode().as("12-shards-forwarded").on("kvorum"),
-		one.on("tree"), many.on("tree"))}
+		one.atAnyNode().as("forwarded").on("kvorum"), many.atAnyNode().as("12-shards-forwarded").on("kvorum"))}
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all
@@ -134,7 +132,7 @@ func (o *options) overloadScenario() scenario {
 		sides = append(sides, o.side(load.Put, clients).atAnyNode().as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
 	}
 	many := o.side(load.Put, o.sizes.ManyClients).atAnyNode()
-	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd", "store", "tree"))}
+	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd"))}
 }
 
 // refusalScenario is overloadScenario with nodes that take half of the clients at a time.
@@ -150,6 +148,6 @@ func (o *options) keyScenario(exponent int) scenario {
 	const few = 10_000
 	many, put, get := int(math.Pow10(exponent)), o.side(load.Put, 64), o.side(load.Get, 64)
 	return scenario{fmt.Sprint("keys-1e", exponent), inShortRounds, slices.Concat(
-		put.withKeys(few).as("put-few").on("kvorum", "tree"), put.withKeys(many).as("put").on("kvorum", "tree"),
+		put.withKeys(few).as("put-few").on("kvorum"), put.withKeys(many).as("put").on("kvorum"),
 		get.withKeys(few).as("get-few").on("kvorum"), get.withKeys(many).as("get").on("kvorum"))}
 }

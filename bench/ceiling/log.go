@@ -39,7 +39,7 @@ func serveLogs(folder string, node int, groups []string, serve frontEnd) error {
 		config := memberConfig(addresses[1+node], leaderOf(group) == node)
 		// The log is cut often, since new pages of a file are slower to write than reused ones.
 		config.SnapshotInterval, config.SnapshotThreshold = time.Second, trailingEntries
-		member, err := startMember(config, filepath.Join(folder, fmt.Sprint(group, ".db")), addresses[1:], emptyState{}, raft.NewInmemSnapshotStore())
+		member, err := startMember(config, filepath.Join(folder, fmt.Sprint(group, ".db")), addresses[1:])
 		if err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func memberConfig(address string, leads bool) *raft.Config {
 	return config
 }
 
-func startMember(config *raft.Config, file string, peers []string, state raft.FSM, snapshots raft.SnapshotStore) (*raft.Raft, error) {
+func startMember(config *raft.Config, file string, peers []string) (*raft.Raft, error) {
 	transport, err := raft.NewTCPTransport(string(config.LocalID), nil, 3, 5*time.Second, os.Stderr)
 	if err != nil {
 		return nil, err
@@ -73,6 +73,7 @@ func startMember(config *raft.Config, file string, peers []string, state raft.FS
 	if err != nil {
 		return nil, err
 	}
+	snapshots := raft.NewInmemSnapshotStore()
 	var members raft.Configuration
 	for _, peer := range peers {
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(peer), Address: raft.ServerAddress(peer)})
@@ -80,7 +81,7 @@ func startMember(config *raft.Config, file string, peers []string, state raft.FS
 	if err := raft.BootstrapCluster(config, cache, store, snapshots, transport, members); err != nil {
 		return nil, err
 	}
-	return raft.NewRaft(config, state, cache, store, snapshots, transport)
+	return raft.NewRaft(config, emptyState{}, cache, store, snapshots, transport)
 }
 
 // record is one request of a client.
@@ -96,14 +97,10 @@ func submit(waiting chan<- *record, content []byte) error {
 	return <-committed
 }
 
-func awaitElection(member *raft.Raft) {
-	for !<-member.LeaderCh() {
-	}
-}
-
 // lead listens only once the member is elected: that tells bench that the group is ready.
 func lead(member *raft.Raft, address string, serve frontEnd) error {
-	awaitElection(member)
+	for !<-member.LeaderCh() {
+	}
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return err

@@ -2,14 +2,11 @@
 // show what that part costs. bench starts and kills them.
 //
 //	ceiling http ADDRESS
-//	ceiling log FOLDER NODE GROUP...
-//	ceiling http-log FOLDER NODE GROUP...
-//	ceiling store FOLDER NODE ADDRESSES STREAMS GROUP...
-//	ceiling tree FOLDER NODE ADDRESSES STREAMS GROUP...
+//	ceiling log DIR NODE GROUP...
+//	ceiling http-log DIR NODE GROUP...
 //
 // NODE is 0, 1 or 2. A GROUP is four addresses with commas between: one for clients, then those of
-// the three nodes. For store and tree, ADDRESSES and each GROUP have one address for each node.
-// STREAMS has one for each group, and at least three.
+// the three nodes.
 package main
 
 import (
@@ -18,7 +15,6 @@ import (
 	"log"
 	"os"
 	"strconv"
-	"strings"
 
 	kvorum "github.com/kvorum/kvorum/internal/node"
 )
@@ -42,16 +38,6 @@ func run(args []string) error {
 			serve = serveLogByHTTP
 		}
 		return serveLogs(args[1], node, args[3:], serve)
-	case len(args) >= 6 && (args[0] == "store" || args[0] == "tree"):
-		node, err := strconv.Atoi(args[2])
-		if err != nil {
-			return err
-		}
-		newTable := newMapTable
-		if args[0] == "tree" {
-			newTable = newTreeTable
-		}
-		return serveStore(newTable, args[1], node, strings.Split(args[3], ","), strings.Split(args[4], ","), args[5:])
 	}
 	return errors.New("bench starts this program: see 'go doc ./ceiling' for its arguments")
 }

@@ -107,30 +107,6 @@ func bareLog(program, command string, groups int, open driver.Open) System {
 	}
 }
 
-// BareStore is three processes of the program ceiling that keep values, with some Raft groups.
-// command is "store" or "tree".
-func BareStore(program, command string, groups int, library driver.Open) System {
-	return func(_ context.Context, c *Cluster) error {
-		addresses := freeAddresses(replicas)
-		lists := []string{strings.Join(freeAddresses(max(groups, replicas)), ",")} // the streams, then each group
-		var leaders []string
-		for group := range groups {
-			leaders = append(leaders, addresses[group%replicas])
-			lists = append(lists, strings.Join(freeAddresses(replicas), ","))
-		}
-		for i, address := range addresses {
-			folder := filepath.Join(c.folder, fmt.Sprint("n", i))
-			if err := os.Mkdir(folder, 0o700); err != nil {
-				return err
-			}
-			c.add(address, append([]string{program, command, folder, strconv.Itoa(i), strings.Join(addresses, ",")}, lists...)...)
-		}
-		c.servesAt(driver.HTTP, leaders...)
-		c.Library = library
-		return nil
-	}
-}
-
 // servesAt is for systems whose leaders never change, and which are ready once they listen.
 func (c *Cluster) servesAt(open driver.Open, addresses ...string) {
 	c.Direct = open

@@ -34,8 +34,6 @@ var (
 	bareHTTP = reference{"bare", "bare server"}
 	bareLog  = reference{"log", "bare log"}
 	httpLog  = reference{"http-log", "bare server on bare log"}
-	store    = reference{"store", "bare store"}
-	tree     = reference{"tree", "bare store with trees"}
 )
 
 func speedRows() []row {
@@ -48,28 +46,20 @@ func speedRows() []row {
 		rows = append(rows,
 			row{title, scenario, "", Rate, etcd, atLeast(2)},
 			row{title, scenario, "", Rate, httpLog, goal{}},
-			row{title, scenario, "", Rate, tree, goal{}},
 			row{title + ": p99", scenario, "", P99, etcd, atMost(0.5)},
-			row{title + ": p99", scenario, "", P99, tree, goal{}},
 			row{title + ": servers' CPU for one", scenario, "", ServerCPU, etcd, atMost(0.4)})
 	}
 	for _, n := range []string{"64", "256"} {
 		rows = append(rows,
 			row{"get, " + n + " clients", "get-" + n, "", Rate, etcd, goal{}},
-			row{"get, " + n + " clients", "get-" + n, "", Rate, bareHTTP, atLeast(0.8)},
-			row{"get, " + n + " clients", "get-" + n, "", Rate, store, goal{}},
-			row{"get, " + n + " clients", "get-" + n, "", Rate, tree, goal{}})
+			row{"get, " + n + " clients", "get-" + n, "", Rate, bareHTTP, atLeast(0.8)})
 	}
 	return append(rows,
 		row{"get, 64 clients: servers' CPU for one", "get-64", "", ServerCPU, etcd, atMost(0.4)},
 		row{"one Go client, 256 goroutines: put", "client-put", "", Rate, etcd, atLeast(4)},
-		row{"one Go client, 256 goroutines: put", "client-put", "", Rate, store, goal{}},
-		row{"one Go client, 256 goroutines: put", "client-put", "", Rate, tree, goal{}},
 		row{"one Go client, 256 goroutines: get", "client-get", "", Rate, etcd, atLeast(4)},
 		row{"puts in batches of 128, 16 clients", "batch", "", Rate, etcd, atLeast(2.5)},
-		row{"puts in batches of 128, 16 clients", "batch", "", Rate, bareLog, atLeast(0.8)},
-		row{"puts in batches of 128, 16 clients", "batch", "", Rate, store, goal{}},
-		row{"puts in batches of 128, 16 clients", "batch", "", Rate, tree, goal{}})
+		row{"puts in batches of 128, 16 clients", "batch", "", Rate, bareLog, atLeast(0.8)})
 }
 
 func shardRows(clients string, share float64) []row {
@@ -101,11 +91,8 @@ func (r *Results) sizeRows() []row {
 		{keys + "all killed, ready again", "memory", "", Ready, etcd, limit(1.5)},
 		{clients + "put", "overload", "", Rate, reference{r.peakSide(), "peak"}, atLeast(0.8)},
 		{clients + "p99", "overload", "", P99, etcd, limit(1000)},
-		{clients + "p99", "overload", "", P99, store, goal{}},
-		{clients + "p99", "overload", "", P99, tree, goal{}},
 		{clients + "p99 of refusals", "overload", "", RefusalP99, etcd, limit(1000)},
 		{clients + "until all are connected and answered", "overload", "", Connecting, etcd, goal{}},
-		{clients + "until all are connected and answered", "overload", "", Connecting, tree, goal{}},
 		{clients + "resident", "overload", "", Resident, etcd, goal{}},
 		{limited + "put", "refusals", "", Rate, peak, atLeast(0.8)},
 		{limited + "p99", "refusals", "", P99, peak, limit(1000)},

@@ -1,8 +1,6 @@
 package tap
 
 import (
-	"slices"
-
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 )
 
@@ -15,14 +13,14 @@ func (s *shard) appended(q *request, a *reply) {
 	if !s.checkSuccess(q, a) {
 		return
 	}
-	follower := s.node(q.to)
+	follower := s.known.node(q.to)
 	overlap := follower.overlapOf(q) // must be calculated before the log changes
 	follower.took(q)
 	if q.kind == appendEntries && len(q.Entries) == 0 {
 		return
 	}
 	s.message(q.taken(), q.to, q.from)
-	t := s.terms[q.Term]
+	t := s.known.terms[q.Term]
 	if t == nil || t.leader != q.from {
 		return // already reported
 	}
@@ -49,10 +47,10 @@ func (s *shard) checkSuccess(q *request, a *reply) bool {
 // again or replaced, because bugs are most likely there, and otherwise only sometimes.
 func (s *shard) checkDisk(q *request, t *termState, o overlap) {
 	if o == noOverlap {
-		s.tap.sampleDisk(s, q.to)
+		s.sampleDisk(q.to)
 		return
 	}
-	if image := s.tap.compareDisk(s, q.to); image != nil && o == conflicting {
+	if image := s.compareDisk(q.to); image != nil && o == conflicting {
 		s.auditSuffix(q, t, image)
 	}
 }
@@ -74,44 +72,18 @@ func (s *shard) auditSuffix(q *request, t *termState, image *nodedisk.Image) {
 	}
 }
 
-// majority is the highest index that a majority has acknowledged in the term.
-func (s *shard) majority(t *termState) uint64 {
-	c := s.configurationOf(t)
-	return s.acknowledgedBy(t, c, c.quorum())
-}
-
-// acknowledgedBy is the highest index that this number of voters has acknowledged in the term. The
-// leader counts too.
-func (s *shard) acknowledgedBy(t *termState, c *configuration, need int) uint64 {
-	var acks []uint64
-	for _, v := range c.voters {
-		if v != t.leader {
-			acks = append(acks, t.acknowledged[v])
-		}
-	}
-	slices.Sort(acks)
-	slices.Reverse(acks)
-	if slices.Contains(c.voters, t.leader) {
-		need--
-	}
-	if need < 1 || need > len(acks) {
-		return 0
-	}
-	return acks[need-1]
-}
-
 // advance commits what a majority has, if the last entry is of the leader's own term.
 func (s *shard) advance(t *termState) {
-	have := s.majority(t)
+	have := s.known.majority(t)
 	if have <= t.committed {
 		return
 	}
 	if t.log[have] != t.term {
-		s.tap.reach("majority has entries of former terms only, not committed")
+		s.report.reach("majority has entries of former terms only, not committed")
 		return
 	}
 	t.committed = have
-	leader := s.node(t.leader)
+	leader := s.known.node(t.leader)
 	leader.commitIndex = max(leader.commitIndex, have)
 	s.commitUpTo(have, t)
 }
@@ -119,33 +91,33 @@ func (s *shard) advance(t *termState) {
 // commitUpTo commits the entry with this index and all entries before it.
 func (s *shard) commitUpTo(index uint64, t *termState) {
 	if t.deposed {
-		s.tap.reach("committed by a leader that was deposed already")
+		s.report.reach("committed by a leader that was deposed already")
 	}
-	if d, ok := s.committed[index]; ok && d.term != t.term {
+	if d, ok := s.known.committed[index]; ok && d.term != t.term {
 		s.fail("raft-committed-changed", "entry %d of term %d was committed in term %d, and is now replaced by one of term %d", index, d.term, d.leaderTerm, t.term)
 		return
 	}
-	term, old := t.term, s.commit
+	term, old := t.term, s.known.commit
 	if index > old+1 {
-		s.tap.reach("several entries committed at once")
+		s.report.reach("several entries committed at once")
 	}
 	for i := index; i > 0; i-- {
-		if _, ok := s.committed[i]; ok {
+		if _, ok := s.known.committed[i]; ok {
 			// already committed; recordLeaderLog finds leaders with a different entry
 			break
 		}
-		s.committed[i] = committedEntry{term, t.term}
+		s.known.committed[i] = committedEntry{term, t.term}
 		s.checkLaterLeaders(i, term, t)
 		if term < t.term {
-			s.tap.reach("entry of a former term committed")
+			s.report.reach("entry of a former term committed")
 		}
-		k := s.entries[i][term]
+		k := s.known.entries[i][term]
 		if k == nil {
 			break // never sent: the first configuration, or a part of a snapshot
 		}
-		k.committed = s.tap.now
+		k.committed = s.report.now
 		s.signalEntry("committed", k, t.leader)
 		term = k.previous
 	}
-	s.commit = max(s.commit, index)
+	s.known.commit = max(s.known.commit, index)
 }

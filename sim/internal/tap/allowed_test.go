@@ -281,7 +281,7 @@ func TestUnseenEntriesAreDropped(t *testing.T) {
 	p.begin()
 	p.elect("b", "d", "e", 3, 4, 2)
 	p.send("b", "a", 3, 6, 3, 4, 3)
-	b := p.tap.shard(0).node("b")
+	b := p.tap.shards.get(0).known.node("b")
 	if b.last() != 7 {
 		t.Fatalf("b holds entries up to %d", b.last())
 	}
@@ -297,9 +297,9 @@ func TestUnseenEntriesAreDropped(t *testing.T) {
 // even if another leader sends a lower one later, or if the times are not in order.
 func TestCommitIndexCountsFromItsSending(t *testing.T) {
 	tap := New(Config{Fail: func(string, string) {}})
-	s := tap.shard(0)
+	s := tap.shards.get(0)
 	for _, say := range []commitIndexAt{{10, 4}, {20, 3}, {30, 6}, {25, 7}} {
-		tap.now = say.at
+		tap.report.now = say.at
 		s.recordCommitIndex(say.index)
 	}
 	for at, want := range map[timeline.Time]uint64{0: 0, 10: 0, 11: 4, 30: 4, 31: 7} {

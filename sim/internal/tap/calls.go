@@ -25,13 +25,13 @@ func (c *clientConnection) sentBytes(t *Tap, back bool, b []byte) {
 	switch rest, isGet := bytes.CutPrefix(b, []byte("GET ")); {
 	case !back && isGet:
 		target, _, _ := bytes.Cut(rest, []byte(" "))
-		c.call = &Call{Target: string(target), From: t.now}
+		c.call = &Call{Target: string(target), From: t.report.now}
 	case !back:
 		c.call = nil
 	case c.call == nil:
 	case c.call.To > 0:
-		c.call.To = t.now
+		c.call.To = t.report.now
 	case bytes.HasPrefix(b, []byte("HTTP/1.1 200")):
-		c.call.To, t.calls = t.now, append(t.calls, c.call)
+		c.call.To, t.calls = t.report.now, append(t.calls, c.call)
 	}
 }

@@ -30,7 +30,7 @@ type Entry struct {
 }
 
 // CommitIndex is the highest index that a majority is known to have acknowledged.
-func (t *Tap) CommitIndex(shard uint32) uint64 { return t.shard(shard).commit }
+func (t *Tap) CommitIndex(shard uint32) uint64 { return t.shards.get(shard).known.commit }
 
 // commitIndexAt is the highest commit index that any leader had sent up to a certain time.
 type commitIndexAt struct {
@@ -42,18 +42,18 @@ type commitIndexAt struct {
 // each other, so the times are not always in order.
 func (s *shard) recordCommitIndex(commit uint64) {
 	last := commitIndexAt{}
-	if len(s.commitIndexes) > 0 {
-		last = s.commitIndexes[len(s.commitIndexes)-1]
+	if len(s.known.commitIndexes) > 0 {
+		last = s.known.commitIndexes[len(s.known.commitIndexes)-1]
 	}
 	if commit > last.index {
-		s.commitIndexes = append(s.commitIndexes, commitIndexAt{max(last.at, s.tap.now), commit})
+		s.known.commitIndexes = append(s.known.commitIndexes, commitIndexAt{max(last.at, s.report.now), commit})
 	}
 }
 
 // CommittedBefore is the highest commit index that any leader had sent before the given time. A
 // linearizable read that begins then must see this index.
 func (t *Tap) CommittedBefore(shard uint32, at timeline.Time) uint64 {
-	list := t.shard(shard).commitIndexes
+	list := t.shards.get(shard).known.commitIndexes
 	i := sort.Search(len(list), func(i int) bool { return list[i].at >= at })
 	if i == 0 {
 		return 0
@@ -63,8 +63,8 @@ func (t *Tap) CommittedBefore(shard uint32, at timeline.Time) uint64 {
 
 // Leader is the node that leads in the highest term, as far as messages show it, or "".
 func (t *Tap) Leader(shard uint32) string {
-	s := t.shard(shard)
-	if t := s.terms[s.highest]; t != nil {
+	s := t.shards.get(shard)
+	if t := s.known.terms[s.known.highest]; t != nil {
 		return t.leader
 	}
 	return ""
@@ -74,21 +74,21 @@ func (t *Tap) Leader(shard uint32) string {
 // never sent are missing: the first configuration, and all entries of a shard with a single
 // replica.
 func (t *Tap) Committed(shard uint32) []Entry {
-	s := t.shard(shard)
-	indexes := make([]uint64, 0, len(s.committed))
-	for i, d := range s.committed {
-		if s.entries[i][d.term] != nil {
+	s := t.shards.get(shard)
+	indexes := make([]uint64, 0, len(s.known.committed))
+	for i, d := range s.known.committed {
+		if s.known.entries[i][d.term] != nil {
 			indexes = append(indexes, i)
 		}
 	}
 	slices.Sort(indexes)
 	list := make([]Entry, 0, len(indexes))
 	for _, i := range indexes {
-		k := s.entries[i][s.committed[i].term]
-		e := Entry{Sent: k.at, Election: s.elections[k.entry.Term], Committed: max(k.at, k.committed)}
+		k := s.known.entries[i][s.known.committed[i].term]
+		e := Entry{Sent: k.at, Election: s.known.elections[k.entry.Term], Committed: max(k.at, k.committed)}
 		e.Entry = commitlog.Entry{Index: k.entry.Index, Term: k.entry.Term, Type: k.entry.Type, Data: k.entry.Data}
 		e.ChangesMembers = e.Type == configurationEntry && i > 1
-		e.HasLearners = e.ChangesMembers && len(s.committedConfigurationBefore(i+1).learners) > 0
+		e.HasLearners = e.ChangesMembers && len(s.known.committedConfigurationBefore(i+1).learners) > 0
 		list = append(list, e)
 	}
 	return list

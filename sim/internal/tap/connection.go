@@ -7,7 +7,9 @@ import (
 
 // connection is one connection between two nodes, in both directions.
 type connection struct {
-	tap      *Tap
+	report   *reporter
+	shards   *shardSet
+	keys     tlsKeys
 	greeting hello
 	shard    *shard    // nil until the handshake
 	ignored  bool      // not a Raft connection, refused, or impossible to decode
@@ -64,24 +66,24 @@ type incoming struct {
 }
 
 func newConnection(t *Tap) *connection {
-	return &connection{tap: t, there: direction{kind: -1}, back: direction{kind: -1}}
+	return &connection{report: t.report, shards: t.shards, keys: t.keys, there: direction{kind: -1}, back: direction{kind: -1}}
 }
 
 // sentBytes decrypts more bytes of one direction if necessary, and decodes them.
 func (c *connection) sentBytes(back bool, b []byte) {
 	if c.tls == nil && !back && !c.there.greeted && len(c.there.buf) == 0 && b[0] == recordHandshake {
-		c.tls = &tlsConnection{keys: c.tap.keys}
-		c.tap.reach("connection with TLS")
+		c.tls = &tlsConnection{keys: c.keys}
+		c.report.reach("connection with TLS")
 	}
 	if c.tls != nil {
 		var err error
 		if b, err = c.tls.decrypt(back, b); err != nil && !c.ignored {
-			c.tap.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decrypted: %v", side(back), c.greeting.from, c.greeting.to, err))
+			c.report.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decrypted: %v", side(back), c.greeting.from, c.greeting.to, err))
 			c.ignore()
 		}
 	}
 	if len(b) > 0 && c.greeting.kind == kindAPI && c.back.greeted {
-		c.tap.sentHTTP(c.http, back, b)
+		c.report.sentHTTP(c.http, back, b)
 	}
 	if len(b) > 0 {
 		c.feed(back, b)
@@ -118,7 +120,7 @@ func (c *connection) feed(back bool, b []byte) {
 		snapshot := d.skip > 0
 		n, err := step(d)
 		if err != nil {
-			c.tap.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decoded: %v", side(back), c.greeting.from, c.greeting.to, err))
+			c.report.fail("raft-protocol", fmt.Sprintf("what %s sends on connection of %s to %s cannot be decoded: %v", side(back), c.greeting.from, c.greeting.to, err))
 			c.ignore()
 			return
 		}
@@ -163,7 +165,7 @@ func (c *connection) dialer(d *direction) (int, error) {
 		if c.greeting.kind != kindRaft {
 			return n, nil
 		}
-		c.shard = c.tap.shard(c.greeting.shard)
+		c.shard = c.shards.get(c.greeting.shard)
 		return n, nil
 	case c.greeting.kind == kindControl:
 		return c.recordControl(d.buf), nil
@@ -189,7 +191,7 @@ func (c *connection) dialer(d *direction) (int, error) {
 	if n == 0 || err != nil {
 		return 0, err
 	}
-	q, err := c.tap.decoder.request(byte(d.kind), d.buf[:n])
+	q, err := c.report.decoder.request(byte(d.kind), d.buf[:n])
 	if err != nil {
 		return 0, err
 	}
@@ -208,7 +210,7 @@ func (c *connection) requested(q *request) error {
 		c.snapshot = &incoming{q: q}
 	}
 	if len(c.pending) > 0 {
-		c.tap.reach("pipelined request")
+		c.report.reach("pipelined request")
 	}
 	c.pending = append(c.pending, q)
 	c.shard.requested(c, q)
@@ -229,7 +231,7 @@ func (c *connection) listener(d *direction) (int, error) {
 		case err != nil:
 			return 0, err
 		case !yes:
-			c.tap.reach("handshake refused")
+			c.report.reach("handshake refused")
 			c.ignore()
 		case c.greeting.kind == kindControl:
 		case c.greeting.kind != kindRaft:
@@ -247,12 +249,12 @@ func (c *connection) listener(d *direction) (int, error) {
 		return 0, err
 	}
 	if !d.hasErr {
-		d.err, err = c.tap.decoder.text(d.buf[:n])
+		d.err, err = c.report.decoder.text(d.buf[:n])
 		d.hasErr = true
 		return n, err
 	}
 	d.hasErr = false
-	r, err := c.tap.decoder.reply(d.buf[:n])
+	r, err := c.report.decoder.reply(d.buf[:n])
 	if err != nil {
 		return 0, err
 	}
@@ -277,30 +279,30 @@ func (c *connection) closed() {
 		return
 	}
 	if c.there.sent > c.there.arrived || c.back.sent > c.back.arrived {
-		c.tap.reach("connection ended with bytes under way")
+		c.report.reach("connection ended with bytes under way")
 	}
 	if c.ignored {
 		return
 	}
 	switch within, snapshot := c.there.broken(); {
 	case snapshot:
-		c.tap.reach("snapshot stream cut midway")
+		c.report.reach("snapshot stream cut midway")
 	case within:
-		c.tap.reach("connection ended within a request")
+		c.report.reach("connection ended within a request")
 	}
 	if within, _ := c.back.broken(); within {
-		c.tap.reach("connection ended within a reply")
+		c.report.reach("connection ended within a reply")
 	}
 	for _, q := range c.pending {
-		c.tap.reach("request never answered")
+		c.report.reach("request never answered")
 		if q.kind == requestVote {
-			c.tap.reach("vote request never answered")
+			c.report.reach("vote request never answered")
 		}
 		if len(q.Entries) > 0 {
-			c.tap.reach("entries sent and never acknowledged")
+			c.report.reach("entries sent and never acknowledged")
 		}
 	}
-	c.shard.orphaned(c.pending)
+	c.shard.known.orphaned(c.pending)
 	c.pending = nil
 	c.ignore()
 }

@@ -23,7 +23,7 @@ func (c *connection) controlled(b []byte) int {
 		return 0
 	}
 	if b[0] == readIndexReply && controlNumber(b, 1) == 1 {
-		c.tap.shard(c.greeting.shard).checkReadIndex(c.greeting.to, c.greeting.from, controlNumber(b, 2), controlNumber(b, 3))
+		c.shards.get(c.greeting.shard).checkReadIndex(c.greeting.to, c.greeting.from, controlNumber(b, 2), controlNumber(b, 3))
 	}
 	return length
 }
@@ -33,11 +33,11 @@ func controlNumber(frame []byte, i int) uint64 { return binary.BigEndian.Uint64(
 // checkReadIndex checks the commit index that a leader sends to a follower for its reads. The
 // follower treats it as committed if its own entry with this index is of the leader's term.
 func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
-	t := s.terms[term]
-	if t != nil && index > s.node(leader).commitIndex {
+	t := s.known.terms[term]
+	if t != nil && index > s.known.node(leader).commitIndex {
 		s.advance(t) // see checkCommitIndex
 	}
-	if told := s.node(leader).commitIndex; index > told && (t == nil || !s.commitsAfterChange(t, index)) {
+	if told := s.known.node(leader).commitIndex; index > told && (t == nil || !s.known.commitsAfterChange(t, index)) {
 		s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, and may know that of %d only", leader, term, follower, index, told)
 	}
 	if t != nil {
@@ -45,5 +45,5 @@ func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
 			s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, where its entry is of term %d", leader, term, follower, index, have)
 		}
 	}
-	s.node(follower).commitIndex = max(s.node(follower).commitIndex, index)
+	s.known.node(follower).commitIndex = max(s.known.node(follower).commitIndex, index)
 }

@@ -19,36 +19,36 @@ type explanation struct {
 type proof func(*traceviewer.Message) bool
 
 // explain says the next error in plain words, and which messages prove it.
-func (s *shard) explain(proofs []proof, format string, a ...any) {
-	s.tap.explanation = explanation{summary: fmt.Sprintf(format, a...), proofs: proofs}
+func (r *reporter) explain(proofs []proof, format string, a ...any) {
+	r.explanation = explanation{summary: fmt.Sprintf(format, a...), proofs: proofs}
 }
 
 // Evidence returns what is known about an error, during its call of Config.Fail. At other times it
 // is empty. It searches all messages, so call it only for errors that are kept.
 func (t *Tap) Evidence() traceviewer.Evidence {
-	x := t.explanation
+	x := t.report.explanation
 	e := traceviewer.Evidence{Summary: x.summary, Shard: x.shard}
 	if x.shard == nil {
 		return e
 	}
 	if x.proofs == nil {
-		x.proofs = []proof{t.isCurrent}
+		x.proofs = []proof{t.report.isCurrent}
 	}
-	e.Messages = t.find(*x.shard, x.proofs...)
+	e.Messages = t.report.find(*x.shard, x.proofs...)
 	return e
 }
 
-func (t *Tap) find(shard uint32, proofs ...proof) (found []*traceviewer.Message) {
+func (r *reporter) find(shard uint32, proofs ...proof) (found []*traceviewer.Message) {
 	for _, proves := range proofs {
-		i := slices.IndexFunc(t.messages, func(m *traceviewer.Message) bool { return m.Shard == shard && proves(m) })
-		if i >= 0 && !slices.Contains(found, t.messages[i]) {
-			found = append(found, t.messages[i])
+		i := slices.IndexFunc(r.messages, func(m *traceviewer.Message) bool { return m.Shard == shard && proves(m) })
+		if i >= 0 && !slices.Contains(found, r.messages[i]) {
+			found = append(found, r.messages[i])
 		}
 	}
 	return found
 }
 
-func (t *Tap) isCurrent(m *traceviewer.Message) bool { return m == t.current }
+func (r *reporter) isCurrent(m *traceviewer.Message) bool { return m == r.current }
 
 // asksForVote: a candidate that is its own voter shows this by asking any other.
 func asksForVote(voter, candidate string, term uint64) proof {
@@ -93,35 +93,35 @@ func hasEntry(replica string, index, term uint64) proof {
 }
 
 // election selects the votes for a leader, and its first message as leader.
-func (s *shard) election(leader string, term uint64) (proofs []proof) {
+func (s *raftState) election(leader string, term uint64) (proofs []proof) {
 	for _, voter := range slices.Sorted(maps.Keys(s.nodes)) {
 		proofs = append(proofs, givesVote(voter, leader, term))
 	}
 	return append(proofs, func(m *traceviewer.Message) bool { return m.OfLeader() && m.Term == term && m.From == NodeOf(leader) })
 }
 
-func (s *shard) explainSecondVote(voter, first, second string, term uint64) {
+func (r *reporter) explainSecondVote(voter, first, second string, term uint64) {
 	name := func(candidate string) string {
 		if candidate == voter {
 			return "itself"
 		}
 		return candidate
 	}
-	s.explain([]proof{asksForVote(voter, first, term), givesVote(voter, first, term), asksForVote(voter, second, term), givesVote(voter, second, term)},
+	r.explain([]proof{asksForVote(voter, first, term), givesVote(voter, first, term), asksForVote(voter, second, term), givesVote(voter, second, term)},
 		"%s voted twice in term %d: for %s, and then for %s", voter, term, name(first), name(second))
 }
 
-func (s *shard) explainLostVote(voter, candidate string, term uint64) {
-	s.explain([]proof{asksForVote(voter, candidate, term), givesVote(voter, candidate, term)},
+func (r *reporter) explainLostVote(voter, candidate string, term uint64) {
+	r.explain([]proof{asksForVote(voter, candidate, term), givesVote(voter, candidate, term)},
 		"%s voted for %s in term %d, but the synced data on its disk does not have this vote", voter, candidate, term)
 }
 
 // Acknowledgement returns the first message in which a follower has stored a committed entry, if
 // there is one.
 func (t *Tap) Acknowledgement(shard uint32, index uint64) []*traceviewer.Message {
-	entry, committed := t.shard(shard).committed[index]
+	entry, committed := t.shards.get(shard).known.committed[index]
 	if !committed {
 		return nil
 	}
-	return t.find(shard, storesEntry("", index, entry.leaderTerm))
+	return t.report.find(shard, storesEntry("", index, entry.leaderTerm))
 }

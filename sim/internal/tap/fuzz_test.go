@@ -28,7 +28,7 @@ func FuzzStream(f *testing.F) {
 			for rest := back; len(rest) > 0; rest = rest[min(size, len(rest)):] {
 				p.tap.Sent(n, true, rest[:min(size, len(rest))], 0)
 			}
-			requests = len(p.tap.shard(0).node("b").pending)
+			requests = len(p.tap.shards.get(0).known.node("b").pending)
 			p.tap.Closed(n, 0)
 			return p.tap.Failures(), requests
 		}

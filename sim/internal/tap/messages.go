@@ -71,7 +71,7 @@ func (q *request) taken() Message {
 
 // messageOf returns the kind of a request. It must be called after the shard has recorded the
 // request, and before the receiver has.
-func (s *shard) messageOf(q *request) (Message, bool) {
+func (s *raftState) messageOf(q *request) (Message, bool) {
 	switch {
 	case q.kind == requestVote:
 		return VoteAsked, true

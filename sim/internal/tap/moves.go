@@ -19,24 +19,9 @@ type progress struct {
 	sent uint64
 }
 
-// recordProgress is called for each request, before its commit index is recorded.
-func (s *shard) recordProgress(q *request) {
-	p := s.progress[q.to]
-	if p == nil {
-		p = &progress{}
-		if n := len(s.commitIndexes); n > 0 {
-			p.needed = s.commitIndexes[n-1].index
-		}
-		s.progress[q.to] = p
-	}
-	if q.kind == installSnapshot || q.kind == appendEntries && q.PrevLogEntry <= p.sent {
-		p.sent = max(p.sent, q.end().index)
-	}
-}
-
 // checkMove compares a new configuration with those before it in the log.
 func (s *shard) checkMove(c *configuration) {
-	earlier := s.configurationsBefore(c)
+	earlier := s.known.configurationsBefore(c)
 	if len(earlier) == 0 {
 		return
 	}
@@ -52,39 +37,19 @@ func (s *shard) checkMove(c *configuration) {
 		}
 	}
 	for _, id := range before.voters {
-		if !slices.Contains(c.voters, id) && len(c.voters) < fewestVoters && !s.tap.lostData[NodeOf(id)] {
+		if !slices.Contains(c.voters, id) && len(c.voters) < fewestVoters && !s.report.lostData[NodeOf(id)] {
 			s.fail("move-keeps-voters", "entry %d removes %s, which has lost no data, and leaves only the voters %q", c.index, id, c.voters)
 		}
 	}
 }
 
 func (s *shard) checkPromotion(id string, c *configuration) {
-	switch p := s.progress[id]; {
+	switch p := s.known.progress[id]; {
 	case p == nil:
 		s.fail("move-caught-up", "entry %d gives %s a vote, and nothing was sent to it", c.index, id)
 	case p.sent < p.needed:
 		s.fail("move-caught-up", "entry %d gives %s a vote. It can have entries up to %d only, and %d were committed before it was added", c.index, id, p.sent, p.needed)
 	}
-}
-
-// configurationsBefore lists the configurations that come before c in its log, the newest first. It
-// ends at an entry that was never sent. It follows the entries, because a leader may know earlier
-// than this package that a change is committed.
-func (s *shard) configurationsBefore(c *configuration) (list []*configuration) {
-	for index, term := c.index, c.term; index > 1; {
-		previous, known := s.previous(index, term)
-		if !known {
-			return list
-		}
-		index, term = index-1, previous
-		if index == 1 {
-			return append(list, s.configurations[0])
-		}
-		if at := slices.IndexFunc(s.configurations, func(old *configuration) bool { return old.index == index && old.term == term }); at >= 0 {
-			list = append(list, s.configurations[at])
-		}
-	}
-	return nil
 }
 
 func (c *configuration) has(id string) bool {

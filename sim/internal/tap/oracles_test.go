@@ -92,7 +92,7 @@ func violations() map[string]func(p *play) {
 			p.elect("d", "e", "b", 3, 4, 2)
 			p.send("d", "e", 3, 4, 2, 0, 3)
 			// their replies were only late
-			p.tap.shard(0).node("b").repliedTerm, p.tap.shard(0).node("c").repliedTerm = 0, 0
+			p.tap.shards.get(0).known.node("b").repliedTerm, p.tap.shards.get(0).known.node("c").repliedTerm = 0, 0
 			p.ack("a", "c", 2)
 			p.ack("a", "b", 2)
 		},
@@ -105,7 +105,7 @@ func violations() map[string]func(p *play) {
 				p.ack("d", to, 3)
 			}
 			p.ack("a", "b", 2)
-			p.tap.shard(0).terms[3].log = nil // otherwise a check of this leader's log fails first
+			p.tap.shards.get(0).known.terms[3].log = nil // otherwise a check of this leader's log fails first
 			p.ack("a", "c", 2)
 		},
 		"raft-commit: a majority has entries up to 4 only": func(p *play) {
@@ -176,7 +176,7 @@ func violations() map[string]func(p *play) {
 		"raft-snapshot: was committed with term 2": func(p *play) {
 			p.elect("b", "c", "d", 3, 4, 2)
 			// otherwise a check of the later leader's log fails too
-			p.tap.shard(0).committed[3] = committedEntry{2, 3}
+			p.tap.shards.get(0).known.committed[3] = committedEntry{2, 3}
 			p.ask("b", "c", installSnapshot, request{Term: 3, LastLogIndex: 3, LastLogTerm: 1})
 		},
 		"raft-snapshot: cannot be restored": func(p *play) {
@@ -215,7 +215,7 @@ func TestOraclesReportViolations(t *testing.T) {
 func TestBothEndsOfMessagesAreReported(t *testing.T) {
 	var told []string
 	p := newPlay(t, nil)
-	p.tap.config.Message = func(what Message, _ uint32, from, to string) {
+	p.tap.report.config.Message = func(what Message, _ uint32, from, to string) {
 		told = append(told, from+" "+what.Sender()+", "+to+" "+what.Receiver())
 	}
 	p.begin()

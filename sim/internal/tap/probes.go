@@ -2,55 +2,55 @@ package tap
 
 // appendProbes counts what a message with entries or a commit index shows.
 func (s *shard) appendProbes(t *termState, q *request) {
-	to := s.node(q.to)
+	to := s.known.node(q.to)
 	switch {
 	case len(q.Entries) == 0:
-		s.tap.reach("commit index told without entries")
+		s.report.reach("commit index told without entries")
 	case len(q.Entries) == 1:
-		s.tap.reach("one entry sent")
+		s.report.reach("one entry sent")
 	default:
-		s.tap.reach("several entries sent at once")
+		s.report.reach("several entries sent at once")
 	}
 	if len(q.Entries) >= 64 {
-		s.tap.reach("64 entries or more in one message")
+		s.report.reach("64 entries or more in one message")
 	}
-	if len(q.Entries) > 1 && s.commit > q.PrevLogEntry+100 {
-		s.tap.reach("several entries sent to a node that is a hundred behind")
+	if len(q.Entries) > 1 && s.known.commit > q.PrevLogEntry+100 {
+		s.report.reach("several entries sent to a node that is a hundred behind")
 	}
 	if t.deposed && len(q.Entries) > 0 {
-		s.tap.reach("entries sent by a deposed leader")
+		s.report.reach("entries sent by a deposed leader")
 	}
 	if len(q.Entries) > 0 && q.Entries[0].Index <= t.acknowledged[q.to] {
-		s.tap.reach("entries sent again that were acknowledged in the same term")
+		s.report.reach("entries sent again that were acknowledged in the same term")
 	}
 	if to.conflict(q) > 0 {
-		s.tap.reach("follower has to drop a suffix")
+		s.report.reach("follower has to drop a suffix")
 		if to.last() > q.PrevLogEntry+uint64(len(q.Entries)) {
-			s.tap.reach("follower has to drop more than it gets")
+			s.report.reach("follower has to drop more than it gets")
 		}
 	}
-	if q.LeaderCommitIndex > 0 && q.LeaderCommitIndex < s.commit && t.term == s.highest {
-		s.tap.reach("leader does not know yet what is committed")
+	if q.LeaderCommitIndex > 0 && q.LeaderCommitIndex < s.known.commit && t.term == s.known.highest {
+		s.report.reach("leader does not know yet what is committed")
 	}
 	if len(q.Entries) > 0 && to.starts > 1 && q.Entries[0].Index <= to.last() {
-		s.tap.reach("entries sent again to a node that restarted")
+		s.report.reach("entries sent again to a node that restarted")
 	}
 }
 
 // lagProbes counts how far followers are behind, after an acknowledgement.
 func (s *shard) lagProbes(t *termState) {
-	for _, v := range s.configurationOf(t).voters {
+	for _, v := range s.known.configurationOf(t).voters {
 		if v == t.leader {
 			continue
 		}
-		switch behind := s.commit - min(s.commit, s.node(v).last()); {
+		switch behind := s.known.commit - min(s.known.commit, s.known.node(v).last()); {
 		case behind == 0:
 		case behind == 1:
-			s.tap.reach("follower behind the commit index by one entry")
+			s.report.reach("follower behind the commit index by one entry")
 		case behind >= 1000:
-			s.tap.reach("follower behind the commit index by a thousand entries or more")
+			s.report.reach("follower behind the commit index by a thousand entries or more")
 		case behind >= 100:
-			s.tap.reach("follower behind the commit index by a hundred entries or more")
+			s.report.reach("follower behind the commit index by a hundred entries or more")
 		}
 	}
 }
@@ -59,13 +59,13 @@ func (s *shard) lagProbes(t *termState) {
 func (s *shard) refused(q *request, a *reply) {
 	switch {
 	case a.Term > q.Term:
-		s.tap.reach("leader learns from a reply that it is deposed")
+		s.report.reach("leader learns from a reply that it is deposed")
 	case q.kind == installSnapshot:
-		s.tap.reach("InstallSnapshot refused")
+		s.report.reach("InstallSnapshot refused")
 	case a.NoRetryBackoff:
-		s.tap.reach("entries refused: the follower's log does not fit")
+		s.report.reach("entries refused: the follower's log does not fit")
 	default:
-		s.tap.reach("entries refused: the follower could not store them")
+		s.report.reach("entries refused: the follower could not store them")
 	}
 }
 

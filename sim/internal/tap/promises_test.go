@@ -118,8 +118,8 @@ func TestOldSuffixOnDiskIsReported(t *testing.T) {
 			p.send("a", "b", 2, 4, 2, 4, 2, 2)
 			p.ack("a", "b", 2)
 			p.elect("c", "d", "e", 3, 4, 2)
-			p.tap.config.Durable = func(uint32, string) (nodedisk.Image, error) { asked++; return m, nil }
-			p.tap.config.DurableEvery = 1000
+			p.tap.report.config.Durable = func(uint32, string) (nodedisk.Image, error) { asked++; return m, nil }
+			p.tap.report.config.DurableEvery = 1000
 			p.send("c", "b", 3, 4, 2, 4, 3)
 			p.send("c", "b", 3, 5, 3, 4, 3)
 			p.ack("c", "b", 3)

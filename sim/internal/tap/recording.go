@@ -6,7 +6,7 @@ import (
 )
 
 // Messages returns all messages that were sent, for the trace viewer of the run.
-func (t *Tap) Messages() []*traceviewer.Message { return t.messages }
+func (t *Tap) Messages() []*traceviewer.Message { return t.report.messages }
 
 // underWay is a message that has not arrived.
 type underWay struct {
@@ -21,9 +21,9 @@ func (c *connection) record(m traceviewer.Message, length int) {
 	if m.Reply {
 		d, m.From, m.To = &c.back, m.To, m.From
 	}
-	m.Shard, m.Sent = c.greeting.shard, int64(c.tap.now)
+	m.Shard, m.Sent = c.greeting.shard, int64(c.report.now)
 	d.underWay = append(d.underWay, underWay{d.sent - int64(len(d.buf)-length), &m})
-	c.tap.messages, c.tap.current = append(c.tap.messages, &m), &m
+	c.report.messages, c.report.current = append(c.report.messages, &m), &m
 }
 
 func (d *direction) recordArrivals(at timeline.Time) {

@@ -26,7 +26,7 @@ func TestEncryptedReplyIsNoArrivalOfARequest(t *testing.T) {
 
 // collectEvidence adds the summary and the messages of each error to a list.
 func (p *play) collectEvidence(list *[]string) {
-	p.tap.config.Fail = func(string, string) {
+	p.tap.report.config.Fail = func(string, string) {
 		e := p.tap.Evidence()
 		*list = append(*list, e.Summary)
 		for _, m := range e.Messages {

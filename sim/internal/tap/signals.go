@@ -26,9 +26,9 @@ type Signal struct {
 	From, To string // hosts; To is "" for a log entry
 }
 
-func (t *Tap) signal(text string, shard int, from, to string) {
-	if t.config.Signal != nil {
-		t.config.Signal(Signal{text, shard, NodeOf(from), NodeOf(to)})
+func (r *reporter) signal(text string, shard int, from, to string) {
+	if r.config.Signal != nil {
+		r.config.Signal(Signal{text, shard, NodeOf(from), NodeOf(to)})
 	}
 }
 
@@ -60,7 +60,7 @@ func commandsIn(data []byte) (names []string) {
 }
 
 // commandsOf names what an entry does. A configuration must have been recorded just before.
-func (s *shard) commandsOf(e *logEntry) []string {
+func (s *raftState) commandsOf(e *logEntry) []string {
 	if e.Type != configurationEntry {
 		return commandsIn(e.Data)
 	}
@@ -78,15 +78,15 @@ func (s *shard) commandsOf(e *logEntry) []string {
 
 func (s *shard) signalEntry(state string, e *sentEntry, leader string) {
 	for _, name := range e.commands {
-		s.tap.signal(state+" "+name, int(s.number), leader, "")
+		s.report.signal(state+" "+name, int(s.number), leader, "")
 	}
 }
 
 func (c *connection) signalControl(name string, isReply bool) {
 	if g := c.greeting; isReply {
-		c.tap.signal("reply "+name, int(g.shard), g.to, g.from)
+		c.report.signal("reply "+name, int(g.shard), g.to, g.from)
 	} else {
-		c.tap.signal("request "+name, int(g.shard), g.from, g.to)
+		c.report.signal("request "+name, int(g.shard), g.from, g.to)
 	}
 }
 
@@ -103,7 +103,7 @@ type httpConnection struct {
 const transactionStep = "POST /v1/shard/transaction "
 
 // sentHTTP signals more bytes of a connection.
-func (t *Tap) sentHTTP(c *httpConnection, back bool, b []byte) {
+func (r *reporter) sentHTTP(c *httpConnection, back bool, b []byte) {
 	if c == nil {
 		return
 	}
@@ -119,7 +119,7 @@ func (t *Tap) sentHTTP(c *httpConnection, back bool, b []byte) {
 	if c.isClient {
 		text = "client " + text
 	}
-	t.signal(text+c.request, c.shard, from, to)
+	r.signal(text+c.request, c.shard, from, to)
 }
 
 // readRequest reports whether b begins a request, or has the command of a transaction's step.

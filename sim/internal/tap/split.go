@@ -10,9 +10,9 @@ import (
 // Shards lists the numbers of all shards: the first ones, and those that a split has made and whose
 // replicas have sent something.
 func (t *Tap) Shards() []uint32 {
-	list := slices.Collect(maps.Keys(t.config.Voters))
-	for number := range t.shards {
-		if _, first := t.config.Voters[number]; !first {
+	list := slices.Collect(maps.Keys(t.report.config.Voters))
+	for number := range t.shards.byNumber {
+		if _, first := t.report.config.Voters[number]; !first {
 			list = append(list, number)
 		}
 	}
@@ -20,31 +20,17 @@ func (t *Tap) Shards() []uint32 {
 	return list
 }
 
-// firstVoters returns the replicas that a shard begins with. A shard that a split has made begins
-// with the voters that its parent had at that entry.
-func (t *Tap) firstVoters(number uint32) []string {
-	if voters, first := t.config.Voters[number]; first {
-		return slices.Clone(voters)
-	}
-	for _, parent := range t.shards {
-		if index := parent.splitInto(number); index > 0 {
-			return slices.Clone(parent.committedConfigurationBefore(index).voters)
-		}
-	}
-	return nil
-}
-
 // firstState is the index of the state that a split gave to this shard, or 0. The replicas take it
 // from those of the parent until they have a snapshot.
 func (s *shard) firstState() uint64 {
-	if _, first := s.tap.config.Voters[s.number]; first {
+	if _, first := s.report.config.Voters[s.number]; first {
 		return 0
 	}
 	return 1
 }
 
 // splitInto returns the index of the committed entry that made a new shard of this one, or 0.
-func (s *shard) splitInto(number uint32) (index uint64) {
+func (s *raftState) splitInto(number uint32) (index uint64) {
 	for i, c := range s.committed {
 		sent := s.entries[i][c.term]
 		if sent == nil || sent.entry.Type != 0 || index > 0 && i > index {

@@ -1,8 +1,6 @@
 package tap
 
 import (
-	"fmt"
-
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
@@ -33,13 +31,18 @@ type Config struct {
 // Tap reads the Raft connections of a network. It implements vnet.Tap. It is not safe for
 // concurrent use.
 type Tap struct {
-	config      Config
-	decoder     *decoder
+	report      *reporter
 	connections map[uint64]*connection
 	clients     map[uint64]*clientConnection
 	calls       []*Call
 	keys        tlsKeys
-	shards      map[uint32]*shard
+	shards      *shardSet
+}
+
+// reporter records the messages, and passes on failures, probes and signals.
+type reporter struct {
+	config      Config
+	decoder     *decoder
 	lostData    map[string]bool // nodes whose disk was ever damaged
 	failed      map[string]int
 	reached     map[string]int
@@ -60,17 +63,17 @@ func New(c Config) *Tap {
 	if c.DurableEvery == 0 {
 		c.DurableEvery = 256
 	}
-	t := &Tap{config: c, decoder: newDecoder(), connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}, shards: map[uint32]*shard{}, lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
-	return t
+	r := &reporter{config: c, decoder: newDecoder(), lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
+	return &Tap{report: r, shards: &shardSet{map[uint32]*shard{}, r}, connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}}
 }
 
 // Opened implements vnet.Tap.
 func (t *Tap) Opened(number uint64, from, to *vnet.Host, port int, _ timeline.Time) {
 	t.open(number, port)
-	if t.config.Signal == nil {
+	if t.report.config.Signal == nil {
 		return
 	}
-	http := &httpConnection{from: from.Name, to: to.Name, isClient: port != t.config.PeerPort, shard: -1}
+	http := &httpConnection{from: from.Name, to: to.Name, isClient: port != t.report.config.PeerPort, shard: -1}
 	if http.isClient {
 		t.clients[number].http = http
 	} else {
@@ -79,7 +82,7 @@ func (t *Tap) Opened(number uint64, from, to *vnet.Host, port int, _ timeline.Ti
 }
 
 func (t *Tap) open(number uint64, port int) {
-	if port == t.config.PeerPort {
+	if port == t.report.config.PeerPort {
 		t.connections[number] = newConnection(t)
 	} else {
 		t.clients[number] = &clientConnection{}
@@ -88,22 +91,14 @@ func (t *Tap) open(number uint64, port int) {
 
 // Sent implements vnet.Tap.
 func (t *Tap) Sent(number uint64, back bool, b []byte, at timeline.Time) {
-	t.now = at
+	t.report.now = at
 	if c := t.connections[number]; c != nil {
 		c.sentBytes(back, b)
 	} else if c := t.clients[number]; c != nil {
 		c.sentBytes(t, back, b)
-		t.sentHTTP(c.http, back, b)
+		t.report.sentHTTP(c.http, back, b)
 	}
-	t.current = nil
-}
-
-// message calls Config.Message.
-func (s *shard) message(what Message, from, to string) {
-	s.tap.signal("raft "+what.Sender(), int(s.number), from, to)
-	if s.tap.config.Message != nil {
-		s.tap.config.Message(what, s.number, from, to)
-	}
+	t.report.current = nil
 }
 
 // Arrived implements vnet.Tap.
@@ -135,17 +130,17 @@ func (t *Tap) Closed(number uint64, _ timeline.Time) {
 // Started must be called at each start of a node, before it sends anything. Its promises stay, and
 // requests that it has not answered are no longer executed.
 func (t *Tap) Started(shard uint32, node string) {
-	for _, replica := range t.shard(shard).replicasOn(node) {
-		t.shard(shard).started(replica)
+	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
+		t.shards.get(shard).started(replica)
 	}
 }
 
 // Forget removes all promises of a node. Call it when a fault has destroyed durable data of the
 // node (an empty disk, an old copy, a sync without effect). The shard may then lose data.
 func (t *Tap) Forget(shard uint32, node string) {
-	t.lostData[node] = true // for all shards: a later split hands the lost ids to a new one
-	for _, replica := range t.shard(shard).replicasOn(node) {
-		t.shard(shard).node(replica).forget()
+	t.report.lostData[node] = true // for all shards: a later split hands the lost ids to a new one
+	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
+		t.shards.get(shard).known.node(replica).forget()
 	}
 }
 
@@ -153,73 +148,31 @@ func (t *Tap) Forget(shard uint32, node string) {
 // it has had so far must not take part, because they do not know their promises. After an empty
 // disk it may get new ones.
 func (t *Tap) SetWrongDisk(shard uint32, node string, outcast bool) {
-	for _, replica := range t.shard(shard).replicasOn(node) {
-		t.shard(shard).node(replica).wrongDisk = outcast
+	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
+		t.shards.get(shard).known.node(replica).wrongDisk = outcast
 	}
 }
 
 // Removed says that a node has deleted one of its replicas. The replica must never take part again.
 func (t *Tap) Removed(shard uint32, replica string) {
-	t.shard(shard).node(replica).removed = true
-	t.reach("replica deleted after its removal")
-}
-
-// checkRemoved reports a message of a replica that was deleted.
-func (s *shard) checkRemoved(name string, in *request) {
-	if s.node(name).removed {
-		s.fail("raft-removed", "%s was removed and deleted, and takes part again: %s", name, in)
-	}
+	t.shards.get(shard).known.node(replica).removed = true
+	t.report.reach("replica deleted after its removal")
 }
 
 // Audit checks that a disk has everything that the replica has promised, for example after a crash.
 func (t *Tap) Audit(shard uint32, replica string, image nodedisk.Image) {
-	t.shard(shard).audit(replica, image)
+	t.shards.get(shard).audit(replica, image)
 }
 
 // Failures counts the errors by oracle.
-func (t *Tap) Failures() map[string]int { return t.failed }
+func (t *Tap) Failures() map[string]int { return t.report.failed }
 
 // Reach counts the rare situations by name.
-func (t *Tap) Reach() map[string]int { return t.reached }
+func (t *Tap) Reach() map[string]int { return t.report.reached }
 
-func (t *Tap) fail(oracle, detail string) {
-	t.failed[oracle]++
-	t.config.Fail(oracle, detail)
+func (r *reporter) fail(oracle, detail string) {
+	r.failed[oracle]++
+	r.config.Fail(oracle, detail)
 }
 
-func (t *Tap) reach(probe string) { t.reached[probe]++ }
-
-func (t *Tap) shard(number uint32) *shard {
-	s := t.shards[number]
-	if s == nil {
-		s = newShard(t, number)
-		t.shards[number] = s
-	}
-	return s
-}
-
-// sampleDisk compares the node's disk with its promises, for one in DurableEvery acknowledgements.
-// The first ones are checked more often, so that a serious bug is found early.
-func (t *Tap) sampleDisk(s *shard, node string) {
-	t.acks++
-	early := t.acks < t.config.DurableEvery && t.acks&(t.acks-1) == 0
-	if early || t.acks%t.config.DurableEvery == 0 {
-		t.compareDisk(s, node)
-	}
-}
-
-// compareDisk compares the node's disk with its promises. It returns the data on the disk, or nil
-// if it is not known.
-func (t *Tap) compareDisk(s *shard, node string) *nodedisk.Image {
-	if t.config.Durable == nil {
-		return nil
-	}
-	image, err := t.config.Durable(s.number, node)
-	if err != nil {
-		t.fail("durable-promise", fmt.Sprintf("%s acknowledged something, and its disk cannot be read: %v", node, err))
-		return nil
-	}
-	t.reach("acknowledgement compared with the disk")
-	s.audit(node, image)
-	return &image
-}
+func (r *reporter) reach(probe string) { r.reached[probe]++ }

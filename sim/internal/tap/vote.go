@@ -8,20 +8,20 @@ import (
 
 // voteRequested: a node that asks for votes also votes for itself.
 func (s *shard) voteRequested(q *request) {
-	n := s.node(q.from)
+	n := s.known.node(q.from)
 	n.candidateIn[q.Term] = true
-	if _, begun := s.elections[q.Term]; !begun {
-		s.elections[q.Term] = s.tap.now
+	if _, begun := s.known.elections[q.Term]; !begun {
+		s.known.elections[q.Term] = s.report.now
 	}
-	s.tap.reach("vote asked for")
+	s.report.reach("vote asked for")
 	if q.LeadershipTransfer {
-		s.tap.reach("vote asked for in a leadership transfer")
+		s.report.reach("vote asked for in a leadership transfer")
 	}
 	if s.vote(n, q.Term, q.from, q) {
 		s.countCandidates(q)
 	}
 	if mine := n.certainEnd(q.Term); !(position{q.LastLogIndex, q.LastLogTerm}).upToDate(mine) {
-		s.explain([]proof{hasEntry(q.from, mine.index, mine.term), s.tap.isCurrent}, "%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
+		s.report.explain([]proof{hasEntry(q.from, mine.index, mine.term), s.report.isCurrent}, "%s has lost log entry %d, which it had acknowledged", q.from, mine.index)
 		s.fail("raft-forgot", "the candidate had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
 	}
 }
@@ -29,10 +29,10 @@ func (s *shard) voteRequested(q *request) {
 // vote records a vote and reports a second one in the same term. It returns whether this is the
 // node's first vote in the term.
 func (s *shard) vote(n *node, term uint64, candidate string, q *request) bool {
-	s.votes[voteGiven{term, n.name, candidate}] = true
+	s.known.votes[voteGiven{term, n.name, candidate}] = true
 	if old, ok := n.votes[term]; ok {
 		if old != candidate {
-			s.explainSecondVote(n.name, old, candidate, term)
+			s.report.explainSecondVote(n.name, old, candidate, term)
 			s.fail("raft-vote-twice", "%s voted for %s in term %d and votes for %s: %s", n.name, old, term, candidate, q)
 		}
 		return false
@@ -44,107 +44,85 @@ func (s *shard) vote(n *node, term uint64, candidate string, q *request) bool {
 // countCandidates counts the candidates of the term.
 func (s *shard) countCandidates(q *request) {
 	n := 0
-	for _, other := range s.nodes {
+	for _, other := range s.known.nodes {
 		if other.votes[q.Term] == other.name {
 			n++
 		}
 	}
 	if n > 1 {
-		s.tap.reach("vote split: several candidates in one term")
+		s.report.reach("vote split: several candidates in one term")
 	}
-	if t := s.terms[q.Term-1]; q.Term > 0 && t == nil && s.nodes[q.from].votes[q.Term-1] == q.from {
-		s.tap.reach("election lost and tried again")
+	if t := s.known.terms[q.Term-1]; q.Term > 0 && t == nil && s.known.nodes[q.from].votes[q.Term-1] == q.from {
+		s.report.reach("election lost and tried again")
 	}
 }
 
 // voted handles the reply to a request for a vote.
 func (s *shard) voted(q *request, a *reply) {
-	n := s.node(q.to)
+	n := s.known.node(q.to)
 	claim := position{q.LastLogIndex, q.LastLogTerm}
 	if !a.Granted {
-		s.tap.reach("vote denied")
+		s.report.reach("vote denied")
 		switch mine := n.certainEnd(0); {
 		case a.Term > q.Term:
-			s.tap.reach("candidate of an old term denied")
+			s.report.reach("candidate of an old term denied")
 		case n.votes[q.Term] != "" && n.votes[q.Term] != q.from:
-			s.tap.reach("vote denied because it was given to another")
+			s.report.reach("vote denied because it was given to another")
 		case !claim.upToDate(mine):
-			s.tap.reach("candidate lost a vote to a stale log")
+			s.report.reach("candidate lost a vote to a stale log")
 		case a.Term < q.Term:
-			s.tap.reach("vote denied for a leader that is known")
+			s.report.reach("vote denied for a leader that is known")
 		}
 		return
 	}
-	s.tap.reach("vote granted")
+	s.report.reach("vote granted")
 	s.message(VoteGranted, q.to, q.from)
 	if a.Term != q.Term {
 		s.fail("raft-reply", "vote granted with term %d to %s", a.Term, q)
 	}
-	if t := s.terms[q.Term]; t != nil && t.leader != q.from {
-		s.tap.reach("vote granted to another than the term's leader")
+	if t := s.known.terms[q.Term]; t != nil && t.leader != q.from {
+		s.report.reach("vote granted to another than the term's leader")
 	}
 	s.vote(n, q.Term, q.from, q)
 	// A learner votes for every candidate (guard G9): no entry was committed with its help.
-	if mine := n.certainEnd(q.Term); !claim.upToDate(mine) && mine.index >= s.votesSince(n.name) {
-		s.explain([]proof{hasEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.tap.isCurrent},
+	if mine := n.certainEnd(q.Term); !claim.upToDate(mine) && mine.index >= s.known.votesSince(n.name) {
+		s.report.explain([]proof{hasEntry(q.to, mine.index, mine.term), asksForVote(q.to, q.from, q.Term), s.report.isCurrent},
 			"%s voted for %s, whose log is older than its own: it ends at entry %d of term %d, not at entry %d of term %d",
 			q.to, q.from, claim.index, claim.term, mine.index, mine.term)
 		s.fail("raft-vote-stale", "granted by a node that had acknowledged entries up to %d (term %d): %s", mine.index, mine.term, q)
 	}
-	if c := s.committedConfiguration(); s.leads(q.from, q.Term) && s.votesFor(c, q.from, q.Term) > c.quorum() {
-		s.tap.reach("vote granted after the election was won")
+	if c := s.known.committedConfiguration(); s.known.leads(q.from, q.Term) && s.known.votesFor(c, q.from, q.Term) > c.quorum() {
+		s.report.reach("vote granted after the election was won")
 	}
-	s.tap.sampleDisk(s, q.to)
-}
-
-// voteWasSplit reports whether a node voted for another candidate than the later leader and itself.
-// This needs at least four nodes.
-func (s *shard) voteWasSplit(t *termState) bool {
-	for b := range s.votes {
-		if b.term == t.term && b.candidate != t.leader && b.candidate != b.voter {
-			return true
-		}
-	}
-	return false
-}
-
-// votesFor counts the known votes for a candidate in a term. A vote still counts if its node loses
-// its disk afterwards.
-func (s *shard) votesFor(c *configuration, candidate string, term uint64) (votes int) {
-	for _, v := range c.voters {
-		if s.votes[voteGiven{term, v, candidate}] {
-			votes++
-		}
-	}
-	return votes
+	s.sampleDisk(q.to)
 }
 
 func (s *shard) preVoted(q *request, a *reply) {
 	if a.Granted {
-		s.tap.reach("pre-vote granted")
+		s.report.reach("pre-vote granted")
 		return
 	}
-	s.tap.reach("pre-vote denied")
-	if !(position{q.LastLogIndex, q.LastLogTerm}).upToDate(s.node(q.to).certainEnd(0)) {
-		s.tap.reach("pre-vote denied to a stale log")
+	s.report.reach("pre-vote denied")
+	if !(position{q.LastLogIndex, q.LastLogTerm}).upToDate(s.known.node(q.to).certainEnd(0)) {
+		s.report.reach("pre-vote denied to a stale log")
 	}
 }
 
 // install checks the description of a snapshot that a leader sends.
 func (s *shard) install(q *request) {
 	t := s.termOf(q)
-	s.tap.reach("InstallSnapshot sent")
-	if q.LastLogIndex > s.commit {
+	s.report.reach("InstallSnapshot sent")
+	if q.LastLogIndex > s.known.commit {
 		s.advance(t) // see checkCommitIndex
 	}
-	if last := q.LastLogIndex; last > max(s.commit, 1) && !s.commitsAfterChange(t, last) && !s.committedInEarlierTerm(t, last) {
-		s.fail("raft-snapshot", "only entries up to %d are committed: %s", s.commit, q)
-	} else if d, ok := s.committed[q.LastLogIndex]; ok && d.term != q.LastLogTerm {
+	if last := q.LastLogIndex; last > max(s.known.commit, 1) && !s.known.commitsAfterChange(t, last) && !s.known.committedInEarlierTerm(t, last) {
+		s.fail("raft-snapshot", "only entries up to %d are committed: %s", s.known.commit, q)
+	} else if d, ok := s.known.committed[q.LastLogIndex]; ok && d.term != q.LastLogTerm {
 		s.fail("raft-snapshot", "entry %d was committed with term %d: %s", q.LastLogIndex, d.term, q)
 	}
 	s.recordLeaderLog(t, q, q.LastLogIndex, q.LastLogTerm)
-	if q.LastLogIndex <= s.node(q.to).last() {
-		s.tap.reach("late InstallSnapshot: the follower has more")
+	if q.LastLogIndex <= s.known.node(q.to).last() {
+		s.report.reach("late InstallSnapshot: the follower has more")
 	}
 }
 
@@ -156,7 +134,7 @@ type Snapshot struct {
 
 // snapshotSent decodes the snapshot.
 func (s *shard) snapshotSent(in *incoming) {
-	s.tap.reach("snapshot sent as a whole")
+	s.report.reach("snapshot sent as a whole")
 	m := store.New()
 	if err := m.Restore(bytes.NewReader(in.data)); err != nil {
 		s.fail("raft-snapshot", "its content cannot be restored: %v: %s", err, in.q)
@@ -165,8 +143,8 @@ func (s *shard) snapshotSent(in *incoming) {
 	if m.View().Index() > in.q.LastLogIndex {
 		s.fail("raft-snapshot", "its machine stands at entry %d: %s", m.View().Index(), in.q)
 	}
-	s.snapshots = append(s.snapshots, Snapshot{in.q.LastLogIndex, in.q.LastLogTerm, m.View()})
+	s.known.snapshots = append(s.known.snapshots, Snapshot{in.q.LastLogIndex, in.q.LastLogTerm, m.View()})
 }
 
 // Snapshots lists the snapshots that were sent completely, the oldest first.
-func (t *Tap) Snapshots(shard uint32) []Snapshot { return t.shard(shard).snapshots }
+func (t *Tap) Snapshots(shard uint32) []Snapshot { return t.shards.get(shard).known.snapshots }

@@ -40,7 +40,7 @@ func (s *shard) recordConfiguration(e *logEntry) {
 			ID, Address string
 		}
 	}
-	if err := s.tap.decoder.decode(e.Data, &decoded); err != nil {
+	if err := s.report.decoder.decode(e.Data, &decoded); err != nil {
 		s.fail("raft-protocol", "the configuration in entry %d cannot be decoded: %v", e.Index, err)
 		return
 	}
@@ -52,18 +52,18 @@ func (s *shard) recordConfiguration(e *logEntry) {
 			c.learners = append(c.learners, server.ID)
 		}
 	}
-	if !slices.Equal(c.voters, s.configurations[0].voters) || len(s.configurations) > 1 {
-		s.tap.reach("members of a shard changed")
+	if !slices.Equal(c.voters, s.known.configurations[0].voters) || len(s.known.configurations) > 1 {
+		s.report.reach("members of a shard changed")
 	}
 	if len(c.voters) >= 5 {
-		s.tap.reach("shard with five voters")
+		s.report.reach("shard with five voters")
 	}
-	s.configurations = append(s.configurations, c)
+	s.known.configurations = append(s.known.configurations, c)
 	s.checkMove(c)
 }
 
 // configurationOf is the newest configuration in the log of a leader, as far as it is known.
-func (s *shard) configurationOf(t *termState) *configuration {
+func (s *raftState) configurationOf(t *termState) *configuration {
 	newest := s.configurations[0]
 	for _, c := range s.configurations[1:] {
 		term, sent := t.log[c.index]
@@ -78,12 +78,12 @@ func (s *shard) configurationOf(t *termState) *configuration {
 }
 
 // committedConfiguration is the newest one that is committed.
-func (s *shard) committedConfiguration() *configuration {
+func (s *raftState) committedConfiguration() *configuration {
 	return s.committedConfigurationBefore(math.MaxUint64)
 }
 
 // committedConfigurationBefore is the newest committed one with a lower index.
-func (s *shard) committedConfigurationBefore(index uint64) *configuration {
+func (s *raftState) committedConfigurationBefore(index uint64) *configuration {
 	newest := s.configurations[0]
 	for _, c := range s.configurations[1:] {
 		if s.committed[c.index].term == c.term && c.index >= newest.index && c.index < index {
@@ -95,7 +95,7 @@ func (s *shard) committedConfigurationBefore(index uint64) *configuration {
 
 // votesSince is the index of the first entry that makes a replica a voter, also if it is not
 // committed; 0 for those that the shard began with.
-func (s *shard) votesSince(name string) uint64 {
+func (s *raftState) votesSince(name string) uint64 {
 	since := uint64(math.MaxUint64)
 	for _, c := range s.configurations {
 		if slices.Contains(c.voters, name) {
@@ -106,14 +106,16 @@ func (s *shard) votesSince(name string) uint64 {
 }
 
 // Voters lists the replicas that vote in a shard, by the newest committed configuration.
-func (t *Tap) Voters(shard uint32) []string { return t.shard(shard).committedConfiguration().voters }
+func (t *Tap) Voters(shard uint32) []string {
+	return t.shards.get(shard).known.committedConfiguration().voters
+}
 
 // PossibleVoters lists the sets of voters that a replica of a shard may go by: the committed one,
 // later ones, and each of these with one of its learners, whose vote a leader may not have sent.
 func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
-	s := t.shard(shard)
-	committed := s.committedConfiguration()
-	for _, c := range s.configurations {
+	s := t.shards.get(shard)
+	committed := s.known.committedConfiguration()
+	for _, c := range s.known.configurations {
 		if c.index < committed.index {
 			continue
 		}
@@ -128,7 +130,7 @@ func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
 // hasElected reports whether the votes for a candidate are a majority. It is not known which
 // configuration the candidate had, so each one counts. An earlier leader may also go by a change
 // that it has not sent, for which it needs one vote less: see commitsAfterChange.
-func (s *shard) hasElected(candidate string, term uint64) bool {
+func (s *raftState) hasElected(candidate string, term uint64) bool {
 	hasLed := false
 	for _, t := range s.terms {
 		hasLed = hasLed || t.term < term && t.leader == candidate
@@ -143,13 +145,13 @@ func (s *shard) hasElected(candidate string, term uint64) bool {
 }
 
 // votesText describes the votes for a candidate.
-func (s *shard) votesText(candidate string, term uint64) string {
+func (s *raftState) votesText(candidate string, term uint64) string {
 	c := s.committedConfiguration()
 	return fmt.Sprintf("%d votes of %d voters", s.votesFor(c, candidate, term), len(c.voters))
 }
 
 // replicasOn lists the replicas that a node has or had, as far as they are known.
-func (s *shard) replicasOn(node string) []string {
+func (s *raftState) replicasOn(node string) []string {
 	list := []string{node}
 	for id := range s.nodes {
 		if id != node && NodeOf(id) == node {

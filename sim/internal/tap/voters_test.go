@@ -35,34 +35,34 @@ func configurationOf(t *testing.T, index, term uint64, voters, learners []string
 // TestVotersChangeWithTheLog: entries are committed by a majority of the voters in the leader's
 // log, and the voters of a shard are those of the newest committed configuration.
 func TestVotersChangeWithTheLog(t *testing.T) {
-	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c"}}}).shard(0)
+	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c"}}}).shards.get(0)
 	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2}, acknowledged: map[string]uint64{"b": 5, "a~1": 5}}
-	if have := s.majority(leader); have != 5 {
+	if have := s.known.majority(leader); have != 5 {
 		t.Errorf("two of three voters have entry 5, and up to %d is committed", have)
 	}
 	s.recordConfiguration(members(t, 5, 2, "a", "b", "c", "a~1", "d"))
-	if have := s.majority(leader); have != 5 {
+	if have := s.known.majority(leader); have != 5 {
 		t.Errorf("three of five voters have entry 5, and up to %d is committed", have)
 	}
 	s.recordConfiguration(members(t, 6, 1, "a")) // of another leader
 	delete(leader.acknowledged, "a~1")
-	if have := s.majority(leader); have != 0 {
+	if have := s.known.majority(leader); have != 0 {
 		t.Errorf("two of five voters have entry 5, and up to %d is committed", have)
 	}
-	if got := s.tap.Voters(0); len(got) != 3 {
+	if got := s.report.Voters(0); len(got) != 3 {
 		t.Errorf("before the change is committed, the voters are %v", got)
 	}
 	isPossible := func(voters ...string) bool {
-		return slices.ContainsFunc(s.tap.PossibleVoters(0), func(set []string) bool { return slices.Equal(set, voters) })
+		return slices.ContainsFunc(s.report.PossibleVoters(0), func(set []string) bool { return slices.Equal(set, voters) })
 	}
 	if !isPossible("a", "b", "c") || !isPossible("a", "b", "c", "a~1", "d") || !isPossible("a", "b", "c", "a~1", "d", "learner") {
-		t.Errorf("before the change is committed, the possible voters are %v", s.tap.PossibleVoters(0))
+		t.Errorf("before the change is committed, the possible voters are %v", s.report.PossibleVoters(0))
 	}
-	s.committed[5] = committedEntry{2, 2}
+	s.known.committed[5] = committedEntry{2, 2}
 	if isPossible("a", "b", "c") {
 		t.Error("the voters from before a committed change are still possible")
 	}
-	if got := s.tap.Voters(0); !slices.Equal(got, []string{"a", "b", "c", "a~1", "d"}) {
+	if got := s.report.Voters(0); !slices.Equal(got, []string{"a", "b", "c", "a~1", "d"}) {
 		t.Errorf("the voters are %v", got)
 	}
 }
@@ -70,19 +70,19 @@ func TestVotersChangeWithTheLog(t *testing.T) {
 // TestRemovalOfAVoterCommitsWithoutAReply: two of four voters have entry 5. They are a majority as
 // soon as the leader has removed one of the others.
 func TestRemovalOfAVoterCommitsWithoutAReply(t *testing.T) {
-	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shard(0)
+	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
 	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
 	s.recordConfiguration(members(t, 6, 2, "a", "b", "c"))
 	s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: 5})
-	if s.commit != 5 {
-		t.Errorf("entries up to %d are committed, want 5", s.commit)
+	if s.known.commit != 5 {
+		t.Errorf("entries up to %d are committed, want 5", s.known.commit)
 	}
 }
 
 func TestReadIndexMayFollowARemovalThatWasNotSent(t *testing.T) {
 	failures := 0
-	s := New(Config{Fail: func(string, string) { failures++ }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shard(0)
-	s.terms[2] = &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+	s := New(Config{Fail: func(string, string) { failures++ }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
+	s.known.terms[2] = &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
 	if s.checkReadIndex("a", "b", 2, 5); failures != 0 {
 		t.Error("an entry that two of four voters have is refused")
 	}
@@ -105,9 +105,9 @@ func TestCommitMayFollowAChangeThatWasNotSent(t *testing.T) {
 	} {
 		for index := uint64(5); index <= 6; index++ {
 			var failed []string
-			s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shard(0)
+			s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shards.get(0)
 			leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{c.other: 5}}
-			s.terms[2] = leader
+			s.known.terms[2] = leader
 			s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: index})
 			s.install(&request{from: "a", to: "b", Term: 2, LastLogIndex: index, LastLogTerm: 2})
 			want := []string{"raft-commit", "raft-snapshot"}
@@ -137,10 +137,10 @@ func TestCommitIndexMayComeFromAnEarlierTerm(t *testing.T) {
 		"two of five voters":                {[]string{"a", "b", "c", "d", "e"}, "a", 5, 2, false},
 	} {
 		var failed []string
-		s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shard(0)
-		s.terms[2] = &termState{term: 2, leader: c.earlierLeader, log: map[uint64]uint64{5: c.entryTerm, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
-		s.terms[3] = &termState{term: 3, leader: "a", log: map[uint64]uint64{}, acknowledged: map[string]uint64{}}
-		s.checkCommitIndex(&connection{}, s.terms[3], &request{from: "a", to: "b", Term: 3, LeaderCommitIndex: c.index})
+		s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shards.get(0)
+		s.known.terms[2] = &termState{term: 2, leader: c.earlierLeader, log: map[uint64]uint64{5: c.entryTerm, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
+		s.known.terms[3] = &termState{term: 3, leader: "a", log: map[uint64]uint64{}, acknowledged: map[string]uint64{}}
+		s.checkCommitIndex(&connection{}, s.known.terms[3], &request{from: "a", to: "b", Term: 3, LeaderCommitIndex: c.index})
 		s.install(&request{from: "a", to: "b", Term: 3, LastLogIndex: c.index, LastLogTerm: c.entryTerm})
 		want := []string{"raft-commit", "raft-snapshot"}
 		if c.isAllowed {
@@ -157,15 +157,15 @@ func TestCommitIndexMayComeFromAnEarlierTerm(t *testing.T) {
 func TestLostReplicaIsNotTheNewOne(t *testing.T) {
 	w := New(Config{Fail: func(string, string) {}, Voters: map[uint32][]string{0: {"a", "b", "c"}}})
 	w.SetWrongDisk(0, "a", true)
-	s := w.shard(0)
-	if old := s.wrongDisk(&request{from: "b", to: "a"}); old != "a" {
+	s := w.shards.get(0)
+	if old := s.known.wrongDisk(&request{from: "b", to: "a"}); old != "a" {
 		t.Errorf("the old replica is not reported: %q", old)
 	}
-	if fresh := s.wrongDisk(&request{from: "b", to: "a~1"}); fresh != "" {
+	if fresh := s.known.wrongDisk(&request{from: "b", to: "a~1"}); fresh != "" {
 		t.Errorf("%q has a wrong disk", fresh)
 	}
 	w.Started(0, "a")
-	if s.node("a~1").starts != 1 {
+	if s.known.node("a~1").starts != 1 {
 		t.Error("a start of the node is not one of its new replica")
 	}
 }
@@ -182,12 +182,12 @@ func TestElectionMayFollowAChangeThatWasNotSent(t *testing.T) {
 		"one of four votes":                 {[]string{"a", "b", "c", "d"}, []string{"a"}, "a", false},
 		"one of three votes":                {[]string{"a", "b", "c"}, []string{"a"}, "a", false},
 	} {
-		s := New(Config{Voters: map[uint32][]string{0: c.voters}}).shard(0)
-		s.terms[2] = &termState{term: 2, leader: c.lastLeader}
+		s := New(Config{Voters: map[uint32][]string{0: c.voters}}).shards.get(0)
+		s.known.terms[2] = &termState{term: 2, leader: c.lastLeader}
 		for _, voter := range c.votes {
-			s.votes[voteGiven{3, voter, "a"}] = true
+			s.known.votes[voteGiven{3, voter, "a"}] = true
 		}
-		if got := s.hasElected("a", 3); got != c.isElected {
+		if got := s.known.hasElected("a", 3); got != c.isElected {
 			t.Errorf("%s: elected: %t", name, got)
 		}
 	}

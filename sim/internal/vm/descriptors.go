@@ -2,8 +2,17 @@ package vm
 
 import (
 	"github.com/kvorum/kvorum/sim/internal/disk"
+	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 )
+
+// kernel runs the system calls for files and sockets. None of them stops the VM.
+type kernel struct {
+	config Config
+	fds    descriptors
+	now    timeline.Time // of the current call
+	detail uint64        // additional information about the current call for the trace
+}
 
 // descriptor is an open file descriptor of the program. One of the pointers is set, except for
 // standard streams and the root folder.

@@ -13,25 +13,25 @@ import (
 
 // syncBegin begins a sync: (fd) -> nanoseconds to wait, by the machine's clock, before calling
 // fd_sync.
-func (m *Machine) syncBegin(_ Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) syncBegin(_ Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil || d.file == nil {
 		return 0
 	}
 	d.file.BeginSync()
-	return uint64(m.diskDelay(d.file, disk.Sync, 0))
+	return uint64(k.diskDelay(d.file, disk.Sync, 0))
 }
 
 // diskDelay is the duration of a disk access by the machine's own clock.
-func (m *Machine) diskDelay(f *disk.File, kind disk.Kind, bytes int) time.Duration {
-	if m.DiskDelay == nil {
+func (k *kernel) diskDelay(f *disk.File, kind disk.Kind, bytes int) time.Duration {
+	if k.config.DiskDelay == nil {
 		return 0
 	}
-	wait := m.DiskDelay(kind, f.Path(), bytes)
+	wait := k.config.DiskDelay(kind, f.Path(), bytes)
 	if wait <= 0 {
 		return 0
 	}
-	return time.Duration(float64(wait) * m.Clock.Rate())
+	return time.Duration(float64(wait) * k.config.Clock.Rate())
 }
 
 // waited is added to the descriptor of a read or write that has already waited.
@@ -42,18 +42,18 @@ const waited = 1 << 30
 const busy = 10
 
 // descriptor splits the descriptor argument of a read or write.
-func (m *Machine) descriptor(a uint64) (d *descriptor, hasWaited bool) {
-	return m.fds.get(u32(a) &^ waited), u32(a)&waited != 0
+func (k *kernel) descriptor(a uint64) (d *descriptor, hasWaited bool) {
+	return k.fds.get(u32(a) &^ waited), u32(a)&waited != 0
 }
 
 // mustWait reports whether a read or write must wait first. If so, it writes the waiting time to
 // the address for the number of bytes.
-func (m *Machine) mustWait(mem Memory, count uint64, f *disk.File, kind disk.Kind, bytes int) bool {
-	wait := m.diskDelay(f, kind, bytes)
+func (k *kernel) mustWait(mem Memory, count uint64, f *disk.File, kind disk.Kind, bytes int) bool {
+	wait := k.diskDelay(f, kind, bytes)
 	if wait <= 0 {
 		return false
 	}
 	mem.WriteUint32(u32(count), uint32(min((wait+time.Microsecond-1)/time.Microsecond, math.MaxUint32)))
-	m.detail = uint64(wait)
+	k.detail = uint64(wait)
 	return true
 }

@@ -64,8 +64,14 @@ func (m *Machine) Call(number uint32, stack []uint64, memory Memory) {
 			stack[i] = uint64(uint32(stack[i])) // the upper half is undefined
 		}
 	}
-	result := f.call(m, memory, stack)
-	m.trace.call(m, f.number, stack[:len(f.params)], result)
+	var result uint64
+	if f.io != nil {
+		m.kernel.now = m.Now()
+		result = f.io(&m.kernel, memory, stack)
+	} else {
+		result = f.call(m, memory, stack)
+	}
+	m.Trace.call(m, f.number, stack[:len(f.params)], result)
 	if f.results != "" {
 		stack[0] = result
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // path reads a path argument. It is relative to the root folder or to an open folder.
-func (m *Machine) path(mem Memory, fd, pointer, length uint64) (string, disk.Errno) {
-	d := m.fds.get(u32(fd))
+func (k *kernel) path(mem Memory, fd, pointer, length uint64) (string, disk.Errno) {
+	d := k.fds.get(u32(fd))
 	if d == nil || !d.preopen && d.file == nil {
 		return "", disk.EBADF
 	}
@@ -17,46 +17,46 @@ func (m *Machine) path(mem Memory, fd, pointer, length uint64) (string, disk.Err
 	if !ok {
 		return "", fault
 	}
-	m.detail = xxh3.Hash(b)
+	k.detail = xxh3.Hash(b)
 	if d.file != nil {
 		return d.file.Path() + "/" + string(b), 0
 	}
 	return string(b), 0
 }
 
-func (m *Machine) pathOpen(mem Memory, a []uint64) uint64 {
-	name, errno := m.path(mem, a[0], a[2], a[3])
+func (k *kernel) pathOpen(mem Memory, a []uint64) uint64 {
+	name, errno := k.path(mem, a[0], a[2], a[3])
 	if errno != 0 {
 		return uint64(errno)
 	}
 	const create, directory, exclusive, truncate, appends = 1, 2, 4, 8, 1
 	o := u32(a[4])
-	f, errno := m.Disk.Open(name, disk.Open{Create: o&create != 0, FolderOnly: o&directory != 0, Exclusive: o&exclusive != 0, Truncate: o&truncate != 0})
+	f, errno := k.config.Disk.Open(name, disk.Open{Create: o&create != 0, FolderOnly: o&directory != 0, Exclusive: o&exclusive != 0, Truncate: o&truncate != 0})
 	if errno != 0 {
 		return uint64(errno)
 	}
-	mem.WriteUint32(u32(a[8]), m.fds.add(descriptor{file: f, appends: u32(a[7])&appends != 0}))
+	mem.WriteUint32(u32(a[8]), k.fds.add(descriptor{file: f, appends: u32(a[7])&appends != 0}))
 	return 0
 }
 
-func (m *Machine) fdClose(_ Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) fdClose(_ Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	switch {
 	case d == nil:
 		return uint64(disk.EBADF)
 	case d.listener != nil:
 		d.listener.Close()
 	case d.end != nil:
-		d.end.Close(m.now())
+		d.end.Close(k.now)
 	case d.dialing != nil:
 		d.dialing.Cancel()
 	}
-	m.fds.remove(u32(a[0]))
+	k.fds.remove(u32(a[0]))
 	return 0
 }
 
-func (m *Machine) fdstatGet(mem Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) fdstatGet(mem Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil {
 		return uint64(disk.EBADF)
 	}
@@ -70,8 +70,8 @@ func (m *Machine) fdstatGet(mem Memory, a []uint64) uint64 {
 	return 0
 }
 
-func (m *Machine) fdstatSetFlags(_ Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) fdstatSetFlags(_ Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil {
 		return uint64(disk.EBADF)
 	}
@@ -79,7 +79,7 @@ func (m *Machine) fdstatSetFlags(_ Memory, a []uint64) uint64 {
 	return 0
 }
 
-func (m *Machine) prestatGet(mem Memory, a []uint64) uint64 {
+func (k *kernel) prestatGet(mem Memory, a []uint64) uint64 {
 	if u32(a[0]) != rootFD {
 		return uint64(disk.EBADF)
 	}
@@ -88,7 +88,7 @@ func (m *Machine) prestatGet(mem Memory, a []uint64) uint64 {
 	return 0
 }
 
-func (m *Machine) prestatName(mem Memory, a []uint64) uint64 {
+func (k *kernel) prestatName(mem Memory, a []uint64) uint64 {
 	if u32(a[0]) != rootFD {
 		return uint64(disk.EBADF)
 	}
@@ -97,7 +97,7 @@ func (m *Machine) prestatName(mem Memory, a []uint64) uint64 {
 }
 
 // putInfo writes a filestat. All times are 0, because kvorum does not use them.
-func (m *Machine) putInfo(mem Memory, at uint32, i disk.Info) uint64 {
+func (k *kernel) putInfo(mem Memory, at uint32, i disk.Info) uint64 {
 	var b [64]byte
 	binary.LittleEndian.PutUint64(b[8:], i.Inode)
 	b[16] = fileType(i.Folder)
@@ -106,7 +106,7 @@ func (m *Machine) putInfo(mem Memory, at uint32, i disk.Info) uint64 {
 	if !mem.Write(at, b[:]) {
 		return fault
 	}
-	m.detail += uint64(i.Size)
+	k.detail += uint64(i.Size)
 	return 0
 }
 
@@ -117,13 +117,13 @@ func fileType(folder bool) byte {
 	return 4
 }
 
-func (m *Machine) filestatGet(mem Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) filestatGet(mem Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	switch {
 	case d == nil:
 		return uint64(disk.EBADF)
 	case d.file != nil:
-		return m.putInfo(mem, u32(a[1]), d.file.Info())
+		return k.putInfo(mem, u32(a[1]), d.file.Info())
 	}
 	var b [64]byte
 	b[16] = d.kind()
@@ -131,58 +131,58 @@ func (m *Machine) filestatGet(mem Memory, a []uint64) uint64 {
 	return 0
 }
 
-func (m *Machine) pathStat(mem Memory, a []uint64) uint64 {
-	name, errno := m.path(mem, a[0], a[2], a[3])
+func (k *kernel) pathStat(mem Memory, a []uint64) uint64 {
+	name, errno := k.path(mem, a[0], a[2], a[3])
 	if errno != 0 {
 		return uint64(errno)
 	}
-	info, errno := m.Disk.Stat(name)
+	info, errno := k.config.Disk.Stat(name)
 	if errno != 0 {
 		return uint64(errno)
 	}
-	return m.putInfo(mem, u32(a[4]), info)
+	return k.putInfo(mem, u32(a[4]), info)
 }
 
-func (m *Machine) mkdir(mem Memory, a []uint64) uint64 {
-	name, errno := m.path(mem, a[0], a[1], a[2])
+func (k *kernel) mkdir(mem Memory, a []uint64) uint64 {
+	name, errno := k.path(mem, a[0], a[1], a[2])
 	if errno != 0 {
 		return uint64(errno)
 	}
-	return uint64(m.Disk.Mkdir(name))
+	return uint64(k.config.Disk.Mkdir(name))
 }
 
-func (m *Machine) rmdir(mem Memory, a []uint64) uint64 {
-	name, errno := m.path(mem, a[0], a[1], a[2])
+func (k *kernel) rmdir(mem Memory, a []uint64) uint64 {
+	name, errno := k.path(mem, a[0], a[1], a[2])
 	if errno != 0 {
 		return uint64(errno)
 	}
-	return uint64(m.Disk.Remove(name, true))
+	return uint64(k.config.Disk.Remove(name, true))
 }
 
-func (m *Machine) unlink(mem Memory, a []uint64) uint64 {
-	name, errno := m.path(mem, a[0], a[1], a[2])
+func (k *kernel) unlink(mem Memory, a []uint64) uint64 {
+	name, errno := k.path(mem, a[0], a[1], a[2])
 	if errno != 0 {
 		return uint64(errno)
 	}
-	return uint64(m.Disk.Remove(name, false))
+	return uint64(k.config.Disk.Remove(name, false))
 }
 
-func (m *Machine) rename(mem Memory, a []uint64) uint64 {
-	from, errno := m.path(mem, a[0], a[1], a[2])
+func (k *kernel) rename(mem Memory, a []uint64) uint64 {
+	from, errno := k.path(mem, a[0], a[1], a[2])
 	if errno != 0 {
 		return uint64(errno)
 	}
-	to, errno := m.path(mem, a[3], a[4], a[5])
+	to, errno := k.path(mem, a[3], a[4], a[5])
 	if errno != 0 {
 		return uint64(errno)
 	}
-	return uint64(m.Disk.Rename(from, to))
+	return uint64(k.config.Disk.Rename(from, to))
 }
 
 // readdir: (fd, buffer, bytes, cookie, result). If the buffer is too small, the last entry is cut
 // off, as WASI requires.
-func (m *Machine) readdir(mem Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) readdir(mem Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil || d.file == nil {
 		return uint64(disk.EBADF)
 	}
@@ -200,7 +200,7 @@ func (m *Machine) readdir(mem Memory, a []uint64) uint64 {
 		b = append(b, e.Name...)
 	}
 	b = b[:min(len(b), int(u32(a[2])))]
-	m.detail = xxh3.Hash(b)
+	k.detail = xxh3.Hash(b)
 	mem.Write(u32(a[1]), b)
 	mem.WriteUint32(u32(a[4]), uint32(len(b)))
 	return 0

@@ -48,10 +48,9 @@ type Config struct {
 // Machine is one running computer. After a crash, Start creates a new one with the same disk.
 type Machine struct {
 	Config
-	trace     *Trace
 	functions []function
 	memory    Memory // as it was at the last system call
-	fds       descriptors
+	kernel    kernel
 
 	counterArrays []counterArray
 
@@ -81,7 +80,6 @@ type Machine struct {
 	ended    bool
 	killed   bool
 	exitCode int
-	detail   uint64 // additional information about the current call for the trace
 	halt     bool
 	signal   uint32 // sent, but not yet delivered
 }
@@ -102,8 +100,8 @@ const slice = time.Millisecond
 
 // Start starts a machine. The program begins to run when the timeline continues.
 func Start(ctx context.Context, c Config) *Machine {
-	m := &Machine{Config: c, trace: c.Trace, functions: hostFunctions(), slowness: 1}
-	m.fds.init()
+	m := &Machine{Config: c, kernel: kernel{config: c}, functions: hostFunctions(), slowness: 1}
+	m.kernel.fds.init()
 	c.Host.Attach(m)
 	m.resume, m.stop = iter.Pull(func(yield func(struct{}) bool) {
 		m.yield = yield
@@ -130,13 +128,9 @@ func (m *Machine) finish(err error) {
 	m.Timeline.After(0, func() { m.Exited(code, err) })
 }
 
-// now is the machine's position on the timeline: the start of the slice plus the CPU time used
-// since then.
-func (m *Machine) now() timeline.Time { return m.started.Add(m.ran) }
-
 // Now is the simulated time that the machine has reached. While it runs, this is ahead of the
 // timeline.
-func (m *Machine) Now() timeline.Time { return m.now() }
+func (m *Machine) Now() timeline.Time { return m.started.Add(m.ran) }
 
 // enter adds the CPU time of a system call, and stops the machine if it must stop here.
 func (m *Machine) enter(number uint32, cost time.Duration) {
@@ -147,7 +141,7 @@ func (m *Machine) enter(number uint32, cost time.Duration) {
 	if m.halt && !m.parked {
 		m.halt = false
 		m.waiting = m.waiting[:0]
-		m.schedule(m.now())
+		m.schedule(m.Now())
 		m.park()
 	}
 	if m.killed {
@@ -160,7 +154,7 @@ func (m *Machine) enter(number uint32, cost time.Duration) {
 
 // schedule makes the machine run at the given time, or as soon as its CPU is free.
 func (m *Machine) schedule(at timeline.Time) {
-	at = max(at, m.now())
+	at = max(at, m.Now())
 	if m.due != nil {
 		if m.dueAt <= at {
 			return

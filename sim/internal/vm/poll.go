@@ -45,7 +45,7 @@ func (m *Machine) poll(mem Memory, a []uint64) uint64 {
 	case timeout != 0:
 		m.wait(timeout)
 	case m.ran > slice:
-		m.schedule(m.now())
+		m.schedule(m.Now())
 		m.park()
 	}
 	out, ok := mem.Read(u32(a[1]), u32(a[2])*eventBytes)
@@ -71,9 +71,9 @@ func (m *Machine) subscribe(in []byte) (timeout time.Duration, clockUser uint64)
 		const monotonic, absolute = 1, 1
 		t := int64(binary.LittleEndian.Uint64(in[24:]))
 		if binary.LittleEndian.Uint16(in[40:])&absolute != 0 {
-			reading := m.Clock.Monotonic(m.now())
+			reading := m.Clock.Monotonic(m.Now())
 			if binary.LittleEndian.Uint32(in[16:]) != monotonic {
-				reading = m.Clock.Wall(m.now())
+				reading = m.Clock.Wall(m.Now())
 			}
 			t = max(0, t-reading)
 		}
@@ -88,8 +88,8 @@ func (m *Machine) wait(timeout time.Duration) {
 		if m.late != nil {
 			timeout += m.late()
 		}
-		m.wakeAt = m.Clock.exact(m.now()) + int64(timeout)
-		m.setTimer(m.now().Add(m.Clock.real(timeout)))
+		m.wakeAt = m.Clock.exact(m.Now()) + int64(timeout)
+		m.setTimer(m.Now().Add(m.Clock.real(timeout)))
 	}
 	m.park()
 }
@@ -124,7 +124,7 @@ func (m *Machine) anyReady() bool {
 }
 
 func (m *Machine) ready(s subscription) bool {
-	d := m.fds.get(s.fd)
+	d := m.kernel.fds.get(s.fd)
 	return d == nil || s.kind == pollRead && d.readable() || s.kind == pollWrite && d.writable()
 }
 
@@ -144,11 +144,11 @@ func (m *Machine) events(out []byte, clockUser uint64) (n uint32) {
 			continue
 		}
 		errno := uint16(0)
-		if m.fds.get(s.fd) == nil {
+		if m.kernel.fds.get(s.fd) == nil {
 			errno = badDescriptor
 		}
 		put(s.user, s.kind, errno)
-		m.detail += uint64(s.fd)<<8 + uint64(s.kind)
+		m.kernel.detail += uint64(s.fd)<<8 + uint64(s.kind)
 	}
 	if n == 0 && len(out) > 0 {
 		put(clockUser, pollClock, 0)

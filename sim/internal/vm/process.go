@@ -42,16 +42,16 @@ func putSizes(mem Memory, list []string, count, bytes uint32) uint64 {
 
 func (m *Machine) clockTime(mem Memory, a []uint64) uint64 {
 	if m.ran > slice {
-		m.schedule(m.now())
+		m.schedule(m.Now())
 		m.waiting = nil
 		m.park() // a program that only reads its clock must not stop all others
 	}
 	const realtime = 0
-	reading := m.Clock.Monotonic(m.now())
+	reading := m.Clock.Monotonic(m.Now())
 	if u32(a[0]) == realtime {
-		reading = m.Clock.Wall(m.now())
+		reading = m.Clock.Wall(m.Now())
 	}
-	m.detail = uint64(reading)
+	m.kernel.detail = uint64(reading)
 	mem.WriteUint64(u32(a[2]), uint64(reading))
 	return 0
 }
@@ -71,7 +71,7 @@ func (m *Machine) randomGet(mem Memory, a []uint64) uint64 {
 
 func (m *Machine) procExit(_ Memory, a []uint64) uint64 {
 	m.exitCode = int(u32(a[0]))
-	m.trace.call(m, exitNumber, a[:1], 0)
+	m.Trace.call(m, exitNumber, a[:1], 0)
 	if m.MemoryHash != nil {
 		m.HashMemory(m.MemoryHash)
 	}
@@ -82,9 +82,9 @@ func (m *Machine) procExit(_ Memory, a []uint64) uint64 {
 const exitNumber = 1 << 16
 
 // output passes on what the program prints.
-func (m *Machine) output(fd uint32, b []byte) {
-	m.detail = xxh3.Hash(b)
-	if m.Output != nil {
-		m.Output(int(fd), b)
+func (k *kernel) output(fd uint32, b []byte) {
+	k.detail = xxh3.Hash(b)
+	if k.config.Output != nil {
+		k.config.Output(int(fd), b)
 	}
 }

@@ -22,42 +22,42 @@ func vector(mem Memory, list, count uint64) ([]byte, bool) {
 	return mem.Read(pointer, length)
 }
 
-func (m *Machine) pread(mem Memory, a []uint64) uint64 {
-	d, hasWaited := m.descriptor(a[0])
+func (k *kernel) pread(mem Memory, a []uint64) uint64 {
+	d, hasWaited := k.descriptor(a[0])
 	b, ok := vector(mem, a[1], a[2])
 	switch {
 	case d == nil || d.file == nil:
 		return uint64(disk.EBADF)
 	case !ok:
 		return fault
-	case !hasWaited && m.mustWait(mem, a[4], d.file, disk.Read, len(b)):
+	case !hasWaited && k.mustWait(mem, a[4], d.file, disk.Read, len(b)):
 		return busy
 	}
 	n, errno := d.file.ReadAt(b, int64(a[3]))
-	m.detail = xxh3.Hash(b[:n])
+	k.detail = xxh3.Hash(b[:n])
 	mem.WriteUint32(u32(a[4]), uint32(n))
 	return uint64(errno)
 }
 
-func (m *Machine) pwrite(mem Memory, a []uint64) uint64 {
-	d, hasWaited := m.descriptor(a[0])
+func (k *kernel) pwrite(mem Memory, a []uint64) uint64 {
+	d, hasWaited := k.descriptor(a[0])
 	b, ok := vector(mem, a[1], a[2])
 	switch {
 	case d == nil || d.file == nil:
 		return uint64(disk.EBADF)
 	case !ok:
 		return fault
-	case !hasWaited && m.mustWait(mem, a[4], d.file, disk.Write, len(b)):
+	case !hasWaited && k.mustWait(mem, a[4], d.file, disk.Write, len(b)):
 		return busy
 	}
-	m.detail = xxh3.Hash(b)
+	k.detail = xxh3.Hash(b)
 	n, errno := d.file.WriteAt(b, int64(a[3]))
 	mem.WriteUint32(u32(a[4]), uint32(n))
 	return uint64(errno)
 }
 
-func (m *Machine) fdRead(mem Memory, a []uint64) uint64 {
-	d, hasWaited := m.descriptor(a[0])
+func (k *kernel) fdRead(mem Memory, a []uint64) uint64 {
+	d, hasWaited := k.descriptor(a[0])
 	b, ok := vector(mem, a[1], a[2])
 	var n int
 	var errno uint64
@@ -71,7 +71,7 @@ func (m *Machine) fdRead(mem Memory, a []uint64) uint64 {
 		var e vnet.Errno
 		n, e = d.end.Read(b)
 		errno = uint64(e)
-	case d.file != nil && !hasWaited && m.mustWait(mem, a[3], d.file, disk.Read, len(b)):
+	case d.file != nil && !hasWaited && k.mustWait(mem, a[3], d.file, disk.Read, len(b)):
 		return busy
 	case d.file != nil:
 		var e disk.Errno
@@ -81,13 +81,13 @@ func (m *Machine) fdRead(mem Memory, a []uint64) uint64 {
 	default:
 		return uint64(disk.EBADF)
 	}
-	m.detail = xxh3.Hash(b[:n])
+	k.detail = xxh3.Hash(b[:n])
 	mem.WriteUint32(u32(a[3]), uint32(n))
 	return errno
 }
 
-func (m *Machine) fdWrite(mem Memory, a []uint64) uint64 {
-	d, hasWaited := m.descriptor(a[0])
+func (k *kernel) fdWrite(mem Memory, a []uint64) uint64 {
+	d, hasWaited := k.descriptor(a[0])
 	b, ok := vector(mem, a[1], a[2])
 	n := len(b)
 	var errno uint64
@@ -97,16 +97,16 @@ func (m *Machine) fdWrite(mem Memory, a []uint64) uint64 {
 	case !ok:
 		return fault
 	case d.stream:
-		m.output(u32(a[0]), b)
+		k.output(u32(a[0]), b)
 	case d.end != nil:
-		m.detail = xxh3.Hash(b)
+		k.detail = xxh3.Hash(b)
 		var e vnet.Errno
-		n, e = d.end.Write(b, m.now())
+		n, e = d.end.Write(b, k.now)
 		errno = uint64(e)
-	case d.file != nil && !hasWaited && m.mustWait(mem, a[3], d.file, disk.Write, len(b)):
+	case d.file != nil && !hasWaited && k.mustWait(mem, a[3], d.file, disk.Write, len(b)):
 		return busy
 	case d.file != nil:
-		m.detail = xxh3.Hash(b)
+		k.detail = xxh3.Hash(b)
 		if d.appends {
 			d.offset = d.file.Info().Size
 		}
@@ -121,8 +121,8 @@ func (m *Machine) fdWrite(mem Memory, a []uint64) uint64 {
 	return errno
 }
 
-func (m *Machine) seek(mem Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) seek(mem Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil || d.file == nil {
 		return uint64(disk.EBADF)
 	}
@@ -142,16 +142,16 @@ func (m *Machine) seek(mem Memory, a []uint64) uint64 {
 	return 0
 }
 
-func (m *Machine) filestatSetSize(_ Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) filestatSetSize(_ Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil || d.file == nil {
 		return uint64(disk.EBADF)
 	}
 	return uint64(d.file.Truncate(int64(a[1])))
 }
 
-func (m *Machine) sync(_ Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) sync(_ Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil || d.file == nil {
 		return uint64(disk.EBADF)
 	}

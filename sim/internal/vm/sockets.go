@@ -13,7 +13,7 @@ import (
 func negative(e vnet.Errno) uint64 { return uint64(uint32(-int32(e))) }
 
 // listen: (address, length, bound) -> descriptor.
-func (m *Machine) listen(mem Memory, a []uint64) uint64 {
+func (k *kernel) listen(mem Memory, a []uint64) uint64 {
 	address, ok := mem.Read(u32(a[0]), u32(a[1]))
 	if !ok {
 		return negative(fault)
@@ -23,32 +23,32 @@ func (m *Machine) listen(mem Memory, a []uint64) uint64 {
 	if err != nil || convErr != nil || port < 0 {
 		return negative(vnet.EINVAL)
 	}
-	l, errno := m.Host.Listen(port)
+	l, errno := k.config.Host.Listen(port)
 	if errno != 0 {
 		return negative(errno)
 	}
 	mem.WriteUint32(u32(a[2]), uint32(l.Port()))
-	return uint64(m.fds.add(descriptor{listener: l}))
+	return uint64(k.fds.add(descriptor{listener: l}))
 }
 
 // dial: (address, length) -> descriptor. It becomes writable when the connection has succeeded or
 // failed.
-func (m *Machine) dial(mem Memory, a []uint64) uint64 {
+func (k *kernel) dial(mem Memory, a []uint64) uint64 {
 	address, ok := mem.Read(u32(a[0]), u32(a[1]))
 	if !ok {
 		return negative(fault)
 	}
-	m.detail = xxh3.Hash(address)
-	d, errno := m.Host.Dial(string(address), m.now())
+	k.detail = xxh3.Hash(address)
+	d, errno := k.config.Host.Dial(string(address), k.now)
 	if errno != 0 {
 		return negative(errno)
 	}
-	return uint64(m.fds.add(descriptor{dialing: d}))
+	return uint64(k.fds.add(descriptor{dialing: d}))
 }
 
 // connected: (descriptor) -> 0 if connected, EAGAIN while the result is open, or the error.
-func (m *Machine) connected(_ Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) connected(_ Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	switch {
 	case d == nil:
 		return negative(vnet.Errno(disk.EBADF))
@@ -66,8 +66,8 @@ func (m *Machine) connected(_ Memory, a []uint64) uint64 {
 }
 
 // accept: (listener, flags, result).
-func (m *Machine) accept(mem Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) accept(mem Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil || d.listener == nil {
 		return uint64(disk.EBADF)
 	}
@@ -75,19 +75,19 @@ func (m *Machine) accept(mem Memory, a []uint64) uint64 {
 	if errno != 0 {
 		return uint64(errno)
 	}
-	mem.WriteUint32(u32(a[2]), m.fds.add(descriptor{end: end}))
+	mem.WriteUint32(u32(a[2]), k.fds.add(descriptor{end: end}))
 	return 0
 }
 
 // shutdown: (socket, how).
-func (m *Machine) shutdown(_ Memory, a []uint64) uint64 {
-	d := m.fds.get(u32(a[0]))
+func (k *kernel) shutdown(_ Memory, a []uint64) uint64 {
+	d := k.fds.get(u32(a[0]))
 	if d == nil || d.end == nil {
 		return uint64(disk.EBADF)
 	}
 	const write = 2
 	if u32(a[1])&write != 0 {
-		return uint64(d.end.ShutdownWrite(m.now()))
+		return uint64(d.end.ShutdownWrite(k.now))
 	}
 	return 0
 }

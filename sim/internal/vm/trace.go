@@ -33,13 +33,13 @@ func (t *Trace) call(m *Machine, function uint32, args []uint64, result uint64) 
 		t.flush()
 	}
 	t.count++
-	mixed := uint64(m.detail)
-	m.detail = 0
+	mixed := uint64(m.kernel.detail)
+	m.kernel.detail = 0
 	for _, a := range args {
 		mixed = mixed*0x9E3779B97F4A7C15 + a + mixed>>29
 	}
 	b := t.buffer
-	b = binary.LittleEndian.AppendUint64(b, uint64(m.now()))
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.Now()))
 	b = binary.LittleEndian.AppendUint32(b, uint32(m.Number))
 	b = binary.LittleEndian.AppendUint32(b, function)
 	b = binary.LittleEndian.AppendUint64(b, mixed)
