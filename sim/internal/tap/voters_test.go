@@ -35,7 +35,8 @@ func configurationOf(t *testing.T, index, term uint64, voters, learners []string
 // TestVotersChangeWithTheLog: entries are committed by a majority of the voters in the leader's
 // log, and the voters of a shard are those of the newest committed configuration.
 func TestVotersChangeWithTheLog(t *testing.T) {
-	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c"}}}).shards.get(0)
+	w := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c"}}})
+	s := w.shards.get(0)
 	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2}, acknowledged: map[string]uint64{"b": 5, "a~1": 5}}
 	if have := s.known.majority(leader); have != 5 {
 		t.Errorf("two of three voters have entry 5, and up to %d is committed", have)
@@ -49,20 +50,20 @@ func TestVotersChangeWithTheLog(t *testing.T) {
 	if have := s.known.majority(leader); have != 0 {
 		t.Errorf("two of five voters have entry 5, and up to %d is committed", have)
 	}
-	if got := s.report.Voters(0); len(got) != 3 {
+	if got := w.Voters(0); len(got) != 3 {
 		t.Errorf("before the change is committed, the voters are %v", got)
 	}
 	isPossible := func(voters ...string) bool {
-		return slices.ContainsFunc(s.report.PossibleVoters(0), func(set []string) bool { return slices.Equal(set, voters) })
+		return slices.ContainsFunc(w.PossibleVoters(0), func(set []string) bool { return slices.Equal(set, voters) })
 	}
 	if !isPossible("a", "b", "c") || !isPossible("a", "b", "c", "a~1", "d") || !isPossible("a", "b", "c", "a~1", "d", "learner") {
-		t.Errorf("before the change is committed, the possible voters are %v", s.report.PossibleVoters(0))
+		t.Errorf("before the change is committed, the possible voters are %v", w.PossibleVoters(0))
 	}
 	s.known.committed[5] = committedEntry{2, 2}
 	if isPossible("a", "b", "c") {
 		t.Error("the voters from before a committed change are still possible")
 	}
-	if got := s.report.Voters(0); !slices.Equal(got, []string{"a", "b", "c", "a~1", "d"}) {
+	if got := w.Voters(0); !slices.Equal(got, []string{"a", "b", "c", "a~1", "d"}) {
 		t.Errorf("the voters are %v", got)
 	}
 }
