@@ -107,6 +107,7 @@ type Report struct {
 	Details string
 	// Files are other files of the run, such as logs: paths relative to the report's directory.
 	Files []string
-	// Viewer is the trace viewer of the run, if there is one: a path relative to the report's directory.
+	// Viewer is the trace viewer of the run, if there is one: a path relative to the report's
+	// directory.
 	Viewer string
 }

@@ -118,7 +118,7 @@ func (b *batchRun) add(ctx context.Context, i int, req *kv.Request) {
 		b.endRound(ctx)
 	}
 	command := b.nextCommand(req)
-	if b.replica.controller.NoEffect(&command) && !b.writesKey(req.Key) {
+	if b.replica.controller.IsNoOp(&command) && !b.writesKey(req.Key) {
 		b.read[key] = struct{}{}
 		b.gets = append(b.gets, i)
 		return
@@ -222,7 +222,7 @@ func (b *batchRun) answerGet(at int, view *store.View, read controller.ReadRecei
 // out, and the view is out of date.
 func (b *batchRun) answerNoEffect(ctx context.Context, at int, view *store.View, read controller.ReadReceipt) (isFresh bool) {
 	command := b.requests[at].Command()
-	result, isFresh := b.replica.controller.Judge(view, &command)
+	result, isFresh := b.replica.controller.DryRun(view, &command)
 	if !isFresh {
 		b.writes = append(b.writes, startedWrite{at, command, b.replica.controller.Start(command)})
 		b.awaitWrites(ctx, 1)

@@ -107,7 +107,7 @@ func (r *Replica) ChangeToken(ctx context.Context, change TokenChange) error {
 	case store.TokenExists:
 		return wire.Errorf(wire.CodeConflict, "there is a token of the name %s: choose another name, or revoke that one first", kv.Quote(t.Name))
 	case store.TooManyTokens:
-		return wire.Errorf(wire.CodeConflict, "there are %d tokens, or the prefixes of this one have more than %d bytes: that is the limit", store.MaxTokens, store.MaxTokenRights)
+		return wire.Errorf(wire.CodeConflict, "there are %d tokens, or the prefixes of this one have more than %d bytes: that is the limit", store.MaxTokens, store.MaxTokenPermissions)
 	default:
 		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}

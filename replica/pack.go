@@ -69,7 +69,7 @@ func (p *packRun) startWrites() []*controller.Proposal {
 		if req.Operation.Reads() {
 			continue
 		}
-		if command := req.Command(); !p.replica.controller.NoEffect(&command) {
+		if command := req.Command(); !p.replica.controller.IsNoOp(&command) {
 			proposals[i] = p.replica.controller.Start(command)
 		}
 	}
@@ -86,7 +86,7 @@ func (p *packRun) answerFromView(i int, view *store.View, read controller.ReadRe
 		return
 	}
 	command := p.requests[i].Command()
-	result, noEffect := p.replica.controller.Judge(view, &command)
+	result, noEffect := p.replica.controller.DryRun(view, &command)
 	if !noEffect {
 		p.sendAlone(i, "the key has just changed")
 		return

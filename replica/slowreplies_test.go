@@ -14,7 +14,7 @@ import (
 )
 
 // rowsOfMachine is a machine with rows of size bytes, and a way to put one.
-func rowsOfMachine(t *testing.T, rows, size int) (m *store.Machine, put func(key string)) {
+func rowsOfMachine(t *testing.T, rows, size int) (m *store.StateMachine, put func(key string)) {
 	t.Helper()
 	m = store.New()
 	index := uint64(0)

@@ -19,7 +19,7 @@ const (
 
 func (r *Replica) splitRoutes(m *mux.Router) {
 	for path, kind := range map[string]store.CommandKind{
-		PathPlanSplit: store.CommandPlanSplit, PathAdvanceSplit: store.CommandAdvanceSplit, PathSplit: store.CommandSplit, PathReleasePart: store.CommandReleasePart,
+		PathPlanSplit: store.CommandPlanSplit, PathAdvanceSplit: store.CommandAdvanceSplit, PathSplit: store.CommandSplit, PathReleasePart: store.CommandReleaseSplit,
 	} {
 		m.Path(path).Handler(posted(r, "split", func(ctx context.Context, split store.Split) (any, error) {
 			return r.ChangeSplit(ctx, kind, split)

@@ -68,7 +68,7 @@ func (r *Replica) serveWrites(w http.ResponseWriter, req *http.Request) {
 			return // the router takes all writes without a result as unknown
 		}
 		next := streamedWrite{arrived: time.Now()}
-		if command, valid := r.forwardedCommand(&write); valid && !r.controller.NoEffect(&command) {
+		if command, valid := r.forwardedCommand(&write); valid && !r.controller.IsNoOp(&command) {
 			next.proposal = r.controller.Start(command)
 		}
 		started <- next

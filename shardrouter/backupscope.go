@@ -55,7 +55,7 @@ func (s backupScope) check(parts []backupPart) error {
 	for _, p := range parts {
 		slots += p.rows.slots().Len()
 		for _, lock := range p.state.Locks {
-			if home, err := s.table.shardOf(lock.Home); err != nil || !mayLack(home) {
+			if home, err := s.table.shardOf(lock.Primary); err != nil || !mayLack(home) {
 				return errWritten()
 			}
 		}
@@ -77,9 +77,9 @@ func lossOf(table wire.Table, parts []backupPart) (loss archive.Loss) {
 			if !known {
 				at = len(positions)
 				positions[lock.ID] = at
-				loss.UncertainTransactions = append(loss.UncertainTransactions, [][]byte{lock.Home})
+				loss.UncertainTransactions = append(loss.UncertainTransactions, [][]byte{lock.Primary})
 			}
-			if string(lock.Key) != string(lock.Home) {
+			if string(lock.Key) != string(lock.Primary) {
 				loss.UncertainTransactions[at] = append(loss.UncertainTransactions[at], lock.Key)
 			}
 		}

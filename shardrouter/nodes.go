@@ -82,7 +82,7 @@ func (r *Router) serveDrain(w http.ResponseWriter, req *http.Request) error {
 		noteChange(req, "cancel")
 	}
 	if node.Draining = !body.Cancel; node.Draining {
-		err = r.letLeave(req.Context(), store.CommandDrainNodeIf, node)
+		err = r.letLeave(req.Context(), store.CommandDrainNode, node)
 	} else {
 		err = finalError(r.changeNode(req.Context(), replica.NodeChange{Kind: store.CommandDrainNode, Node: store.Node(node)}))
 	}
@@ -147,7 +147,7 @@ func (r *Router) serveRemoveNode(w http.ResponseWriter, req *http.Request) error
 			return wire.Errorf(wire.CodeConflict, "node %s has a replica of shard %d: drain the node first, and wait until its replicas are elsewhere", node.Name, shard)
 		}
 	}
-	if err := r.letLeave(req.Context(), store.CommandRemoveNodeIf, node); err != nil {
+	if err := r.letLeave(req.Context(), store.CommandRemoveNode, node); err != nil {
 		return err
 	}
 	r.awaitTable(req.Context(), func(t *routingTable) bool { return !slices.Contains(t.table.Nodes, node) })

@@ -309,7 +309,7 @@ func (r *Router) advanceSplit(ctx context.Context, table store.Table, split stor
 		if !mayReleasePart(r.replicasOf(ctx, table, split.NewShard)) {
 			return nil
 		}
-		if _, err := r.changeSplit(ctx, parent, store.CommandReleasePart, split); err != nil {
+		if _, err := r.changeSplit(ctx, parent, store.CommandReleaseSplit, split); err != nil {
 			return err
 		}
 		next.State = store.SplitDone

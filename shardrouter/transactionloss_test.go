@@ -26,7 +26,7 @@ type machineShard struct {
 	before, after func(store.Command)
 
 	mu      sync.Mutex
-	machine *store.Machine
+	machine *store.StateMachine
 	index   uint64
 	now     uint64 // time of the next entry, ms
 	// takesCommit: it says so in its replies. Otherwise it answers as an older release does.

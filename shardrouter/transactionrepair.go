@@ -80,7 +80,7 @@ func (r *Router) findRepairs() map[repairGroup][]repair {
 			group := repairGroup{holder: c.Shard(), home: c.Shard(), isDecided: true}
 			found[group] = append(found[group], func(ctx context.Context) {
 				if _, err := r.finishTransaction(ctx, d.ID, d.Decision, d.Keys); err == nil {
-					r.forget(ctx, d.ID, d.Home)
+					r.forget(ctx, d.ID, d.Primary)
 				}
 			})
 		}
@@ -110,7 +110,7 @@ func oldLocks(c *controller.Controller) map[store.TransactionID]*lockedTransacti
 			continue
 		}
 		if found[l.ID] == nil {
-			found[l.ID] = &lockedTransaction{id: l.ID, home: l.Home}
+			found[l.ID] = &lockedTransaction{id: l.ID, home: l.Primary}
 		}
 		found[l.ID].keys = append(found[l.ID].keys, l.Key)
 	}

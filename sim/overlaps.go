@@ -104,7 +104,7 @@ func (p *featurePeriods) addLocks() {
 func (p *featurePeriods) addSplits(logs oracles.CommittedLogs) {
 	for _, parent := range logs {
 		for _, child := range logs {
-			if part := parent.Parts[child.Shard]; part != nil && (parent.Shard == p.log.Shard || child.Shard == p.log.Shard) {
+			if part := parent.SplitSnapshots[child.Shard]; part != nil && (parent.Shard == p.log.Shard || child.Shard == p.log.Shard) {
 				p.add(overlap.Split, parent.Entry(part.Index).Sent, p.firstCommit(child))
 			}
 		}
@@ -170,7 +170,7 @@ func (p *featurePeriods) addCalls(calls []*tap.Call) {
 // ownsUntil returns 0 if the shard never owned the key.
 func (p *featurePeriods) ownsUntil(key string) timeline.Time {
 	slot := p.log.Final.Slots[p.log.Final.SlotOf(key)]
-	if split := p.log.Parts[uint32(slot.MovedTo)]; split != nil {
+	if split := p.log.SplitSnapshots[uint32(slot.MovedTo)]; split != nil {
 		return p.log.Entry(split.Index).Committed
 	}
 	if slot.Owned {

@@ -19,8 +19,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// TestRecord writes sim/internal/tap/testdata/run.tap.gz again: go test -tags record -run TestRecord ./sim.
-// This is needed when the messages between nodes change.
+// TestRecord writes sim/internal/tap/testdata/run.tap.gz again: go test -tags record -run
+// TestRecord ./sim. This is needed when the messages between nodes change.
 func TestRecord(t *testing.T) {
 	root, err := filepath.Abs("..")
 	if err != nil {

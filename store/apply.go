@@ -1,13 +1,13 @@
 package store
 
-func (m *Machine) apply(c *Command) Result {
+func (m *StateMachine) apply(c *Command) Result {
 	m.removeDueKeys(c) // D2
 	r := m.dispatch(c)
 	m.removeDueKeys(c) // D1: it may have stored or unlocked a row that is due
 	return r
 }
 
-func (m *Machine) dispatch(c *Command) Result {
+func (m *StateMachine) dispatch(c *Command) Result {
 	switch {
 	case c.Kind == CommandInit:
 		return Result{Code: m.init(c.Identity), Epoch: m.state.epoch}
@@ -23,36 +23,32 @@ func (m *Machine) dispatch(c *Command) Result {
 		return m.finish(c.Transaction)
 	case c.Kind == CommandPrepareRestore:
 		return m.prepareRestore(c.SlotRevision)
-	case c.Kind.ChangesNode():
-		return Result{Code: m.changeNode(c), Epoch: m.state.epoch}
-	case c.Token != nil:
-		return Result{Code: m.changeToken(c), Epoch: m.state.epoch}
-	case c.Kind == CommandRegisterShard:
-		return Result{Code: m.register(c.Shard, c.Members), Epoch: m.state.epoch}
-	case c.Split != nil:
-		return m.applySplit(c)
+	case c.Kind.changesTable():
+		return m.state.changeTable(c)
+	case c.Kind == CommandSplit:
+		code := m.split(c.Split) // it changes the epoch
+		return Result{Code: code, Epoch: m.state.epoch}
+	case c.Kind == CommandReleaseSplit:
+		return Result{Code: m.state.releaseSplit(c.Split.NewShard), Epoch: m.state.epoch}
 	}
 	return Result{Code: OK, Epoch: m.state.epoch} // a term start or a tick changes nothing
 }
 
-func (m *Machine) applySplit(c *Command) Result {
-	var code Code
-	switch c.Kind {
-	case CommandPlanSplit:
-		return m.planSplit(c.Split)
-	case CommandAdvanceSplit:
-		code = m.advanceSplit(c.Split)
-	case CommandSplit:
-		code = m.split(c.Split)
-	case CommandReleasePart:
-		code = m.releasePart(c.Split.NewShard)
+func (st *state) changeTable(c *Command) Result {
+	r := Result{Code: NotOwner}
+	if st.table != nil {
+		st.table = st.table.apply(c, st.identity.ShardCount, &r)
+		st.epoch = max(st.epoch, st.table.Epoch)
 	}
-	return Result{Code: code, Epoch: m.state.epoch}
+	if r.Epoch == 0 { // a planned split has an epoch of its own
+		r.Epoch = st.epoch
+	}
+	return r
 }
 
-// init sets the identity of the machine and the slots that it owns from the start. Only the first
-// init has an effect.
-func (m *Machine) init(id *Identity) Code {
+// init sets the identity of the state machine and the slots that it owns from the start. Only the
+// first init has an effect.
+func (m *StateMachine) init(id *Identity) Code {
 	if present := m.state.identity; present != nil {
 		if *id == *present {
 			return OK
@@ -72,7 +68,7 @@ func (m *Machine) init(id *Identity) Code {
 	return OK
 }
 
-func (m *Machine) own(s Slot) {
+func (m *StateMachine) own(s Slot) {
 	if m.state.identity.OwnsInitially(s) {
 		m.touch(s).ownership = Ownership{Owned: true, Epoch: m.state.epoch}
 	}
@@ -80,7 +76,7 @@ func (m *Machine) own(s Slot) {
 
 // write executes a command for one key. It checks the ownership of the slot in the order of the
 // log: this is why two shards never accept writes for the same slot.
-func (m *Machine) write(c *Command) Result {
+func (m *StateMachine) write(c *Command) Result {
 	r := Result{Slot: m.state.identity.SlotFunction.Slot(c.Key), Epoch: m.state.epoch}
 	if o := m.state.slots[r.Slot].ownership; !o.Owned {
 		r.Code, r.Shard = NotOwner, o.MovedTo
@@ -93,7 +89,7 @@ func (m *Machine) write(c *Command) Result {
 		return m.decideOnce(c, r)
 	case c.Kind == CommandForget:
 		return m.forgetDecision(c, r)
-	case c.Kind == CommandTransact && !m.mayLock(c, &r):
+	case c.Kind == CommandTransact && !m.state.mayLock(c, &r):
 		return m.unlessRepeated(c, r)
 	case c.Kind != CommandTransact && m.state.slots[r.Slot].isLocked(c.Key):
 		r.Code = Locked
@@ -109,7 +105,7 @@ func (m *Machine) write(c *Command) Result {
 }
 
 // execute executes a write of a client if its condition holds, and completes r.
-func (m *Machine) execute(c *Command, r *Result) {
+func (m *StateMachine) execute(c *Command, r *Result) {
 	s := &m.state.slots[r.Slot]
 	if c.Kind == CommandPut && c.Condition == Always {
 		m.store(c, r, c.Value, m.state.expiryFor(c)) // the most frequent command: no lookup before the write
@@ -147,14 +143,14 @@ func (m *Machine) execute(c *Command, r *Result) {
 }
 
 // store stores a row for a command, and completes r.
-func (m *Machine) store(c *Command, r *Result, value []byte, expires uint64) {
+func (m *StateMachine) store(c *Command, r *Result, value []byte, expires uint64) {
 	r.Code = m.put(r.Slot, c.Key, value, expires)
 	r.Revision = m.state.slots[r.Slot].revision
 	r.Expires, r.Deadline = splitExpiry(expires)
 }
 
 // put stores a row as of now. expires is a result of expiryFor.
-func (m *Machine) put(slot Slot, key, value []byte, expires uint64) Code {
+func (m *StateMachine) put(slot Slot, key, value []byte, expires uint64) Code {
 	s := m.touch(slot)
 	s.countWrite()
 	place := s.rows.locate(key)
@@ -173,7 +169,7 @@ func (m *Machine) put(slot Slot, key, value []byte, expires uint64) Code {
 }
 
 // remove removes a present row.
-func (m *Machine) remove(slot Slot, key []byte, why ChangeKind) {
+func (m *StateMachine) remove(slot Slot, key []byte, why ChangeKind) {
 	s := m.touch(slot)
 	if why == Expired {
 		s.revision++

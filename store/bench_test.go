@@ -20,7 +20,7 @@ func benchmarkKey(dst []byte, n uint64) []byte {
 	return fmt.Appendf(dst[:0], "user:%016x", n)
 }
 
-func filled(tb testing.TB, keys, valueBytes int) *Machine {
+func filled(tb testing.TB, keys, valueBytes int) *StateMachine {
 	tb.Helper()
 	m := started(tb, identity(LastByte))
 	value := bytes.Repeat([]byte{'v'}, valueBytes)
@@ -230,7 +230,8 @@ func (n *countingWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestSizesMatchTheHeap compares the sizes that the machine reports with the memory on the heap.
+// TestSizesMatchTheHeap compares the sizes that the state machine reports with the memory on the
+// heap.
 func TestSizesMatchTheHeap(t *testing.T) {
 	const rows = 50_000
 	for _, kind := range []string{"data", "operations", "expiring"} {
@@ -274,7 +275,7 @@ func heap() uint64 {
 }
 
 // Each operation hands half of a shard with 1,000,000 rows, all with idempotency rows, to a new
-// shard, and makes its machine.
+// shard, and makes its state machine.
 func BenchmarkSplit(b *testing.B) {
 	const rows = 1_000_000
 	m := started(b, identity(LastByte))
@@ -291,15 +292,15 @@ func BenchmarkSplit(b *testing.B) {
 		half.Slots.Add(Slot(s))
 	}
 	entry := AppendEntry(nil, Entry{Commands: []Command{{Kind: CommandSplit, Split: &half}}})
-	before := newPart(0, 0, m.state)
+	before := newSplitSnapshot(0, 0, m.state)
 	for b.Loop() {
 		b.StopTimer()
-		m = NewMachineFromPart(before)
+		m = NewFromSplitSnapshot(before)
 		b.StartTimer()
 		if r, err := m.Apply(m.View().Index()+1, 1, entry); err != nil || r[0].Code != OK {
 			b.Fatal(r, err)
 		}
-		if n := NewMachineFromPart(m.View().Parts()[0]); n.View().Keys() != rows/2 {
+		if n := NewFromSplitSnapshot(m.View().SplitSnapshots()[0]); n.View().Keys() != rows/2 {
 			b.Fatal(n.View().Keys())
 		}
 	}

@@ -67,7 +67,7 @@ func (c *Change) dropOldValue() {
 	}
 }
 
-// Bytes is what the change counts against the limit of Machine.KeepChanges.
+// Bytes is what the change counts against the limit of StateMachine.KeepChanges.
 func (c *Change) Bytes() uint64 {
 	if c.Kind != Stored { // both are the same row
 		return changeOverhead + uint64(len(c.row))
@@ -79,10 +79,10 @@ const changeOverhead = 96
 
 // changeLog keeps the latest changes in memory, for those who watch keys. It is no part of the
 // state: replicas may keep different numbers of changes, and snapshots have none. It is a list of
-// blocks, from the newest to the oldest. Views read it while the machine adds to it.
+// blocks, from the newest to the oldest. Views read it while the state machine adds to it.
 type changeLog struct {
 	newest *changeBlock
-	before changeEnd      // of another machine: see NewMachineFromPart
+	before changeEnd      // of another state machine: see NewFromSplitSnapshot
 	blocks []*changeBlock // all, the oldest first
 	limit  uint64         // bytes; the newest block stays in any case
 	kept   uint64         // bytes of all blocks
@@ -100,7 +100,7 @@ const (
 
 type changeBlock struct {
 	changes [changeBlockSize]Change
-	count   int // of changes; only the machine reads and writes it
+	count   int // of changes; only the state machine reads and writes it
 	bytes   uint64
 	view    uint64 // changeLog.views at its last change
 	// The block before, of which the first olderCount changes count; nil: there was none (isFirst),
@@ -110,12 +110,12 @@ type changeBlock struct {
 	isFirst    bool
 }
 
-// KeepChanges sets how many bytes of changes the machine keeps at most, see View.ChangesSince. Call
-// it before the first entry is applied.
-func (m *Machine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
+// KeepChanges sets how many bytes of changes the state machine keeps at most, see
+// View.ChangesSince. Call it before the first entry is applied.
+func (m *StateMachine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
 
 // recordChange keeps a change that was just made.
-func (m *Machine) recordChange(c Change) {
+func (m *StateMachine) recordChange(c Change) {
 	if s := &m.state.slots[c.Slot]; s.restoring > 0 {
 		c.restoring, c.slotRows = true, uint32(s.rows.Len())
 	}
@@ -247,8 +247,8 @@ func (v *View) Position(slots SlotSet) *Position {
 }
 
 // ChangesSince returns all changes after a position in some slots, in their order. It reports false
-// if the machine does not keep all of them, does not own one of the slots, or has not seen the
-// position.
+// if the state machine does not keep all of them, does not own one of the slots, or has not seen
+// the position.
 func (v *View) ChangesSince(p *Position, slots SlotSet) ([]*Change, bool) {
 	bySlot := map[Slot]*distance{}
 	for s := range slots.All() {
@@ -325,8 +325,9 @@ func (d *distance) undo(c *Change, revision Revision) bool {
 	return c.Revision > revision
 }
 
-// ChangesAfter returns all changes between an older view of the same machine and this one. It
-// reports false if the machine does not keep all of them, or has restored a snapshot in between.
+// ChangesAfter returns all changes between an older view of the same state machine and this one. It
+// reports false if the state machine does not keep all of them, or has restored a snapshot in
+// between.
 func (v *View) ChangesAfter(older *View) ([]*Change, bool) {
 	if v.restores != older.restores || v.changes == older.changes {
 		return nil, v.restores == older.restores

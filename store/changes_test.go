@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestChangesAreKeptWithinTheirBound: what is missing is not given, and a part goes on with what
-// its parent kept.
+// TestChangesAreKeptWithinTheirBound: what is missing is not given, and a split snapshot goes on
+// with what its parent kept.
 func TestChangesAreKeptWithinTheirBound(t *testing.T) {
 	m := started(t, identity(LastByte))
 	m.KeepChanges(100_000)
@@ -26,12 +26,12 @@ func TestChangesAreKeptWithinTheirBound(t *testing.T) {
 		}
 	}
 	do(t, m, 1, splitting(7, 2, 'a'))
-	part := NewMachineFromPart(m.View().Parts()[0])
-	part.KeepChanges(100_000)
-	do(t, part, 1, put("a", "new"))
+	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
+	child.KeepChanges(100_000)
+	do(t, child, 1, put("a", "new"))
 	ofPart := *start
 	ofPart.Slots = SlotsOf('a')
-	if changes, ok := part.View().ChangesSince(&ofPart, ofPart.Slots); !ok || len(changes) != 51 || string(changes[50].Key()) != "a" {
+	if changes, ok := child.View().ChangesSince(&ofPart, ofPart.Slots); !ok || len(changes) != 51 || string(changes[50].Key()) != "a" {
 		t.Errorf("after a split: %d changes, %v", len(changes), ok)
 	}
 	if _, ok := m.View().ChangesSince(&ofPart, ofPart.Slots); ok {

@@ -7,8 +7,8 @@ type Reading struct {
 	Elapsed uint64 // ms
 }
 
-// advance adds the time that passed since the last entry. The time of the machine is elapsed time,
-// in ms. It grows only by the difference between two readings of the same term. So no time is
+// advance adds the time that passed since the last entry. The time of the state machine is elapsed
+// time, in ms. It grows only by the difference between two readings of the same term. So no time is
 // counted twice, and wall clocks have no influence. A reading of another term than that of the
 // entry is ignored: it belongs to a leadership that has ended.
 func (p *position) advance(term uint64, now Reading) {

@@ -47,8 +47,8 @@ func TestExpiryNeedsElapsedTime(t *testing.T) {
 
 // Leaders start their stopwatches late or never, entries arrive with readings out of order or from
 // an earlier term, wall clocks show anything, and replicas restart from snapshots and apply old
-// entries again. The machine must count what the leaders measured, and never more than the time
-// that has passed.
+// entries again. The state machine must count what the leaders measured, and never more than the
+// time that has passed.
 func TestElapsedTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m, now, index := New(), uint64(0), uint64(0)

@@ -25,7 +25,7 @@ const (
 	CommandDecide   CommandKind = 50
 	CommandFinish   CommandKind = 51
 	CommandForget   CommandKind = 52
-	CommandCommit   CommandKind = 53 // needs LogFormat
+	CommandCommit   CommandKind = 53
 
 	CommandRegisterShard CommandKind = 32 // shard 0 only: the addresses of a shard's replicas
 	// CommandPrepareRestore prepares the slots of a shard for the rows of a backup.
@@ -33,11 +33,9 @@ const (
 
 	// Shard 0 only: the nodes of the cluster; see table_nodes.go.
 	CommandRegisterNode CommandKind = 38
-	CommandDrainNode    CommandKind = 39
-	CommandRemoveNode   CommandKind = 40
-	// The same two, but only if the nodes in Command.Staying are neither drained nor removed.
-	CommandDrainNodeIf  CommandKind = 46
-	CommandRemoveNodeIf CommandKind = 47
+	// These two take effect only if the nodes in Command.Staying are neither drained nor removed.
+	CommandDrainNode  CommandKind = 46
+	CommandRemoveNode CommandKind = 47
 
 	// Shard 0 only: who may use the API; see table_tokens.go.
 	CommandCreateToken CommandKind = 41
@@ -47,7 +45,7 @@ const (
 	CommandPlanSplit    CommandKind = 34 // shard 0 only: gives out the number of a new shard
 	CommandAdvanceSplit CommandKind = 35 // shard 0 only: says how far the split is
 	CommandSplit        CommandKind = 36 // hands slots of this shard to a new one
-	CommandReleasePart  CommandKind = 37 // drops what the parent kept for the new shard
+	CommandReleaseSplit CommandKind = 37 // drops what the parent kept for the new shard
 )
 
 // Condition under which a put or delete takes effect. The numbers are part of the log format.
@@ -112,10 +110,10 @@ type Command struct {
 	Shard   Shard
 	Members []Member
 
-	Split *Split // plan split, advance split, split, release part
+	Split *Split // plan split, advance split, split, release split snapshot
 
 	ClusterNode *Node    // register node; drain node: Name and Draining; remove node: Name
-	Staying     []string // names of nodes: see CommandDrainNodeIf
+	Staying     []string // names of nodes: see CommandDrainNode
 
 	Token *Token // create token; revoke token: Name
 }
@@ -126,8 +124,7 @@ type Entry struct {
 	Time      uint64
 	Stopwatch Reading
 	// ExpiryLimit is how many rows with a time to live this entry removes at most, and how many
-	// with a deadline; 0 and higher numbers than MaxExpirations mean MaxExpirations. It needs
-	// LogFormat.
+	// with a deadline; 0 and higher numbers than MaxExpirations mean MaxExpirations.
 	ExpiryLimit uint64
 	Commands    []Command
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A deadline is a time of the wall clock, in ms since 1970. The machine compares it with
+// A deadline is a time of the wall clock, in ms since 1970. The state machine compares it with
 // Entry.Time, so the leader decides and all replicas agree. The rules:
 //
 //	D1  A row is absent from the first entry on whose time has reached its deadline. That may be
@@ -69,7 +69,7 @@ func (s *slotContent) firstDeadlineAfter(clock uint64) (key []byte, deadline uin
 
 // passDeadlines removes or hides all rows that are due at the present entry. limit is
 // Entry.ExpiryLimit.
-func (m *Machine) passDeadlines(limit uint64) {
+func (m *StateMachine) passDeadlines(limit uint64) {
 	st, now := m.state, min(m.clock, maxTime)
 	if now < st.hiddenUpTo { // D3
 		m.removeDeadlines(now, st.hiddenUpTo, never)
@@ -86,7 +86,7 @@ func (m *Machine) passDeadlines(limit uint64) {
 
 // removeDeadlines removes at most limit rows with after < deadline <= upTo. It returns the earliest
 // deadline above after that is left.
-func (m *Machine) removeDeadlines(after, upTo, limit uint64) (next uint64) {
+func (m *StateMachine) removeDeadlines(after, upTo, limit uint64) (next uint64) {
 	next = never
 	for s := range m.state.slots {
 		slot := &m.state.slots[s]
@@ -101,7 +101,7 @@ func (m *Machine) removeDeadlines(after, upTo, limit uint64) (next uint64) {
 }
 
 // removeDueKeys removes the rows that a command names, if they are due and not locked.
-func (m *Machine) removeDueKeys(c *Command) {
+func (m *StateMachine) removeDueKeys(c *Command) {
 	if m.clock < m.state.nextDeadline || m.state.identity == nil {
 		return
 	}
@@ -114,7 +114,7 @@ func (m *Machine) removeDueKeys(c *Command) {
 	}
 }
 
-func (m *Machine) removeIfDue(key []byte) {
+func (m *StateMachine) removeIfDue(key []byte) {
 	slot := m.state.identity.SlotFunction.Slot(key)
 	if s := &m.state.slots[slot]; s.rows.get(key).isDue(m.clock) && !s.isLocked(key) {
 		m.remove(slot, key, Expired)

@@ -30,7 +30,7 @@ func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {
 	}
 	do(t, parent, 1, puts...)
 	do(t, parent, 200, splitting(1, 2, 'a'))
-	m := NewMachineFromPart(restored(t, snapshotOf(t, parent.View())).View().Parts()[0])
+	m := NewFromSplitSnapshot(restored(t, snapshotOf(t, parent.View())).View().SplitSnapshots()[0])
 	if m.View().Keys() != 2*MaxExpirations+1 {
 		t.Fatalf("%d rows are left, want one entry to remove only %d", m.View().Keys(), MaxExpirations)
 	}
@@ -38,7 +38,7 @@ func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {
 	for _, clock := range []uint64{50, 300} {
 		v := m.View()
 		_, found := v.Get(create.Key)
-		if _, refused := v.NoEffect(&create); found || refused || len(visibleDeadlines(v)) != 1 || v.ShowsDueRowWhere(299, everyKey) || !v.ShowsDueRowWhere(300, everyKey) {
+		if _, refused := v.DryRun(&create); found || refused || len(visibleDeadlines(v)) != 1 || v.ShowsDueRowWhere(299, everyKey) || !v.ShowsDueRowWhere(300, everyKey) {
 			t.Errorf("before %d: found %v, refused %v, %d keys", clock, found, refused, v.VisibleKeys())
 		}
 		do(t, m, clock)

@@ -27,7 +27,7 @@ func decodePrefixDeletion(c *cursor) *PrefixDeletion {
 }
 
 // deletePrefix removes rows by prefix. If the shard does not own one of the slots, it removes none.
-func (m *Machine) deletePrefix(d *PrefixDeletion) Result {
+func (m *StateMachine) deletePrefix(d *PrefixDeletion) Result {
 	r := Result{Code: OK, Epoch: m.state.epoch}
 	for slot := range d.Slots.All() {
 		if o := m.state.slots[slot].ownership; !o.Owned {
@@ -40,7 +40,7 @@ func (m *Machine) deletePrefix(d *PrefixDeletion) Result {
 	if len(rows) == MaxPrefixDeletions {
 		last = string(rows[len(rows)-1].key())
 	}
-	if m.locksKeyOf(d, last) {
+	if m.state.locksKeyOf(d, last) {
 		r.Code = Locked
 		return r
 	}
@@ -58,12 +58,12 @@ func (m *Machine) deletePrefix(d *PrefixDeletion) Result {
 
 // locksKeyOf reports whether a transaction holds a key that the deletion means, up to last. The key
 // may be absent still: another shard may have finished its part of the transaction already.
-func (m *Machine) locksKeyOf(d *PrefixDeletion, last string) (found bool) {
-	if m.state.locks == 0 {
+func (st *state) locksKeyOf(d *PrefixDeletion, last string) (found bool) {
+	if st.locks == 0 {
 		return false
 	}
 	for slot := range d.Slots.All() {
-		m.state.slots[slot].locks.scan(func(r row) bool {
+		st.slots[slot].locks.scan(func(r row) bool {
 			key := string(r.key())
 			found = found || strings.HasPrefix(key, d.Prefix) && key > d.Above && (last == "" || key <= last)
 			return !found

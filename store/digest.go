@@ -63,7 +63,7 @@ const (
 	hashDecision       = 'd'
 	hashIdempotencyRow = 'o'
 	hashRequest        = 'q'
-	hashPart           = 'p'
+	hashSplitSnapshot  = 'p'
 )
 
 // rowSum is the digest of the part of a row after its digest.

@@ -70,13 +70,13 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = appendMembers(dst, c.Members)
 	case CommandPrepareRestore:
 		dst = binary.AppendUvarint(dst, uint64(c.SlotRevision))
-	case CommandRegisterNode, CommandDrainNode, CommandRemoveNode:
+	case CommandRegisterNode:
 		dst = appendNode(dst, c.ClusterNode)
-	case CommandDrainNodeIf, CommandRemoveNodeIf:
+	case CommandDrainNode, CommandRemoveNode:
 		dst = appendStrings(appendNode(dst, c.ClusterNode), c.Staying)
 	case CommandCreateToken, CommandRevokeToken:
 		dst = appendToken(dst, c.Token)
-	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart:
+	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
 		dst = appendSplitCommand(dst, c)
 	}
 	return dst
@@ -148,7 +148,7 @@ func appendRestore(dst []byte, c *Command) []byte {
 
 func appendIdentity(dst []byte, id *Identity) []byte {
 	if id == nil {
-		id = &Identity{} // invalid: the machine answers IdentityMismatch
+		id = &Identity{} // invalid: the state machine answers IdentityMismatch
 	}
 	dst = appendBytes(dst, id.Cluster)
 	dst = binary.AppendUvarint(dst, uint64(id.Shard))
@@ -288,12 +288,11 @@ func decodeCommand(c *cursor, cmd *Command) {
 		cmd.Members = decodeMembers(c)
 	case CommandPrepareRestore:
 		cmd.SlotRevision = Revision(c.uvarint())
-	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart:
+	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
 		decodeSplitCommand(c, cmd)
-	case CommandRegisterNode, CommandDrainNode, CommandRemoveNode:
-		node := decodeNode(c)
-		cmd.ClusterNode = &node
-	case CommandDrainNodeIf, CommandRemoveNodeIf:
+	case CommandRegisterNode:
+		cmd.ClusterNode = new(decodeNode(c))
+	case CommandDrainNode, CommandRemoveNode:
 		cmd.ClusterNode, cmd.Staying = new(decodeNode(c)), decodeStrings(c)
 	case CommandCreateToken, CommandRevokeToken:
 		token := decodeToken(c)

@@ -9,7 +9,7 @@ import (
 func appendSplitCommand(dst []byte, c *Command) []byte {
 	s := c.Split
 	if s == nil {
-		s = &Split{State: SplitPlanned} // the machine refuses it
+		s = &Split{State: SplitPlanned} // the state machine refuses it
 	}
 	switch c.Kind {
 	case CommandPlanSplit:

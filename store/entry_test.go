@@ -124,7 +124,7 @@ func TestEntryFormat(t *testing.T) {
 		{Kind: CommandPlanSplit, Split: &Split{Parent: 200, Slots: SlotsOf(0, 9, 255)}},
 		{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 200, State: SplitHandedOver}},
 		{Kind: CommandSplit, Split: &Split{NewShard: 200, Epoch: 201, Slots: SlotsOf(0, 9, 255)}},
-		{Kind: CommandReleasePart, Split: &Split{NewShard: 200}},
+		{Kind: CommandReleaseSplit, Split: &Split{NewShard: 200}},
 	}
 	slots := "0102" + strings.Repeat("00", 29) + "80"
 	check(head + "04" + "22" + "c801" + slots + "23" + "c801" + "02" + "24" + "c801" + "c901" + slots + "25" + "c801")

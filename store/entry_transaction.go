@@ -11,7 +11,7 @@ import (
 
 func appendTransaction(dst []byte, kind CommandKind, t *Transaction) []byte {
 	if t == nil {
-		t = new(Transaction) // the machine refuses it
+		t = new(Transaction) // the state machine refuses it
 	}
 	dst = append(dst, t.ID[:]...)
 	dst = append(dst, byte(t.Decision))

@@ -8,8 +8,8 @@ import (
 
 // A row with a time to live is removed by the first log entry whose time has reached its expiry.
 // Until then every reader sees it, so the removal has one place in the order of operations. Each
-// replica removes the same rows at the same entry. The time is that of the machine: see clock.go.
-// deadline.go has the rules for rows that expire by the wall clock.
+// replica removes the same rows at the same entry. The time is that of the state machine: see
+// clock.go. deadline.go has the rules for rows that expire by the wall clock.
 
 // MaxExpirations bounds the rows that expire in one entry, so that other writes do not wait long if
 // very many are due at the same time. The next entries remove the rest.
@@ -62,7 +62,7 @@ const never = math.MaxUint64
 
 // expire removes rows that are due: of the lowest slots first, and there the earliest first.
 // limit is Entry.ExpiryLimit.
-func (m *Machine) expire(limit uint64) {
+func (m *StateMachine) expire(limit uint64) {
 	st := m.state
 	if st.time < st.nextExpiry { // may be too early: the row may have been replaced
 		return
@@ -80,14 +80,14 @@ func (m *Machine) expire(limit uint64) {
 	}
 }
 
-// NextExpiryBound returns a time of the machine before which no row expires.
+// NextExpiryBound returns a time of the state machine before which no row expires.
 func (v *View) NextExpiryBound() uint64 { return v.nextExpiry }
 
 // HasOverdueRows reports whether the last entry may have left rows that were due.
 func (v *View) HasOverdueRows() bool { return v.nextExpiry <= v.time || v.HasHiddenRows() }
 
-// NextExpiry returns the time of the machine at which the next row expires; the highest number if
-// none does. The next entry removes what is due.
+// NextExpiry returns the time of the state machine at which the next row expires; the highest
+// number if none does. The next entry removes what is due.
 func (v *View) NextExpiry() uint64 {
 	at := uint64(never)
 	for s := range SlotCount {
@@ -97,7 +97,8 @@ func (v *View) NextExpiry() uint64 {
 	return at
 }
 
-// TimeAt returns the time that the machine has after an entry of the view's term with this reading.
+// TimeAt returns the time that the state machine has after an entry of the view's term with this
+// reading.
 func (v *View) TimeAt(r Reading) uint64 {
 	p := v.position
 	p.advance(p.term, r)

@@ -14,8 +14,8 @@ func sealEntry(body []byte) []byte {
 	return binary.BigEndian.AppendUint32(bytes.Clone(body), checksum(body))
 }
 
-// An entry that can be decoded must have exactly one encoding, and the machine must accept it. All
-// other input must give ErrEntry.
+// An entry that can be decoded must have exactly one encoding, and the state machine must accept
+// it. All other input must give ErrEntry.
 func FuzzDecodeEntry(f *testing.F) {
 	id := identity(Hash)
 	for _, c := range []Command{
@@ -25,7 +25,7 @@ func FuzzDecodeEntry(f *testing.F) {
 		{Kind: CommandPlanSplit, Split: &Split{Slots: SlotsOf('a', 'b')}},
 		{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 1, State: SplitHandedOver}},
 		{Kind: CommandSplit, Split: &Split{NewShard: 1, Slots: SlotsOf('a', 'b'), Epoch: 2}},
-		{Kind: CommandReleasePart, Split: &Split{NewShard: 1}},
+		{Kind: CommandReleaseSplit, Split: &Split{NewShard: 1}},
 	} {
 		encoded := AppendEntry(nil, Entry{Time: 5, Stopwatch: Reading{1, 2}, Commands: []Command{c}})
 		f.Add(encoded)
@@ -79,8 +79,8 @@ func resealed(b []byte) []byte {
 	return out
 }
 
-// A restored machine must write exactly the bytes that it was restored from (S4). All other input
-// must give ErrSnapshot and change nothing.
+// A restored state machine must write exactly the bytes that it was restored from (S4). All other
+// input must give ErrSnapshot and change nothing.
 func FuzzRestore(f *testing.F) {
 	f.Add(snapshotOf(f, New().View()))
 	f.Add(snapshotOf(f, varied(f, false).View()))
@@ -97,8 +97,8 @@ func FuzzRestore(f *testing.F) {
 				t.Fatal("restored from one encoding, wrote another")
 			case err == nil:
 				do(t, m, 1<<40, put("a", "1").under("i"), del("b"))
-				for _, p := range m.View().Parts() {
-					do(t, NewMachineFromPart(p), 1<<40, put("a", "1").under("i"), del("b"))
+				for _, p := range m.View().SplitSnapshots() {
+					do(t, NewFromSplitSnapshot(p), 1<<40, put("a", "1").under("i"), del("b"))
 				}
 			case !errors.Is(err, ErrSnapshot):
 				t.Fatalf("not an ErrSnapshot: %v", err)

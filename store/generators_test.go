@@ -21,8 +21,8 @@ var topics = [][]CommandKind{
 	{CommandPut, CommandIncrement, CommandPut, CommandDelete, CommandIncrement, CommandSetExpiry},
 	{CommandPrepareRestore, CommandRestore, CommandRestore, CommandRestore, CommandDelete},
 	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
-	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleasePart, CommandRegisterShard},
-	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNodeIf, CommandRemoveNode, CommandRemoveNodeIf, CommandCreateToken, CommandRevokeToken},
+	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit, CommandRegisterShard},
+	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken},
 }
 
 // The exported generators are for package store_test.
@@ -61,7 +61,7 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 		case CommandPrepareRestore:
 			c.SlotRevision = pick[Revision](t, "slot revision", 50, 50, 2, 50+RestoreStep, 0)
 		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
-			c.Key, c.Transaction = keys.Draw(t, "home"), drawTransaction(t, c.Kind, keys)
+			c.Key, c.Transaction = keys.Draw(t, "primary"), drawTransaction(t, c.Kind, keys)
 			c.IdempotencyKey = drawIdempotencyKey(t)
 		case CommandDeletePrefix:
 			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Slots: GenSlots.Draw(t, "slots")}
@@ -148,15 +148,15 @@ func drawAdministration(t *rapid.T, c *Command) {
 		c.Split = &Split{NewShard: shard, Slots: GenSlots.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2, 3)}
 	case CommandAdvanceSplit:
 		c.Split = &Split{NewShard: shard, State: pick(t, "state", SplitHandedOver, SplitDone, SplitPlanned)}
-	case CommandReleasePart:
+	case CommandReleaseSplit:
 		c.Split = &Split{NewShard: shard}
-	case CommandDrainNodeIf, CommandRemoveNodeIf:
-		c.Staying = []string{pick(t, "staying", "n1", "n2")}
+	case CommandDrainNode, CommandRemoveNode:
+		c.Staying = pick(t, "staying", nil, nil, []string{"n1"}, []string{"n2"})
 		fallthrough
-	case CommandRegisterNode, CommandDrainNode, CommandRemoveNode:
+	case CommandRegisterNode:
 		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining")}
 	case CommandCreateToken, CommandRevokeToken:
-		prefix := strings.Repeat("p", pick(t, "length", 1, MaxTokenRights-17, MaxTokenRights-16))
+		prefix := strings.Repeat("p", pick(t, "length", 1, MaxTokenPermissions-17, MaxTokenPermissions-16))
 		c.Token = &Token{ID: pick(t, "id", "1", "2"), Name: name, Read: []string{prefix}, Write: []string{"w"}, Admin: rapid.Bool().Draw(t, "admin")}
 	}
 }

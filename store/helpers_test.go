@@ -12,13 +12,13 @@ type testingT interface {
 	Fatalf(format string, args ...any)
 }
 
-// identity is of a cluster with one shard: the machine owns every slot and has the table.
+// identity is of a cluster with one shard: the state machine owns every slot and has the table.
 func identity(f SlotFunction) Identity {
 	return Identity{Cluster: "test", ShardCount: 1, SlotFunction: f, IdempotencyBytes: 1 << 30}
 }
 
-// started returns a machine after its init, at index 1.
-func started(tb testingT, id Identity) *Machine {
+// started returns a state machine after its init, at index 1.
+func started(tb testingT, id Identity) *StateMachine {
 	tb.Helper()
 	m := New()
 	if r := mustApply(tb, m, Entry{Commands: []Command{{Kind: CommandInit, Identity: &id}}}); r[0].Code != OK {
@@ -28,8 +28,8 @@ func started(tb testingT, id Identity) *Machine {
 }
 
 // mustApply applies an entry at the next index, in term 1. Then it overwrites the buffer, so that
-// tests notice a machine that keeps a reference to it.
-func mustApply(tb testingT, m *Machine, e Entry) []Result {
+// tests notice a state machine that keeps a reference to it.
+func mustApply(tb testingT, m *StateMachine, e Entry) []Result {
 	tb.Helper()
 	encoded := AppendEntry(nil, e)
 	results, err := m.Apply(m.View().Index()+1, 1, encoded)
@@ -43,7 +43,7 @@ func mustApply(tb testingT, m *Machine, e Entry) []Result {
 }
 
 // do applies commands in one entry. The wall clock and the stopwatch of the leader both show now.
-func do(tb testingT, m *Machine, now uint64, commands ...Command) []Result {
+func do(tb testingT, m *StateMachine, now uint64, commands ...Command) []Result {
 	tb.Helper()
 	return mustApply(tb, m, Entry{Time: now, Stopwatch: Reading{Term: 1, Elapsed: now}, Commands: commands})
 }
@@ -76,7 +76,7 @@ func (c Command) in(number, after uint64) Command {
 }
 
 // configure applies a change of the Raft members at the next index.
-func configure(m *Machine, members ...string) {
+func configure(m *StateMachine, members ...string) {
 	m.Configure(m.View().Index()+1, 1, members, nil)
 	m.Publish()
 }
@@ -90,7 +90,7 @@ func snapshotOf(tb testingT, v *View) []byte {
 	return b.Bytes()
 }
 
-func restored(tb testingT, snapshot []byte) *Machine {
+func restored(tb testingT, snapshot []byte) *StateMachine {
 	tb.Helper()
 	m := New()
 	if err := m.Restore(bytes.NewReader(snapshot)); err != nil {

@@ -3,7 +3,7 @@ package store
 // executeOnce executes a write with an idempotency key, unless it was executed before. The scope of
 // the key is the slot. The result is stored with the key, also if a condition refused the write. It
 // is not stored if the shard does not own the slot, or has no space for the row.
-func (m *Machine) executeOnce(c *Command, r Result) Result {
+func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 	key, check := idempotencyHash(c.IdempotencyKey), m.hasher.fingerprint(c)
 	if c.Number > 0 {
 		check = c.Number<<checkBits | check>>(64-checkBits)
@@ -17,7 +17,7 @@ func (m *Machine) executeOnce(c *Command, r Result) Result {
 		r.Code = IdempotencyGap
 		return r
 	case first == nil:
-		if !m.makeRoom(r.Slot, c.Share()) {
+		if !m.makeSpace(r.Slot, c.Share()) {
 			r.Code = IdempotencyFull
 			return r
 		}
@@ -39,7 +39,7 @@ func (m *Machine) executeOnce(c *Command, r Result) Result {
 
 // unlessRepeated returns the refusal of a transaction whose keys are locked, or the result that it
 // had before.
-func (m *Machine) unlessRepeated(c *Command, refusal Result) Result {
+func (m *StateMachine) unlessRepeated(c *Command, refusal Result) Result {
 	if refusal.Code != Locked || c.IdempotencyKey == "" {
 		return refusal
 	}
@@ -79,7 +79,7 @@ func (o idempotencyRow) replay(r Result, inherited uint64) Result {
 }
 
 // saveIdempotencyRow stores a row in place of the one with the same key, nil if there is none.
-func (m *Machine) saveIdempotencyRow(s Slot, before, o idempotencyRow) {
+func (m *StateMachine) saveIdempotencyRow(s Slot, before, o idempotencyRow) {
 	st, slot := m.state, m.touch(s)
 	if before != nil {
 		st.subtractIdempotencyRow(s, before)

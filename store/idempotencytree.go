@@ -9,14 +9,14 @@ import (
 // bits of the key at each level. The keys are hashes, so they are spread evenly and the tree needs
 // no balancing. The rows of a leaf are side by side, without pointers and in no order. A new row is
 // appended after the bytes that older views see, so most writes copy no row. Nodes are copied on
-// write by generations, as in rowTree. Only the machine changes a tree; the result of freeze is
-// read only.
+// write by generations, as in rowTree. Only the state machine changes a tree; the result of freeze
+// is read only.
 type idempotencyTree struct {
 	root       idempotencyBranch
 	count      int
 	generation uint64
-	// forked is the first generation of this machine, if another one made the older nodes. Other
-	// machines may use the spare capacity of their leaves.
+	// forked is the first generation of this state machine, if another one made the older nodes.
+	// Other state machines may use the spare capacity of their leaves.
 	forked uint64
 }
 
@@ -46,8 +46,8 @@ func (t *idempotencyTree) freeze() idempotencyTree {
 	return frozen
 }
 
-// fork returns a tree with the same rows that another machine can change. The tree must be the
-// result of freeze.
+// fork returns a tree with the same rows that another state machine can change. The tree must be
+// the result of freeze.
 func (t *idempotencyTree) fork() idempotencyTree {
 	forked := *t
 	forked.generation++

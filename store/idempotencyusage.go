@@ -144,9 +144,9 @@ func (r *idempotencyUsage) oldest(s Slot, of Share) (end uint32) {
 	return end
 }
 
-// makeRoom reports whether a slot can have one more row of a share. If necessary it removes rows:
+// makeSpace reports whether a slot can have one more row of a share. If necessary it removes rows:
 // first those of all slots that are older than IdempotencyLifetime, then the oldest of this slot.
-func (m *Machine) makeRoom(s Slot, of Share) bool {
+func (m *StateMachine) makeSpace(s Slot, of Share) bool {
 	r, now := &m.state.usage, periodOf(m.state.time)
 	limit := of.limit(m.state.identity.IdempotencyBytes)
 	if r.fits(s, of, limit) {
@@ -164,7 +164,7 @@ func (m *Machine) makeRoom(s Slot, of Share) bool {
 // forget removes the rows of a slot and share from all periods before end. It reads every row of
 // the slot, about 50 ns each. This happens at most once in a period for expired rows, and otherwise
 // once for a sixteenth of the rows.
-func (m *Machine) forget(s Slot, of Share, end uint32) {
+func (m *StateMachine) forget(s Slot, of Share, end uint32) {
 	gone := m.state.usage.forget(s, of, end)
 	if gone == 0 {
 		return

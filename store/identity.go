@@ -8,8 +8,8 @@ import (
 // Member is one replica of a shard. Addresses are host:port.
 type Member struct{ ID, PeerAddress, APIAddress string }
 
-// Identity says to which shard of which cluster a machine belongs. The first init sets it, and it
-// never changes.
+// Identity says to which shard of which cluster a state machine belongs. The first init sets it,
+// and it never changes.
 type Identity struct {
 	Cluster      string
 	Shard        Shard  // at or above ShardCount: made by a split
@@ -26,7 +26,7 @@ func (id Identity) OwnsInitially(s Slot) bool {
 	return id.ShardCount != 0 && uint32(s)%id.ShardCount == uint32(id.Shard)
 }
 
-// Check returns an error for an identity that no new cluster can have. A machine answers
+// Check returns an error for an identity that no new cluster can have. A state machine answers
 // IdentityMismatch to an init with one.
 func (id Identity) Check() error {
 	if err := id.check(); err != nil {

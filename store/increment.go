@@ -19,7 +19,7 @@ func (c *Command) sum(present row) (int64, Code) {
 }
 
 // increment executes CommandIncrement. A present row keeps its expiry.
-func (m *Machine) increment(c *Command, r *Result, present row) {
+func (m *StateMachine) increment(c *Command, r *Result, present row) {
 	expires := m.state.expiryFor(c)
 	if present != nil {
 		r.Revision, expires = present.revision(), present.expires()

@@ -8,44 +8,44 @@ import (
 // Each slot has a tree of the rows that transactions have locked, and one of decisions. Both use
 // the form of rows:
 //
-//	lock      key: the locked one   value: id, home key, operation of Then, operation of Else, all keys if this is the home key
+//	lock      key: the locked one   value: id, primary key, operation of Then, operation of Else, all keys if this is the primary key
 //	decision  key: the id           value: decision, all keys
 //
-// The field modified is the time of the machine when it was made.
+// The field modified is the time of the state machine when it was made.
 
-// tombstoneLifetime is how long a transaction stays aborted that had no lock of its home key, in ms
-// of elapsed time. A request to prepare it that was on its way for so long is refused by then, and
-// one to commit it is past its deadline.
+// tombstoneLifetime is how long a transaction stays aborted that had no lock of its primary key, in
+// ms of elapsed time. A request to prepare it that was on its way for so long is refused by then,
+// and one to commit it is past its deadline.
 const tombstoneLifetime = 10 * 60 * 1000
 
 // Lock says which transaction holds a key.
 type Lock struct {
-	Key   []byte
-	ID    TransactionID
-	Home  []byte
-	Since uint64 // time of the machine
+	Key     []byte
+	ID      TransactionID
+	Primary []byte
+	Since   uint64 // time of the state machine
 }
 
 // DecidedTransaction is a transaction whose keys may not all be finished.
 type DecidedTransaction struct {
 	ID       TransactionID
-	Home     []byte
+	Primary  []byte
 	Decision Decision
 	Keys     [][]byte
-	Since    uint64 // time of the machine
+	Since    uint64 // time of the state machine
 }
 
 // lockValue is what a lock stores. Then and Else are nil where the transaction does not write the
 // key.
 type lockValue struct {
 	id        TransactionID
-	home      []byte
+	primary   []byte
 	then, els *Command
 	keys      [][]byte
 }
 
 func (l *lockValue) encode() []byte {
-	b := appendBytes(append([]byte(nil), l.id[:]...), l.home)
+	b := appendBytes(append([]byte(nil), l.id[:]...), l.primary)
 	for _, c := range []*Command{l.then, l.els} {
 		if c == nil {
 			b = append(b, 0)
@@ -75,7 +75,7 @@ func decodeLock(b []byte) (lockValue, error) {
 	c := cursor{b: b}
 	var l lockValue
 	copy(l.id[:], c.take(uint64(len(l.id))))
-	l.home = c.bytes()
+	l.primary = c.bytes()
 	for _, into := range []**Command{&l.then, &l.els} {
 		if c.flag() {
 			operation := decodeOperation(&c)
@@ -98,8 +98,8 @@ func decodeDecision(b []byte) (Decision, [][]byte, error) {
 	return d, keys, c.err
 }
 
-// lockOf returns the lock of a key. Locks in the machine were encoded by it, or checked when a
-// snapshot was read.
+// lockOf returns the lock of a key. Locks in the state machine were encoded by it, or checked when
+// a snapshot was read.
 func (s *slotContent) lockOf(key []byte) (lockValue, bool) {
 	if s.locks.Len() == 0 {
 		return lockValue{}, false
@@ -132,7 +132,7 @@ func (st *state) removeFrom(tree *rowTree, s *slotContent, key []byte) {
 }
 
 // lock locks a key. Its row does not expire until unlock.
-func (m *Machine) lock(slot Slot, key []byte, l *lockValue) {
+func (m *StateMachine) lock(slot Slot, key []byte, l *lockValue) {
 	s := m.touch(slot)
 	if present := s.rows.get(key); present != nil && present.isExpiring() {
 		s.removeExpiry(present)
@@ -141,7 +141,7 @@ func (m *Machine) lock(slot Slot, key []byte, l *lockValue) {
 	m.state.locks++
 }
 
-func (m *Machine) unlock(slot Slot, key []byte) {
+func (m *StateMachine) unlock(slot Slot, key []byte) {
 	s := m.touch(slot)
 	m.state.removeFrom(&s.locks, s, key)
 	m.state.locks--
@@ -151,7 +151,7 @@ func (m *Machine) unlock(slot Slot, key []byte) {
 }
 
 // decide stores a decision, and removes old ones without keys.
-func (m *Machine) decide(slot Slot, id TransactionID, d Decision, keys [][]byte) {
+func (m *StateMachine) decide(slot Slot, id TransactionID, d Decision, keys [][]byte) {
 	s, st := m.touch(slot), m.state
 	var old []row
 	s.decisions.scan(func(r row) bool {
@@ -206,7 +206,7 @@ func (v *View) Blocks(c *Command) (blocks bool) {
 func (v *View) Locks() (found []Lock) {
 	v.eachOf(func(s *slotContent) *rowTree { return &s.locks }, func(r row) {
 		l, _ := decodeLock(r.value())
-		found = append(found, Lock{Key: r.key(), ID: l.id, Home: l.home, Since: r.modified()})
+		found = append(found, Lock{Key: r.key(), ID: l.id, Primary: l.primary, Since: r.modified()})
 	})
 	return found
 }
@@ -217,7 +217,7 @@ func (v *View) Decided() (found []DecidedTransaction) {
 	v.eachOf(func(s *slotContent) *rowTree { return &s.decisions }, func(r row) {
 		d, keys, _ := decodeDecision(r.value())
 		if len(keys) > 0 {
-			found = append(found, DecidedTransaction{ID: TransactionID(r.key()), Home: keys[0], Decision: d, Keys: keys, Since: r.modified()})
+			found = append(found, DecidedTransaction{ID: TransactionID(r.key()), Primary: keys[0], Decision: d, Keys: keys, Since: r.modified()})
 		}
 	})
 	return found

@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// It applies the same random log to the machine and to the reference model, with restarts and
+// It applies the same random log to the state machine and to the reference model, with restarts and
 // splits. After each step it compares all that a reader can see, also in older views.
 func TestMachineAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -31,7 +31,7 @@ func TestMachineAgainstModel(t *testing.T) {
 }
 
 type modelTest struct {
-	machine  *store.Machine
+	machine  *store.StateMachine
 	model    *model.Shard
 	voters   []string
 	commands *rapid.Generator[store.Command]
@@ -41,7 +41,7 @@ type modelTest struct {
 
 // held is an older view, with the content that it must keep.
 type held struct {
-	of       *store.Machine
+	of       *store.StateMachine
 	view     *store.View
 	model    *model.Shard
 	snapshot []byte
@@ -61,7 +61,7 @@ func snapshotOf(t *rapid.T, v *store.View) []byte {
 	return b.Bytes()
 }
 
-func (r *modelTest) use(t *rapid.T, m *store.Machine) {
+func (r *modelTest) use(t *rapid.T, m *store.StateMachine) {
 	m.KeepChanges(rapid.SampledFrom([]uint64{1 << 20, 0, 20_000}).Draw(t, "kept changes"))
 	r.machine = m
 }
@@ -147,10 +147,10 @@ func (r *modelTest) hold(t *rapid.T) {
 func (r *modelTest) split(t *rapid.T) {
 	shard := store.Shard(10 + len(r.log))
 	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Slots: store.GenSlots.Draw(t, "slots")}})
-	if part, isMade := r.model.Parts[shard]; isMade && rapid.Bool().Draw(t, "new shard") {
-		parts := r.machine.View().Parts()
-		r.use(t, store.NewMachineFromPart(parts[len(parts)-1]))
-		r.model, r.held = part.First.Clone(), nil
+	if child, isMade := r.model.SplitSnapshots[shard]; isMade && rapid.Bool().Draw(t, "new shard") {
+		splitSnapshots := r.machine.View().SplitSnapshots()
+		r.use(t, store.NewFromSplitSnapshot(splitSnapshots[len(splitSnapshots)-1]))
+		r.model, r.held = child.First.Clone(), nil
 	}
 }
 

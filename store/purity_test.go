@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// allowedImports are the packages that the machine may use: no clock, no random numbers, no
+// allowedImports are the packages that the state machine may use: no clock, no random numbers, no
 // network, no files, no locks.
 var allowedImports = map[string]bool{
 	"bufio": true, "bytes": true, "cmp": true, "crypto/sha256": true, "encoding/binary": true, "encoding/hex": true,
@@ -20,8 +20,8 @@ var allowedImports = map[string]bool{
 	"sync/atomic": true, "github.com/zeebo/xxh3": true,
 }
 
-// TestSourceIsDeterministic refuses source code that could make two machines with the same log
-// differ.
+// TestSourceIsDeterministic refuses source code that could make two state machines with the same
+// log differ.
 func TestSourceIsDeterministic(t *testing.T) {
 	set := token.NewFileSet()
 	files := sources(t, set)

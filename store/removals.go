@@ -19,9 +19,9 @@ func (k Keys) Has(key []byte) bool {
 }
 
 // SkipUnchanged returns a copy of p that is at this view in each slot where certainly none of the
-// keys has changed since p. It does not need the changes that the machine keeps: a row that was
-// stored has a later revision, and one that was removed is in the slot's removals. It takes time in
-// proportion to the number of rows that are among the keys.
+// keys has changed since p. It does not need the changes that the state machine keeps: a row that
+// was stored has a later revision, and one that was removed is in the slot's removals. It takes
+// time in proportion to the number of rows that are among the keys.
 func (v *View) SkipUnchanged(p *Position, keys Keys) *Position {
 	var unchanged SlotSet
 	for s := range p.Slots.All() {

@@ -22,17 +22,17 @@ func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 	}
 	whole, fromSnapshot := m.View(), restored(t, snapshotOf(t, m.View())).View()
 	old := restored(t, snapshotOf(t, whole))
-	old.touch('a').forgetRemovals() // its snapshot is then like one of an older program
+	old.touch('a').forgetRemovals() // its snapshot then has no removals
 	old.publish()
 	fromOldSnapshot := restored(t, snapshotOf(t, old.View())).View()
 	do(t, m, 1, splitting(7, 2, 'a'))
-	part := NewMachineFromPart(m.View().Parts()[0]).View()
+	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0]).View()
 	for start, want := range map[string]bool{
 		"quiet:": true, "quiet:1a": true, "quiet:2a": true, "settings:": true, "session:5-a": true,
 		"stored:": false, "stored:a": false, "removed:": false, "removed:a": false, "brief:": false, "brief:a": false, "session:": false,
 	} {
 		keys := Keys{Start: []byte(start), IsPrefix: strings.HasSuffix(start, ":")}
-		for name, v := range map[string]*View{"at first": whole, "after a split": part, "after a snapshot": fromSnapshot} {
+		for name, v := range map[string]*View{"at first": whole, "after a split": child, "after a snapshot": fromSnapshot} {
 			if isSkipped(v, position, 'a', keys) != want {
 				t.Errorf("%s %s: want skipped %t", start, name, want)
 			}

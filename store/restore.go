@@ -46,7 +46,7 @@ func (s *slotContent) mayPrepare(at, start Revision) bool {
 }
 
 // prepareRestore prepares all slots of this shard, or none.
-func (m *Machine) prepareRestore(at Revision) Result {
+func (m *StateMachine) prepareRestore(at Revision) Result {
 	r := Result{Code: OK, Epoch: m.state.epoch}
 	start := restoreStart(at, func(s Slot) *slotContent { return &m.state.slots[s] })
 	for s := range m.state.slots {
@@ -81,7 +81,7 @@ func (c *Command) restoring(s *slotContent) Code {
 	return RestoreConflict
 }
 
-func (m *Machine) restore(c *Command, r *Result) {
+func (m *StateMachine) restore(c *Command, r *Result) {
 	s := m.touch(r.Slot)
 	if r.Code = c.restoring(s); r.Code == RestoreConflict {
 		return
@@ -96,16 +96,16 @@ func (m *Machine) restore(c *Command, r *Result) {
 	}
 }
 
-// restoreWithoutEffect is NoEffect for a restore command whose slot is this shard's.
-func (c *Command) restoreWithoutEffect(s *slotContent, r Result) (Result, bool) {
+// dryRunRestore is DryRun for a restore command whose slot is this shard's.
+func (c *Command) dryRunRestore(s *slotContent, r Result) (Result, bool) {
 	if r.Code = c.restoring(s); r.Code == OK {
 		r.Revision = c.Revision
 	}
 	return r, r.Code != Created
 }
 
-// preparationWithoutEffect is NoEffect for CommandPrepareRestore.
-func (v *View) preparationWithoutEffect(at Revision) (Result, bool) {
+// dryRunPreparation is DryRun for CommandPrepareRestore.
+func (v *View) dryRunPreparation(at Revision) (Result, bool) {
 	if v.identity == nil {
 		return Result{Code: Uninitialised}, true
 	}

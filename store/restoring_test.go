@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// watchedReader notes what the machine says of its restore at each read.
+// watchedReader notes what the state machine says of its restore at each read.
 type watchedReader struct {
 	io.Reader
-	m     *Machine
+	m     *StateMachine
 	noted []uint64
 }
 
@@ -36,7 +36,7 @@ func TestRestoringReportsTheSize(t *testing.T) {
 				t.Fatalf("%s: it went from %d back to %d bytes", name, r.noted[i], n)
 			}
 		}
-		first, last, whole := r.noted[0], r.noted[len(r.noted)-1], source.View().Bytes()+source.View().PartBytes()
+		first, last, whole := r.noted[0], r.noted[len(r.noted)-1], source.View().Bytes()+source.View().SplitSnapshotBytes()
 		if first != 0 || last < whole/2 || (name == "restored" && last != whole) || m.Restoring() != 0 {
 			t.Errorf("%s: %d bytes at first, %d at last, %d afterwards; the state has %d", name, first, last, m.Restoring(), whole)
 		}

@@ -25,7 +25,8 @@ const (
 	// RestoreConflict: the slot has other data, or was written to since it was prepared for the
 	// restore.
 	RestoreConflict Code = 15
-	// SplitRefused: a command of a split contradicts what the machine knows, and changed nothing.
+	// SplitRefused: a command of a split contradicts what the state machine knows, and changed
+	// nothing.
 	SplitRefused Code = 16
 	// NodeRemoved: the node was removed from the cluster, and its disk never comes back.
 	NodeRemoved Code = 17
@@ -44,7 +45,7 @@ const (
 	// MaxTransactionReads bytes.
 	ReadsTooMuch Code = 26
 	TokenExists  Code = 27 // there is another token of this name
-	// TooManyTokens: there are MaxTokens, or the token has more than MaxTokenRights.
+	// TooManyTokens: there are MaxTokens, or the token has more than MaxTokenPermissions.
 	TooManyTokens Code = 28
 )
 

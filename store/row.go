@@ -11,14 +11,14 @@ const ExpiryOverhead = 80
 
 // Row is the data of one key.
 type Row struct {
-	Value    []byte   // read only: it is the memory of the machine
+	Value    []byte   // read only: it is the memory of the state machine
 	Revision Revision // of the last write
 	Created  Revision // of the write that created the key
 	// Modified is the wall clock of the leader at the last write, ms since 1970. It is information
 	// only and can go back.
 	Modified uint64
-	// Expires is the time of the machine from which on the row is removed, see View.Elapsed; 0: it
-	// has no time to live.
+	// Expires is the time of the state machine from which on the row is removed, see View.Elapsed;
+	// 0: it has no time to live.
 	Expires uint64
 	// Deadline is the time of the wall clock from which on the row is absent, ms since 1970; 0: it
 	// has none. A row has at most one of Expires and Deadline.
@@ -127,8 +127,8 @@ func rowBytes(r row) uint64 {
 	return n
 }
 
-// slotContent is the data of one slot. The machine changes it; a View has immutable copies, made in
-// O(1).
+// slotContent is the data of one slot. The state machine changes it; a View has immutable copies,
+// made in O(1).
 type slotContent struct {
 	ownership       Ownership
 	revision        Revision

@@ -3,13 +3,13 @@ package store
 import "bytes"
 
 // rowTree is the ordered map of a slot's rows: a B-tree that is copied on write by generations.
-// Only the machine sees the nodes of the current generation, so it changes them in place; it copies
-// older nodes first. freeze starts a new generation. So a node is copied at most once for each
-// published view, however many writes change it.
+// Only the state machine sees the nodes of the current generation, so it changes them in place; it
+// copies older nodes first. freeze starts a new generation. So a node is copied at most once for
+// each published view, however many writes change it.
 //
 // A node is one allocation that contains the slice headers of its rows, and a row contains its key.
-// So the processor and the garbage collector follow one pointer for each row. Only the machine
-// changes a tree; the result of freeze is read only.
+// So the processor and the garbage collector follow one pointer for each row. Only the state
+// machine changes a tree; the result of freeze is read only.
 type rowTree struct {
 	root       *rowNode
 	rows       int
@@ -46,8 +46,8 @@ func (t *rowTree) freeze() rowTree {
 	return frozen
 }
 
-// fork returns a tree with the same rows that another machine can change. The tree must be the
-// result of freeze.
+// fork returns a tree with the same rows that another state machine can change. The tree must be
+// the result of freeze.
 func (t *rowTree) fork() rowTree {
 	forked := *t
 	forked.generation++

@@ -71,7 +71,7 @@ func (f SlotFunction) Slot(key []byte) Slot {
 	return 0
 }
 
-// Ownership says whether a machine owns a slot: only then it reads and writes its keys.
+// Ownership says whether a state machine owns a slot: only then it reads and writes its keys.
 type Ownership struct {
 	Owned bool
 	// Epoch since which it is so; 0 if the shard never owned the slot.

@@ -11,7 +11,7 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // big-endian). The frames are, in this order:
 //
 //	header      once: version, position, stopwatch, identity, epoch, inherited, configuration, totals, sum of all digests,
-//	            number of slots and of parts that follow; hiddenUpTo unless it is 0
+//	            number of slots and of split snapshots that follow; hiddenUpTo unless it is 0
 //	table       once, at shard 0 only
 //	slot        once for each slot in use, ascending: ownership, revision, restoring, digest, numbers of rows, idempotency rows, locks and decisions;
 //	            its removals unless they say nothing
@@ -19,7 +19,7 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 //	  idempotency its idempotency rows in key order
 //	  locks       those of its keys, in key order
 //	  decisions   those of transactions, in the order of their ids
-//	part        once for each part, ascending by new shard: index and term of the split
+//	split       once for each split snapshot, ascending by new shard: index and term of the split
 //	  header, slots...: the first state of the new shard
 //	end         once: SHA-256 of all bytes before this frame
 //
@@ -40,6 +40,6 @@ const (
 	frameIdempotencyRows = 'O'
 	frameLocks           = 'L'
 	frameDecisions       = 'D'
-	framePart            = 'P'
+	frameSplitSnapshot   = 'P'
 	frameEnd             = 'E'
 )

@@ -7,12 +7,13 @@ import (
 	"sync/atomic"
 )
 
-// Restore replaces the state of the machine with a snapshot. It builds and verifies the new state
-// completely before it replaces the old one, so after an error the machine is unchanged. A snapshot
-// that is older than the machine is verified but not installed, without an error: a late
-// InstallSnapshot can't roll the machine back (S5). A snapshot of another shard or cluster is an
-// error. Errors about the content wrap ErrSnapshot. Restore reads r to its end.
-func (m *Machine) Restore(r io.Reader) error {
+// Restore replaces the state of the state machine with a snapshot. It builds and verifies the new
+// state completely before it replaces the old one, so after an error the state machine is
+// unchanged. A snapshot that is older than the state machine is verified but not installed, without
+// an error: a late InstallSnapshot can't roll the state machine back (S5). A snapshot of another
+// shard or cluster is an error. Errors about the content wrap ErrSnapshot. Restore reads r to its
+// end.
+func (m *StateMachine) Restore(r io.Reader) error {
 	b := &builder{frames: newFrameReader(r), state: new(state), progress: &m.restoring}
 	defer m.restoring.Store(0)
 	if err := b.build(); err != nil {
@@ -25,7 +26,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	if b.state.index < m.state.index {
 		return nil
 	}
-	b.state.replaced = m.state.replaced + m.state.dataBytes + partBytes(m.state.parts)
+	b.state.replaced = m.state.replaced + m.state.dataBytes + splitSnapshotBytes(m.state.splitSnapshots)
 	m.state = b.state
 	m.changes = changeLog{limit: m.changes.limit} // the changes in between are not known
 	m.restores++
@@ -42,13 +43,13 @@ type builder struct {
 	state    *state
 	progress *atomic.Uint64 // size of everything read so far, bytes
 	before   uint64         // size of what was read before this state, bytes
-	total    sum            // digest of the slots and parts so far
+	total    sum            // digest of the slots and split snapshots so far
 	lastKey  uint64         // of the last idempotency row
 	dropRows bool           // of each slot, once it is verified
 	header   struct {       // what the header says
 		totals
-		digest       sum
-		slots, parts uint64
+		digest                sum
+		slots, splitSnapshots uint64
 	}
 }
 
@@ -65,7 +66,7 @@ func (b *builder) build() error {
 	return b.frames.end()
 }
 
-// readState reads what follows a header: a table, slots and parts.
+// readState reads what follows a header: a table, slots and split snapshots.
 func (b *builder) readState() error {
 	if id := b.state.identity; id != nil && id.Shard == 0 {
 		if err := b.table(); err != nil {
@@ -82,8 +83,8 @@ func (b *builder) readState() error {
 			*s = slotContent{ownership: s.ownership, digest: s.digest}
 		}
 	}
-	for range b.header.parts {
-		if err := b.part(); err != nil {
+	for range b.header.splitSnapshots {
+		if err := b.child(); err != nil {
 			return err
 		}
 	}
@@ -114,7 +115,7 @@ func (b *builder) readHeader() error {
 		}
 	}
 	b.header.totals = totals{keys: c.uvarint(), dataBytes: c.uvarint(), idempotencyRows: c.uvarint(), locks: c.uvarint()}
-	b.header.digest, b.header.slots, b.header.parts = c.sum(), c.uvarint(), c.uvarint()
+	b.header.digest, b.header.slots, b.header.splitSnapshots = c.sum(), c.uvarint(), c.uvarint()
 	if len(c.b) > 0 {
 		if st.hiddenUpTo = c.uvarint(); st.hiddenUpTo == 0 || st.hiddenUpTo > maxTime {
 			c.fail()
@@ -124,7 +125,7 @@ func (b *builder) readHeader() error {
 		return err
 	}
 	if st.identity == nil {
-		if b.header.slots > 0 || b.header.parts > 0 {
+		if b.header.slots > 0 || b.header.splitSnapshots > 0 {
 			return fmt.Errorf("%w: it has slots, but no identity", ErrSnapshot)
 		}
 		return nil

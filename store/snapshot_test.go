@@ -24,10 +24,10 @@ func variedIdentity() Identity {
 	return id
 }
 
-// varied returns a machine with everything that a snapshot can contain: slots that were never
-// owned, are owned and were handed over, members, parts, a table with unfinished splits, both kinds
-// of rows, empty and large values, full frames.
-func varied(tb testingT, large bool) *Machine {
+// varied returns a state machine with everything that a snapshot can contain: slots that were never
+// owned, are owned and were handed over, members, split snapshots, a table with unfinished splits,
+// both kinds of rows, empty and large values, full frames.
+func varied(tb testingT, large bool) *StateMachine {
 	m := started(tb, variedIdentity())
 	for _, s := range []Slot{'b', 'c', 'd', 'e', 'f', 'z'} {
 		m.touch(s).ownership = Ownership{Owned: true, Epoch: 1}
@@ -51,7 +51,7 @@ func varied(tb testingT, large bool) *Machine {
 }
 
 func TestSnapshotRoundTrip(t *testing.T) {
-	machines := map[string]*Machine{
+	machines := map[string]*StateMachine{
 		"new": New(), "initialised": started(t, identity(Hash)), "varied": varied(t, false), "large": varied(t, true),
 	}
 	uninitialised := New()
@@ -85,8 +85,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	}
 }
 
-// A snapshot that is cut, changed at any byte or has something appended must leave the machine
-// unchanged.
+// A snapshot that is cut, changed at any byte or has something appended must leave the state
+// machine unchanged.
 func TestDamagedSnapshots(t *testing.T) {
 	snapshot := snapshotOf(t, varied(t, false).View())
 	m, twin := started(t, variedIdentity()), started(t, variedIdentity())
@@ -110,7 +110,7 @@ func TestDamagedSnapshots(t *testing.T) {
 	}
 	refused("longer", len(snapshot), append(bytes.Clone(snapshot), 0))
 	refused("twice", len(snapshot), append(bytes.Clone(snapshot), snapshot...))
-	for _, m := range []*Machine{m, twin} {
+	for _, m := range []*StateMachine{m, twin} {
 		do(t, m, 1, put("@", "1"))
 	}
 	if !bytes.Equal(snapshotOf(t, m.View()), snapshotOf(t, twin.View())) {
@@ -123,33 +123,33 @@ func TestDamagedSnapshots(t *testing.T) {
 
 // Their checksums are right, but their contents contradict each other.
 func TestInconsistentSnapshotsAreRefused(t *testing.T) {
-	forge := map[string]func(m *Machine){
-		"row in the wrong slot": func(m *Machine) { forgeRow(m, "xa", 1, 1) },
-		"row newer than slot":   func(m *Machine) { forgeRow(m, "xb", 9, 1) },
-		"row with no revision":  func(m *Machine) { forgeRow(m, "xb", 0, 0) },
-		"created after written": func(m *Machine) { forgeRow(m, "xb", 1, 2) },
-		"row not in the digest": func(m *Machine) { addRow(m, "xb", 1, 1) },
-		"digest of a slot":      func(m *Machine) { m.state.slots['b'].digest.low++ },
-		"keys":                  func(m *Machine) { m.state.keys++ },
-		"data bytes":            func(m *Machine) { m.state.dataBytes++ },
-		"idempotency rows":      func(m *Machine) { m.state.idempotencyRows-- },
-		"owned by two":          func(m *Machine) { m.state.slots['b'].ownership.MovedTo = 70 },
-		"handed to nobody":      func(m *Machine) { m.state.slots['c'].ownership.MovedTo = 0 },
-		"part of another shard": func(m *Machine) { m.state.slots['c'].ownership.MovedTo = 66 },
-		"parts out of order":    func(m *Machine) { slices.Reverse(m.state.parts) },
-		"part twice":            func(m *Machine) { m.state.parts[0] = m.state.parts[1] },
-		"rows in a moved slot":  func(m *Machine) { m.state.slots['c'].revision = 1 },
-		"part of another cluster": func(m *Machine) {
-			m.state.parts[0].view.identity = &Identity{Cluster: "other", Shard: 64, ShardCount: 64, SlotFunction: LastByte}
+	forge := map[string]func(m *StateMachine){
+		"row in the wrong slot":           func(m *StateMachine) { forgeRow(m, "xa", 1, 1) },
+		"row newer than slot":             func(m *StateMachine) { forgeRow(m, "xb", 9, 1) },
+		"row with no revision":            func(m *StateMachine) { forgeRow(m, "xb", 0, 0) },
+		"created after written":           func(m *StateMachine) { forgeRow(m, "xb", 1, 2) },
+		"row not in the digest":           func(m *StateMachine) { addRow(m, "xb", 1, 1) },
+		"digest of a slot":                func(m *StateMachine) { m.state.slots['b'].digest.low++ },
+		"keys":                            func(m *StateMachine) { m.state.keys++ },
+		"data bytes":                      func(m *StateMachine) { m.state.dataBytes++ },
+		"idempotency rows":                func(m *StateMachine) { m.state.idempotencyRows-- },
+		"owned by two":                    func(m *StateMachine) { m.state.slots['b'].ownership.MovedTo = 70 },
+		"handed to nobody":                func(m *StateMachine) { m.state.slots['c'].ownership.MovedTo = 0 },
+		"split snapshot of another shard": func(m *StateMachine) { m.state.slots['c'].ownership.MovedTo = 66 },
+		"split snapshots out of order":    func(m *StateMachine) { slices.Reverse(m.state.splitSnapshots) },
+		"split snapshot twice":            func(m *StateMachine) { m.state.splitSnapshots[0] = m.state.splitSnapshots[1] },
+		"rows in a moved slot":            func(m *StateMachine) { m.state.slots['c'].revision = 1 },
+		"split snapshot of another cluster": func(m *StateMachine) {
+			m.state.splitSnapshots[0].view.identity = &Identity{Cluster: "other", Shard: 64, ShardCount: 64, SlotFunction: LastByte}
 		},
-		"no identity": func(m *Machine) { m.state.identity, m.state.table, m.state.parts = nil, nil, nil },
-		"bad identity": func(m *Machine) {
+		"no identity": func(m *StateMachine) { m.state.identity, m.state.table, m.state.splitSnapshots = nil, nil, nil },
+		"bad identity": func(m *StateMachine) {
 			m.state.identity = &Identity{Cluster: "c", ShardCount: 2, SlotFunction: 7}
 		},
-		"idempotency row of no share": func(m *Machine) {
+		"idempotency row of no share": func(m *StateMachine) {
 			m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))[16] |= 3 << shareShift
 		},
-		"idempotency rows out of order": func(m *Machine) {
+		"idempotency rows out of order": func(m *StateMachine) {
 			o := m.state.slots['b'].idempotencyRows.get(idempotencyHash("i1"))
 			o[0] ^= 0xff
 			m.state.slots['b'].idempotencyRows.root.rows = slices.Concat(o, o)
@@ -171,11 +171,11 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 }
 
 // forgeRow adds a row to slot b and updates everything that is computed from it.
-func forgeRow(m *Machine, key string, revision, created Revision) {
+func forgeRow(m *StateMachine, key string, revision, created Revision) {
 	m.state.add(&m.state.slots['b'], addRow(m, key, revision, created))
 }
 
-func addRow(m *Machine, key string, revision, created Revision) row {
+func addRow(m *StateMachine, key string, revision, created Revision) row {
 	r := newRow([]byte(key), nil, revision, created, 0, 0)
 	*m.state.slots['b'].rows.locate([]byte(key)) = r
 	return r
@@ -261,7 +261,7 @@ func TestSameRowsSameDigest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		// Per slot the order of writes is history that rows remember (revisions). So: the same
 		// writes per slot, but slots interleaved differently, cut into entries differently, at the
-		// same log time, with noise that leaves no row; one of the machines goes through a
+		// same log time, with noise that leaves no row; one of the state machines goes through a
 		// snapshot.
 		lanes := map[byte][]Command{}
 		for _, last := range []byte{'a', 'b', 'c', 'd'} {
@@ -296,7 +296,7 @@ func TestSameRowsSameDigest(t *testing.T) {
 	})
 }
 
-func interleaved(tb testingT, lanes map[byte][]Command, seed uint64) *Machine {
+func interleaved(tb testingT, lanes map[byte][]Command, seed uint64) *StateMachine {
 	random := rand.New(rand.NewPCG(seed, 0))
 	m := started(tb, identity(LastByte))
 	at := map[byte]int{}
@@ -326,7 +326,7 @@ func interleaved(tb testingT, lanes map[byte][]Command, seed uint64) *Machine {
 	return m
 }
 
-// It must not matter how the machines were used or read before.
+// It must not matter how the state machines were used or read before.
 func TestSameEntriesGiveSameSnapshot(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one, two := New(), New()

@@ -66,8 +66,8 @@ func (f *frameWriter) state(v *View) {
 			f.slot(Slot(s), c)
 		}
 	}
-	for _, p := range v.parts {
-		f.begin(framePart)
+	for _, p := range v.splitSnapshots {
+		f.begin(frameSplitSnapshot)
 		f.numbers(p.Index, p.Term)
 		f.end()
 		f.state(p.view)
@@ -92,7 +92,7 @@ func (f *frameWriter) header(v *View) {
 	f.numbers(v.keys, v.dataBytes, v.idempotencyRows, v.locks)
 	d := v.Digest()
 	f.b = append(f.b, d[:]...)
-	f.numbers(v.slotsInUse(), uint64(len(v.parts)))
+	f.numbers(v.slotsInUse(), uint64(len(v.splitSnapshots)))
 	if v.hiddenUpTo > 0 {
 		f.numbers(v.hiddenUpTo)
 	}

@@ -7,10 +7,11 @@ import (
 
 // A shard hands some of its slots to a new shard by one entry in its log:
 //   - CommandPlanSplit at shard 0 gives out the number of the new shard and the epoch of the split.
-//   - CommandSplit at the parent takes the slots away from it and makes the Part, the first state
-//     of the new shard. No two shards ever own a slot.
+//   - CommandSplit at the parent takes the slots away from it and makes the SplitSnapshot, the
+//     first state of the new shard. No two shards ever own a slot.
 //   - CommandAdvanceSplit at shard 0 changes the slot table.
-//   - CommandReleasePart at the parent drops the part when the new shard no longer needs it.
+//   - CommandReleaseSplit at the parent drops the split snapshot when the new shard no longer needs
+//     it.
 
 // Split is the handing over of slots from a shard to a new one. The split commands use these
 // fields:
@@ -18,7 +19,7 @@ import (
 //	CommandPlanSplit     Parent, Slots
 //	CommandSplit         NewShard, Slots, Epoch
 //	CommandAdvanceSplit  NewShard, State
-//	CommandReleasePart   NewShard
+//	CommandReleaseSplit   NewShard
 type Split struct {
 	Parent, NewShard Shard
 	Slots            SlotSet
@@ -70,7 +71,7 @@ func (st *state) maySplit(s *Split) bool {
 }
 
 // split executes CommandSplit. Its time does not depend on the number of rows.
-func (m *Machine) split(s *Split) Code {
+func (m *StateMachine) split(s *Split) Code {
 	if done := m.state.handedTo(s.NewShard); done != (SlotSet{}) {
 		if done == s.Slots {
 			return OK
@@ -81,25 +82,25 @@ func (m *Machine) split(s *Split) Code {
 		return SplitRefused
 	}
 	m.state.epoch = max(m.state.epoch, s.Epoch)
-	part := m.cut(s)
-	at, _ := m.state.findPart(s.NewShard)
-	m.state.parts = slices.Insert(slices.Clone(m.state.parts), at, part) // views share the old list
+	child := m.cut(s)
+	at, _ := m.state.findSplitSnapshot(s.NewShard)
+	m.state.splitSnapshots = slices.Insert(slices.Clone(m.state.splitSnapshots), at, child) // views share the old list
 	return OK
 }
 
-// releasePart executes CommandReleasePart.
-func (m *Machine) releasePart(newShard Shard) Code {
-	at, kept := m.state.findPart(newShard)
+// releaseSplit executes CommandReleaseSplit.
+func (st *state) releaseSplit(newShard Shard) Code {
+	at, kept := st.findSplitSnapshot(newShard)
 	switch {
 	case kept:
-		m.state.replaced += m.state.parts[at].view.dataBytes
-		m.state.parts = slices.Delete(slices.Clone(m.state.parts), at, at+1)
-	case m.state.handedTo(newShard) == SlotSet{}:
+		st.replaced += st.splitSnapshots[at].view.dataBytes
+		st.splitSnapshots = slices.Delete(slices.Clone(st.splitSnapshots), at, at+1)
+	case st.handedTo(newShard) == SlotSet{}:
 		return SplitRefused
 	}
 	return OK
 }
 
-func (st *state) findPart(newShard Shard) (at int, found bool) {
-	return slices.BinarySearchFunc(st.parts, newShard, func(p *Part, s Shard) int { return cmp.Compare(p.NewShard, s) })
+func (st *state) findSplitSnapshot(newShard Shard) (at int, found bool) {
+	return slices.BinarySearchFunc(st.splitSnapshots, newShard, func(p *SplitSnapshot, s Shard) int { return cmp.Compare(p.NewShard, s) })
 }

@@ -64,7 +64,7 @@ type sentCommand struct {
 // shard are nil until they are made.
 type group struct {
 	parent   Shard
-	replicas [2]*Machine
+	replicas [2]*StateMachine
 	log      []logged
 	elapsed  uint64
 }
@@ -103,7 +103,7 @@ func (c *splitCluster) owner(t *rapid.T, slot Slot) (owner Shard, live bool) {
 		if g := c.groups[s]; g.replicas[0] != nil && g.replicas[0].View().Ownership(slot).Owned {
 			owner, live = s, true
 			owners++
-		} else if g.replicas[0] == nil && c.part(s, 0) != nil && c.part(s, 0).Slots.Has(slot) {
+		} else if g.replicas[0] == nil && c.child(s, 0) != nil && c.child(s, 0).Slots.Has(slot) {
 			owner = s
 			owners++
 		}
@@ -114,13 +114,13 @@ func (c *splitCluster) owner(t *rapid.T, slot Slot) (owner Shard, live bool) {
 	return owner, live
 }
 
-// part returns what a replica of the parent keeps for a new shard.
-func (c *splitCluster) part(of Shard, replica int) *Part {
+// child returns what a replica of the parent keeps for a new shard.
+func (c *splitCluster) child(of Shard, replica int) *SplitSnapshot {
 	parent := c.groups[c.groups[of].parent]
 	if parent.replicas[replica] == nil {
 		return nil
 	}
-	for _, p := range parent.replicas[replica].View().Parts() {
+	for _, p := range parent.replicas[replica].View().SplitSnapshots() {
 		if p.NewShard == of {
 			return p
 		}
@@ -247,13 +247,13 @@ func (c *splitCluster) coordinate(t *rapid.T) {
 	}
 	s := rapid.SampledFrom(c.table().Splits).Draw(t, "split")
 	switch made := c.groups[s.NewShard].replicas; {
-	case s.State == SplitPlanned && c.part(s.NewShard, 0) == nil && made[0] == nil:
+	case s.State == SplitPlanned && c.child(s.NewShard, 0) == nil && made[0] == nil:
 		c.manage(t, s.Parent, CommandSplit, s)
 	case s.State == SplitPlanned:
 		s.State = SplitHandedOver
 		c.manage(t, 0, CommandAdvanceSplit, s)
 	case made[0] != nil && made[1] != nil:
-		c.manage(t, s.Parent, CommandReleasePart, s)
+		c.manage(t, s.Parent, CommandReleaseSplit, s)
 		s.State = SplitDone
 		c.manage(t, 0, CommandAdvanceSplit, s)
 	}
@@ -272,7 +272,7 @@ func (c *splitCluster) repeatSplitCommand(t *rapid.T) {
 	if again.command.Kind == CommandPlanSplit {
 		want = SplitRefused
 	}
-	if r.Code != want || before.Digest() != m.View().Digest() || !sameTable(before, m.View()) || len(before.Parts()) != len(m.View().Parts()) {
+	if r.Code != want || before.Digest() != m.View().Digest() || !sameTable(before, m.View()) || len(before.SplitSnapshots()) != len(m.View().SplitSnapshots()) {
 		t.Fatalf("a late copy of %+v %+v: %v", again.command, again.command.Split, r.Code)
 	}
 }
@@ -280,13 +280,13 @@ func (c *splitCluster) repeatSplitCommand(t *rapid.T) {
 // makeReplica makes a replica of a new shard from what the same node has of the parent.
 func (c *splitCluster) makeReplica(t *rapid.T) {
 	s, i := rapid.SampledFrom(c.shards).Draw(t, "shard"), rapid.IntRange(0, 1).Draw(t, "replica")
-	if c.groups[s].replicas[i] != nil || s < 2 || c.part(s, i) == nil {
+	if c.groups[s].replicas[i] != nil || s < 2 || c.child(s, i) == nil {
 		t.Skip("it exists, or cannot be made yet")
 	}
-	c.groups[s].replicas[i] = NewMachineFromPart(c.part(s, i))
+	c.groups[s].replicas[i] = NewFromSplitSnapshot(c.child(s, i))
 }
 
-// restart goes on with a machine made from the snapshot of the same replica.
+// restart goes on with a state machine made from the snapshot of the same replica.
 func (c *splitCluster) restart(t *rapid.T) {
 	g, i := c.groups[c.live(t)], rapid.IntRange(0, 1).Draw(t, "replica")
 	if g.replicas[i] == nil {
@@ -322,7 +322,7 @@ func (c *splitCluster) check(t *rapid.T) {
 	for _, s := range c.shards {
 		g := c.groups[s]
 		if g.replicas[0] == nil {
-			if p := c.part(s, 0); p != nil {
+			if p := c.child(s, 0); p != nil {
 				keys += int(p.view.Keys())
 			}
 			continue

@@ -53,8 +53,8 @@ func TestSplitIsRefused(t *testing.T) {
 			r := do(t, m, 1, Command{Kind: CommandSplit, Split: &test.split})[0]
 			changed := !bytes.Equal(snapshotOf(t, m.View()), snapshotOf(t, idle.View()))
 			executed := test.want == OK && name != "repeated"
-			if r.Code != test.want || changed != executed || (len(m.View().Parts()) == 2) != executed {
-				t.Errorf("%v; changed: %v, %d parts", r.Code, changed, len(m.View().Parts()))
+			if r.Code != test.want || changed != executed || (len(m.View().SplitSnapshots()) == 2) != executed {
+				t.Errorf("%v; changed: %v, %d split snapshots", r.Code, changed, len(m.View().SplitSnapshots()))
 			}
 		})
 	}
@@ -63,15 +63,15 @@ func TestSplitIsRefused(t *testing.T) {
 	}
 }
 
-// A split that comes again after the release of its part must not bring the part back: a replica
-// made from it would not know what the new shard has written since.
+// A split that comes again after the release of its split snapshot must not bring the split
+// snapshot back: a replica made from it would not know what the new shard has written since.
 func TestReleasedPartStaysAway(t *testing.T) {
 	m := started(t, identity(LastByte))
-	release := func(s Shard) Command { return Command{Kind: CommandReleasePart, Split: &Split{NewShard: s}} }
+	release := func(s Shard) Command { return Command{Kind: CommandReleaseSplit, Split: &Split{NewShard: s}} }
 	steps := []struct {
-		command Command
-		want    Code
-		parts   int
+		command        Command
+		want           Code
+		splitSnapshots int
 	}{
 		{release(1), SplitRefused, 0}, {splitting(1, 2, 'a'), OK, 1}, {splitting(1, 2, 'a'), OK, 1}, {splitting(2, 3, 'b', 'c'), OK, 2},
 		{release(3), SplitRefused, 2}, {release(1), OK, 1}, {release(1), OK, 1}, {splitting(1, 2, 'a'), OK, 1},
@@ -80,8 +80,8 @@ func TestReleasedPartStaysAway(t *testing.T) {
 	do(t, m, 1, put("a", "1"), put("b", "1"), put("d", "1"))
 	for i, step := range steps {
 		r := do(t, m, 1, step.command)[0]
-		if parts := m.View().Parts(); r.Code != step.want || len(parts) != step.parts || (m.View().PartBytes() > 0) != (step.parts > 0) {
-			t.Errorf("step %d: %v, %d parts with %d bytes", i, r.Code, len(parts), m.View().PartBytes())
+		if splitSnapshots := m.View().SplitSnapshots(); r.Code != step.want || len(splitSnapshots) != step.splitSnapshots || (m.View().SplitSnapshotBytes() > 0) != (step.splitSnapshots > 0) {
+			t.Errorf("step %d: %v, %d split snapshots with %d bytes", i, r.Code, len(splitSnapshots), m.View().SplitSnapshotBytes())
 		}
 		m = restored(t, snapshotOf(t, m.View()))
 	}
@@ -101,11 +101,11 @@ func TestNewShardGoesOn(t *testing.T) {
 	configure(m, "n2", "n3")
 	do(t, m, 9000, put("b", "2"))
 
-	part := m.View().Parts()[0]
-	if part.NewShard != 4 || part.Slots != SlotsOf('a') || part.Epoch() != 9 || part.Index != 4 || part.Term != 1 || fmt.Sprint(part.Members) != "[n1 n2]" {
-		t.Errorf("part of shard %d, slots %v, epoch %d, index %d, term %d, members %v", part.NewShard, part.Slots, part.Epoch(), part.Index, part.Term, part.Members)
+	child := m.View().SplitSnapshots()[0]
+	if child.NewShard != 4 || child.Slots != SlotsOf('a') || child.Epoch() != 9 || child.Index != 4 || child.Term != 1 || fmt.Sprint(child.Members) != "[n1 n2]" {
+		t.Errorf("split snapshot of shard %d, slots %v, epoch %d, index %d, term %d, members %v", child.NewShard, child.Slots, child.Epoch(), child.Index, child.Term, child.Members)
 	}
-	b := NewMachineFromPart(part)
+	b := NewFromSplitSnapshot(child)
 	v := b.View()
 	id.Shard = 4
 	if got, _ := v.Identity(); got != id || v.Index() != 1 || v.Term() != 1 || v.Epoch() != 9 || v.Elapsed() != 7000 || fmt.Sprint(v.Configuration().Voters) != "[n1 n2]" {
@@ -129,7 +129,8 @@ func TestNewShardGoesOn(t *testing.T) {
 	}
 }
 
-// Machines that are made from one part share its memory, and must not see each other's writes.
+// State machines that are made from one split snapshot share its memory, and must not see each
+// other's writes.
 func TestMachinesOfOnePartAreIndependent(t *testing.T) {
 	m := started(t, identity(LastByte))
 	var commands []Command
@@ -141,9 +142,9 @@ func TestMachinesOfOnePartAreIndependent(t *testing.T) {
 	}
 	do(t, m, 1, commands...)
 	do(t, m, 1, splitting(1, 2, 'a', 'b', 'c'))
-	part := m.View().Parts()[0]
-	first := snapshotOf(t, part.view)
-	machines := []*Machine{NewMachineFromPart(part), NewMachineFromPart(part), restored(t, first)}
+	child := m.View().SplitSnapshots()[0]
+	first := snapshotOf(t, child.view)
+	machines := []*StateMachine{NewFromSplitSnapshot(child), NewFromSplitSnapshot(child), restored(t, first)}
 	for round := range 1000 {
 		for n, m := range machines {
 			name := fmt.Sprint("machine ", n%2, round)
@@ -154,8 +155,8 @@ func TestMachinesOfOnePartAreIndependent(t *testing.T) {
 			do(t, m, 1, commands...)
 		}
 	}
-	if !bytes.Equal(snapshotOf(t, part.view), first) {
-		t.Error("S1: the part has changed")
+	if !bytes.Equal(snapshotOf(t, child.view), first) {
+		t.Error("S1: the split snapshot has changed")
 	}
 	if !bytes.Equal(snapshotOf(t, machines[0].View()), snapshotOf(t, machines[2].View())) {
 		t.Error("a machine is not what its own writes have made of it")
@@ -166,20 +167,20 @@ func TestMachinesOfOnePartAreIndependent(t *testing.T) {
 }
 
 func TestDigestCoversParts(t *testing.T) {
-	digest := func(change func(p *Part)) Digest {
+	digest := func(change func(p *SplitSnapshot)) Digest {
 		m := started(t, identity(LastByte))
 		do(t, m, 1, splitting(1, 2, 'a')) // without rows
-		change(m.state.parts[0])
-		if m.state.parts[0].NewShard == 0 {
-			m.state.parts = nil
+		change(m.state.splitSnapshots[0])
+		if m.state.splitSnapshots[0].NewShard == 0 {
+			m.state.splitSnapshots = nil
 		}
 		do(t, m, 1)
 		return m.View().Digest()
 	}
-	whole := digest(func(*Part) {})
-	for name, change := range map[string]func(p *Part){
-		"lost": func(p *Part) { p.NewShard = 0 }, "other index": func(p *Part) { p.Index++ },
-		"other slots": func(p *Part) { p.Slots.Add('b') },
+	whole := digest(func(*SplitSnapshot) {})
+	for name, change := range map[string]func(p *SplitSnapshot){
+		"lost": func(p *SplitSnapshot) { p.NewShard = 0 }, "other index": func(p *SplitSnapshot) { p.Index++ },
+		"other slots": func(p *SplitSnapshot) { p.Slots.Add('b') },
 	} {
 		if digest(change) == whole {
 			t.Errorf("%s: the digest is the same", name)
@@ -204,8 +205,8 @@ func TestSlotSet(t *testing.T) {
 func TestTimeGoesOnAfterASplit(t *testing.T) {
 	m := started(t, identity(LastByte))
 	do(t, m, 5000, splitting(1, 2, 'a'))
-	part := NewMachineFromPart(m.View().Parts()[0])
-	if at := part.View().Elapsed(); at != m.View().Elapsed() || at == 0 {
+	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
+	if at := child.View().Elapsed(); at != m.View().Elapsed() || at == 0 {
 		t.Errorf("the new shard begins at %d ms, its parent is at %d ms", at, m.View().Elapsed())
 	}
 }

@@ -40,18 +40,18 @@ type state struct {
 	hiddenUpTo uint64
 	// nextDeadline is not later than the first deadline of an unlocked row, hidden or not
 	nextDeadline uint64
-	// nextExpiry is not later than the first expiry of a row; see Machine.expire
+	// nextExpiry is not later than the first expiry of a row; see StateMachine.expire
 	nextExpiry uint64
 	replaced   uint64 // bytes of all rows replaced or deleted so far, see View.KeptBy; not in snapshots
 	// inherited is the highest index in idempotency rows that came with a split, 0 if none did.
 	// They refer to the log of the parent. New rows count on from there, so that one can tell them
 	// apart.
-	inherited     uint64
-	configuration Configuration
-	parts         []*Part // ascending by NewShard; immutable
-	table         *Table  // shard 0 only; immutable
-	slots         [SlotCount]slotContent
-	usage         idempotencyUsage
+	inherited      uint64
+	configuration  Configuration
+	splitSnapshots []*SplitSnapshot // ascending by NewShard; immutable
+	table          *Table           // shard 0 only; immutable
+	slots          [SlotCount]slotContent
+	usage          idempotencyUsage
 }
 
 // add and subtract update the digest of a slot and the totals for one row (S3).

@@ -26,6 +26,33 @@ func initialTable(shardCount uint32) *Table {
 	return t
 }
 
+// changesTable reports whether the command is for the table of shard 0.
+func (k CommandKind) changesTable() bool {
+	switch k {
+	case CommandRegisterShard, CommandPlanSplit, CommandAdvanceSplit, CommandCreateToken, CommandRevokeToken:
+		return true
+	}
+	return k.ChangesNode()
+}
+
+// apply returns the table after a command, and completes r. The cluster began with shardCount
+// shards.
+func (t *Table) apply(c *Command, shardCount uint32, r *Result) *Table {
+	switch c.Kind {
+	case CommandRegisterShard:
+		t, r.Code = t.register(c.Shard, c.Members)
+	case CommandPlanSplit:
+		t, *r = t.planSplit(c.Split)
+	case CommandAdvanceSplit:
+		t, r.Code = t.advanceSplit(c.Split, shardCount)
+	case CommandCreateToken, CommandRevokeToken:
+		t, r.Code = t.changeToken(c)
+	default:
+		t, r.Code = t.changeNode(c)
+	}
+	return t
+}
+
 // with returns a copy of the table with another member list for one shard.
 func (t *Table) with(shard Shard, members []Member) *Table {
 	changed := *t
@@ -42,17 +69,12 @@ func (t *Table) with(shard Shard, members []Member) *Table {
 
 // register replaces the member list of a shard. If the list is the same, nothing changes, not even
 // the version.
-func (m *Machine) register(shard Shard, members []Member) Code {
-	t := m.state.table
-	switch {
-	case t == nil:
-		return NotOwner
-	case shard >= t.next:
-		return IdentityMismatch
+func (t *Table) register(shard Shard, members []Member) (*Table, Code) {
+	if shard >= t.next {
+		return t, IdentityMismatch
 	}
 	if present, ok := t.Shards[shard]; ok && slices.Equal(present, members) {
-		return OK
+		return t, OK
 	}
-	m.state.table = t.with(shard, members)
-	return OK
+	return t.with(shard, members), OK
 }

@@ -22,7 +22,7 @@ func (n Node) compare(name string) int { return cmp.Compare(n.Name, name) }
 
 // ChangesNode reports whether the command registers, drains or removes a node.
 func (k CommandKind) ChangesNode() bool {
-	return k == CommandRegisterNode || k == CommandDrainNode || k == CommandRemoveNode || k == CommandDrainNodeIf || k == CommandRemoveNodeIf
+	return k == CommandRegisterNode || k == CommandDrainNode || k == CommandRemoveNode
 }
 
 // keeps reports whether all these nodes are in the table, and none is drained.
@@ -34,24 +34,19 @@ func (t *Table) keeps(names []string) bool {
 }
 
 // changeNode executes the commands for nodes. What changes nothing is OK, too.
-func (m *Machine) changeNode(c *Command) Code {
-	t := m.state.table
-	if t == nil {
-		return NotOwner
-	}
+func (t *Table) changeNode(c *Command) (*Table, Code) {
 	if !t.keeps(c.Staying) {
-		return PreconditionFailed
+		return t, PreconditionFailed
 	}
 	next := *t.withNode(c)
 	if slices.Equal(next.Nodes, t.Nodes) {
 		if c.Kind == CommandRegisterNode && slices.Contains(t.Removed, c.ClusterNode.Disk) {
-			return NodeRemoved
+			return t, NodeRemoved
 		}
-		return OK
+		return t, OK
 	}
 	next.Version++
-	m.state.table = &next
-	return OK
+	return &next, OK
 }
 
 func (t *Table) withNode(c *Command) *Table {
@@ -67,9 +62,9 @@ func (t *Table) withNode(c *Command) *Table {
 		node.Draining = false
 		next.Nodes = slices.Insert(next.Nodes, at, node)
 	case !known || t.Nodes[at].Disk != node.Disk: // another node has taken its place
-	case c.Kind == CommandDrainNode, c.Kind == CommandDrainNodeIf:
+	case c.Kind == CommandDrainNode:
 		next.Nodes[at].Draining = node.Draining
-	case c.Kind == CommandRemoveNode, c.Kind == CommandRemoveNodeIf:
+	case c.Kind == CommandRemoveNode:
 		next.Removed = append(slices.Clone(t.Removed), t.Nodes[at].Disk)
 		next.Nodes = slices.Delete(next.Nodes, at, at+1)
 	}

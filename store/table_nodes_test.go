@@ -3,7 +3,7 @@ package store
 import "testing"
 
 func TestNodeLeavesOnlyIfOthersStay(t *testing.T) {
-	kinds := []CommandKind{CommandDrainNodeIf, CommandRemoveNodeIf}
+	kinds := []CommandKind{CommandDrainNode, CommandRemoveNode}
 	for _, first := range kinds {
 		for _, second := range kinds {
 			m := New()

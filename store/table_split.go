@@ -22,13 +22,9 @@ func (t *Table) mayPlan(parent Shard, slots SlotSet) bool {
 
 // planSplit executes CommandPlanSplit. The result has the number of the new shard and the epoch of
 // the split. Neither is ever given out again.
-func (m *Machine) planSplit(s *Split) Result {
-	t := m.state.table
-	if t == nil {
-		return Result{Code: NotOwner, Epoch: m.state.epoch}
-	}
+func (t *Table) planSplit(s *Split) (*Table, Result) {
 	if !t.mayPlan(s.Parent, s.Slots) {
-		return Result{Code: SplitRefused, Epoch: m.state.epoch}
+		return t, Result{Code: SplitRefused}
 	}
 	planned := Split{Parent: s.Parent, NewShard: t.next, Slots: s.Slots, Epoch: t.Epoch, State: SplitPlanned}
 	for _, other := range t.Splits {
@@ -39,35 +35,27 @@ func (m *Machine) planSplit(s *Split) Result {
 	changed.Version++
 	changed.next++
 	changed.Splits = append(slices.Clone(t.Splits), planned)
-	m.state.table = &changed
-	return Result{Code: OK, Shard: planned.NewShard, Epoch: planned.Epoch}
+	return &changed, Result{Code: OK, Shard: planned.NewShard, Epoch: planned.Epoch}
 }
 
 // advanceSplit executes CommandAdvanceSplit. A state that the split has reached already changes
 // nothing; none can be left out.
-func (m *Machine) advanceSplit(s *Split) Code {
-	t := m.state.table
-	if t == nil {
-		return NotOwner
-	}
+func (t *Table) advanceSplit(s *Split, shardCount uint32) (*Table, Code) {
 	at := slices.IndexFunc(t.Splits, func(u Split) bool { return u.NewShard == s.NewShard })
 	switch {
-	case at < 0 && (uint32(s.NewShard) < m.state.identity.ShardCount || s.NewShard >= t.next):
-		return SplitRefused // no split has made this shard
+	case at < 0 && (uint32(s.NewShard) < shardCount || s.NewShard >= t.next):
+		return t, SplitRefused // no split has made this shard
 	case at < 0 || s.State <= t.Splits[at].State:
-		return OK
+		return t, OK
 	case s.State > t.Splits[at].State+1:
-		return SplitRefused
+		return t, SplitRefused
 	case s.State == SplitHandedOver:
-		m.state.table = t.handedOver(at)
-		m.state.epoch = max(m.state.epoch, m.state.table.Epoch)
-	default:
-		changed := *t
-		changed.Version++
-		changed.Splits = slices.Delete(slices.Clone(t.Splits), at, at+1)
-		m.state.table = &changed
+		return t.handedOver(at), OK
 	}
-	return OK
+	changed := *t
+	changed.Version++
+	changed.Splits = slices.Delete(slices.Clone(t.Splits), at, at+1)
+	return &changed, OK
 }
 
 // handedOver returns a copy of the table in which the slots of a split are the new shard's. The new

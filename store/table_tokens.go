@@ -8,8 +8,8 @@ import (
 
 // Limits of Table.Tokens: every node of the cluster has all of them in memory.
 const (
-	MaxTokens      = 1000
-	MaxTokenRights = 4096 // bytes of all prefixes of one token, with 8 for each
+	MaxTokens           = 1000
+	MaxTokenPermissions = 4096 // bytes of all prefixes of one token, with 8 for each
 )
 
 // Token lets its holder use the API. Shard 0 has all of them.
@@ -33,34 +33,30 @@ func (t *Token) fits() bool {
 	for _, prefix := range slices.Concat(t.Read, t.Write) {
 		size += len(prefix) + 8
 	}
-	return size <= MaxTokenRights
+	return size <= MaxTokenPermissions
 }
 
 // changeToken creates or revokes a token. It is OK to do the same again.
-func (m *Machine) changeToken(c *Command) Code {
-	t, token := m.state.table, c.Token
-	if t == nil {
-		return NotOwner
-	}
+func (t *Table) changeToken(c *Command) (*Table, Code) {
+	token := c.Token
 	next := *t
 	at, known := slices.BinarySearchFunc(t.Tokens, token.Name, Token.compare)
 	switch {
 	case c.Kind == CommandRevokeToken && !known:
-		return OK
+		return t, OK
 	case c.Kind == CommandRevokeToken:
 		next.Tokens = slices.Delete(slices.Clone(t.Tokens), at, at+1)
 	case known && t.Tokens[at].ID == token.ID:
-		return OK
+		return t, OK
 	case known:
-		return TokenExists
+		return t, TokenExists
 	case len(t.Tokens) >= MaxTokens || !token.fits():
-		return TooManyTokens
+		return t, TooManyTokens
 	default:
 		next.Tokens = slices.Insert(slices.Clone(t.Tokens), at, *token)
 	}
 	next.Version++
-	m.state.table = &next
-	return OK
+	return &next, OK
 }
 
 func appendToken(dst []byte, t *Token) []byte {

@@ -4,11 +4,11 @@ package store
 // keys may be in several shards (minitransactions: Aguilera et al., Sinfonia, SOSP 2007):
 //   - CommandTransact does all of it in one entry, if one shard owns all keys.
 //   - CommandPrepare compares in one shard, and locks all keys that the transaction names there.
-//   - CommandDecide, at the shard of the home key, decides what is done. The home key is the first
-//     one of the transaction. The first decision counts. Whoever meets an old lock may decide that
-//     nothing is done.
-//   - CommandCommit is prepare, decide and finish of the home key's shard in one entry, after all
-//     other shards have prepared.
+//   - CommandDecide, at the shard of the primary key, decides what is done. The primary key is the
+//     first one of the transaction. The first decision counts. Whoever meets an old lock may decide
+//     that nothing is done.
+//   - CommandCommit is prepare, decide and finish of the primary key's shard in one entry, after
+//     all other shards have prepared.
 //   - CommandFinish in each shard executes the operations for the locked keys, and unlocks them.
 //   - CommandForget removes the decision when all keys are finished.
 //
@@ -51,13 +51,13 @@ type Comparison struct {
 // Transaction has the fields of the transaction commands. Each command uses some of them:
 //
 //	CommandTransact  Compare, Then, Else
-//	CommandPrepare   ID, and what is in this shard of Compare, Then, Else; at the home key's shard also Keys
+//	CommandPrepare   ID, and what is in this shard of Compare, Then, Else; at the primary key's shard also Keys
 //	CommandDecide    ID, Decision
 //	CommandCommit    as CommandPrepare; Decision: what the other shards found; Deadline, ReadElsewhere
 //	CommandFinish    ID, Decision, Keys: those of this shard
 //	CommandForget    ID
 //
-// Command.Key is the home key. If there is an idempotency key, Command.Value is a hash of the
+// Command.Key is the primary key. If there is an idempotency key, Command.Value is a hash of the
 // client's request.
 type Transaction struct {
 	ID       TransactionID
@@ -66,7 +66,7 @@ type Transaction struct {
 	// Then is executed if all comparisons hold, else Else. The operations are puts, deletes,
 	// increments, new expiries and CommandGet, without conditions; each key at most once in a list.
 	Then, Else []Command
-	Keys       [][]byte // home: all keys of the transaction
+	Keys       [][]byte // primary: all keys of the transaction
 	// Deadline is a View.CommitDeadline of this shard from before the transaction's first lock.
 	Deadline      uint64
 	ReadElsewhere uint32 // bytes of values that it reads in other shards, at most

@@ -1,116 +1,15 @@
 package store
 
-// mayLock reports whether this shard owns all keys of a transaction, and no other one holds them.
-// Otherwise r says why not.
-func (m *Machine) mayLock(c *Command, r *Result) bool {
-	may := true
-	c.Transaction.keys(func(key []byte) {
-		slot := m.state.identity.SlotFunction.Slot(key)
-		s := &m.state.slots[slot]
-		if !may {
-			return
-		}
-		if !s.ownership.Owned {
-			r.Code, r.Slot, r.Shard = NotOwner, slot, s.ownership.MovedTo
-			may = false
-		} else if l, locked := s.lockOf(key); locked && !c.owns(l.id) {
-			r.Code, may = Locked, false
-		}
-	})
-	return may
-}
-
-// owns reports whether a lock is that of the command. Only CommandPrepare takes locks.
-func (c *Command) owns(lock TransactionID) bool {
-	return c.Kind == CommandPrepare && lock == c.Transaction.ID
-}
-
-// expected returns what an operation would give now, without executing it.
-func (m *Machine) expected(c *Command) OperationResult {
-	o := OperationResult{Result: Result{Code: OK, Slot: m.state.identity.SlotFunction.Slot(c.Key)}}
-	present := m.state.slots[o.Slot].rows.get(c.Key)
-	switch {
-	case c.Kind == CommandIncrement:
-		o.Number, o.Code = c.sum(present)
-	case c.Kind == CommandPut && present == nil:
-		o.Code = Created
-	case c.Kind == CommandGet && present == nil:
-	case c.Kind == CommandGet:
-		row := present.public()
-		o.Row = &row
-	case present == nil:
-		o.Code = NotFound
-	case c.Kind == CommandDelete:
-		o.Code = Deleted
-	default:
-		o.Code = Replaced
-	}
-	return o
-}
-
-func (m *Machine) allExpected(list []Command) (results []OperationResult) {
-	for i := range list {
-		results = append(results, m.expected(&list[i]))
-	}
-	return results
-}
-
-// ReadBytes is the length of all values in results.
-func ReadBytes(results []OperationResult) (n int) {
-	for i := range results {
-		if results[i].Row != nil {
-			n += len(results[i].Row.Value)
-		}
-	}
-	return n
-}
-
-func (m *Machine) allHold(t *Transaction) bool {
-	for i := range t.Compare {
-		c := &t.Compare[i]
-		if !c.holds(m.state.slots[m.state.identity.SlotFunction.Slot(c.Key)].rows.get(c.Key)) {
-			return false
-		}
-	}
-	return true
-}
-
 // transact executes CommandTransact or CommandCommit, whose keys are this shard's and not locked.
-func (m *Machine) transact(c *Command, r *Result) {
-	list, results := m.evaluate(c, r)
+func (m *StateMachine) transact(c *Command, r *Result) {
+	list, results := m.state.evaluate(c, r)
 	for i := range list {
 		m.operate(&list[i], &results[i])
 	}
 }
 
-// evaluate compares, and finds out what the operations would give. It completes r, and returns the
-// operations to execute with their results in r; none if r is a refusal.
-func (m *Machine) evaluate(c *Command, r *Result) ([]Command, []OperationResult) {
-	t := c.Transaction
-	holdsElsewhere := c.Kind == CommandTransact || t.Decision == ExecuteThen
-	done := &TransactionResult{Holds: holdsElsewhere && m.allHold(t), Decision: ExecuteElse}
-	list, results := t.Else, &done.Else
-	r.Code = ExecutedElse
-	if done.Holds {
-		list, results, done.Decision, r.Code = t.Then, &done.Then, ExecuteThen, ExecutedThen
-	}
-	r.Transaction = done
-	*results = m.allExpected(list)
-	if uint64(ReadBytes(*results))+uint64(t.ReadElsewhere) > MaxTransactionReads {
-		r.Code, done.Decision = ReadsTooMuch, Abort
-		return nil, nil
-	}
-	for _, o := range *results {
-		if o.Code == NotANumber || o.Code == OutOfRange {
-			r.Code, done.Decision = o.Code, Abort
-			return nil, nil
-		}
-	}
-	return list, *results
-}
-
 // operate executes an operation of a transaction, and completes its result.
-func (m *Machine) operate(c *Command, o *OperationResult) {
+func (m *StateMachine) operate(c *Command, o *OperationResult) {
 	if c.Kind == CommandGet {
 		return
 	}
@@ -120,24 +19,24 @@ func (m *Machine) operate(c *Command, o *OperationResult) {
 
 // prepare executes CommandPrepare: it locks the keys, and finds out what the operations would give.
 // It can be repeated.
-func (m *Machine) prepare(c *Command) Result {
+func (m *StateMachine) prepare(c *Command) Result {
 	t, r := c.Transaction, Result{Epoch: m.state.epoch}
-	home := m.state.identity.SlotFunction.Slot(c.Key)
+	primary := m.state.identity.SlotFunction.Slot(c.Key)
 	if len(t.Keys) > 0 {
-		// this is the shard of the home key
-		if m.state.slots[home].decisions.get(t.ID[:]) != nil {
+		// this is the shard of the primary key
+		if m.state.slots[primary].decisions.get(t.ID[:]) != nil {
 			r.Code = Aborted
 			return r
 		}
-		if first := m.state.slots[home].idempotencyRows.get(idempotencyHash(c.IdempotencyKey)); c.IdempotencyKey != "" && first != nil && first.check() == m.hasher.fingerprint(c) {
+		if first := m.state.slots[primary].idempotencyRows.get(idempotencyHash(c.IdempotencyKey)); c.IdempotencyKey != "" && first != nil && first.check() == m.hasher.fingerprint(c) {
 			return first.replay(r, m.state.inherited)
 		}
 	}
-	if !m.mayLock(c, &r) {
+	if !m.state.mayLock(c, &r) {
 		return r
 	}
 	r.Code = OK
-	found := &TransactionResult{Holds: m.allHold(t), Then: m.allExpected(t.Then), Else: m.allExpected(t.Else)}
+	found := &TransactionResult{Holds: m.state.allHold(t), Then: m.state.allExpected(t.Then), Else: m.state.allExpected(t.Else)}
 	if max(ReadBytes(found.Then), ReadBytes(found.Else)) > MaxTransactionReads {
 		r.Code = ReadsTooMuch
 		return r
@@ -148,7 +47,7 @@ func (m *Machine) prepare(c *Command) Result {
 		if m.state.slots[slot].isLocked(key) {
 			return // by this transaction
 		}
-		l := lockValue{id: t.ID, home: c.Key, then: writeOf(t.Then, key), els: writeOf(t.Else, key)}
+		l := lockValue{id: t.ID, primary: c.Key, then: writeOf(t.Then, key), els: writeOf(t.Else, key)}
 		if string(key) == string(c.Key) {
 			l.keys = t.Keys
 		}
@@ -168,8 +67,8 @@ func writeOf(list []Command, key []byte) *Command {
 }
 
 // decideOnce executes CommandDecide. Only the first decision of a transaction counts, and only
-// while its home key is locked. Without that lock nothing more of it can be executed.
-func (m *Machine) decideOnce(c *Command, r Result) Result {
+// while its primary key is locked. Without that lock nothing more of it can be executed.
+func (m *StateMachine) decideOnce(c *Command, r Result) Result {
 	t, s := c.Transaction, &m.state.slots[r.Slot]
 	if decided := s.decisions.get(t.ID[:]); decided != nil {
 		d, keys, _ := decodeDecision(decided.value())
@@ -210,7 +109,7 @@ func (d Decision) code() Code {
 }
 
 // finish executes CommandFinish. Keys that were finished before are left out.
-func (m *Machine) finish(t *Transaction) Result {
+func (m *StateMachine) finish(t *Transaction) Result {
 	r := Result{Code: OK, Epoch: m.state.epoch, Transaction: &TransactionResult{Decision: t.Decision}}
 	for _, key := range t.Keys {
 		slot := m.state.identity.SlotFunction.Slot(key)
@@ -242,9 +141,40 @@ func (l *lockValue) write(d Decision) *Command {
 }
 
 // forgetDecision executes CommandForget.
-func (m *Machine) forgetDecision(c *Command, r Result) Result {
+func (m *StateMachine) forgetDecision(c *Command, r Result) Result {
 	s := m.touch(r.Slot)
 	m.state.removeFrom(&s.decisions, s, c.Transaction.ID[:])
 	r.Code = OK
+	return r
+}
+
+// CommitDeadline returns the time of the state machine from which on CommandCommit is refused, for
+// a transaction that takes its first lock after this view. If others abort that transaction, they
+// do so after this view, and the state machine remembers it at least until the deadline.
+func (v *View) CommitDeadline() uint64 { return v.time + tombstoneLifetime }
+
+// commit executes CommandCommit. Unless it executes the transaction now, it takes no lock and
+// stores no decision and no idempotency row. Then CommandPrepare may follow.
+func (m *StateMachine) commit(c *Command, r Result) Result {
+	t := c.Transaction
+	if m.state.slots[r.Slot].decisions.get(t.ID[:]) != nil || m.state.time >= t.Deadline {
+		r.Code = Aborted
+		return r
+	}
+	if !m.state.mayLock(c, &r) {
+		return r
+	}
+	expected := r
+	if m.state.evaluate(c, &expected); !expected.Code.Applied() {
+		return expected
+	}
+	if c.IdempotencyKey == "" {
+		m.execute(c, &r)
+	} else {
+		r = m.executeOnce(c, r)
+	}
+	if r.Transaction != nil { // it was executed now
+		m.decide(r.Slot, t.ID, r.Transaction.Decision, t.Keys)
+	}
 	return r
 }

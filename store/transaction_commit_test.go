@@ -5,9 +5,9 @@ import "testing"
 // TestRefusedCommitLeavesNothing: no row, no lock, no decision and no idempotency row.
 func TestRefusedCommitLeavesNothing(t *testing.T) {
 	const now = 1000
-	home, id := []byte("k"), TransactionID{1}
+	primary, id := []byte("k"), TransactionID{1}
 	step := func(kind CommandKind, with Transaction) Command {
-		return Command{Kind: kind, Key: home, Transaction: &with}
+		return Command{Kind: kind, Key: primary, Transaction: &with}
 	}
 	for name, c := range map[string]struct {
 		before   Command
@@ -24,7 +24,7 @@ func TestRefusedCommitLeavesNothing(t *testing.T) {
 		do(t, m, now, c.before)
 		before := m.View().Digest()
 		r := do(t, m, now, step(CommandCommit, Transaction{
-			ID: id, Decision: ExecuteThen, Deadline: c.deadline, Then: []Command{{Kind: CommandIncrement, Key: home, Step: 1}}, Keys: [][]byte{home},
+			ID: id, Decision: ExecuteThen, Deadline: c.deadline, Then: []Command{{Kind: CommandIncrement, Key: primary, Step: 1}}, Keys: [][]byte{primary},
 		}).under("i"))[0]
 		if hasChanged := m.View().Digest() != before; r.Code != c.want || hasChanged != r.Code.Applied() {
 			t.Errorf("%s: %s, want %s; the machine has changed: %t", name, r.Code, c.want, hasChanged)

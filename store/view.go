@@ -1,23 +1,23 @@
 package store
 
-// View is the machine as it was after one entry. It is immutable (S1), so any number of goroutines
-// can read it, for any time.
+// View is the state machine as it was after one entry. It is immutable (S1), so any number of
+// goroutines can read it, for any time.
 type View struct {
 	position
 	totals
-	identity      *Identity
-	epoch         Epoch
-	replaced      uint64
-	inherited     uint64
-	nextExpiry    uint64 // see state
-	nextDeadline  uint64
-	hiddenUpTo    uint64
-	configuration Configuration
-	parts         []*Part
-	table         *Table
-	changes       changeEnd
-	restores      uint64 // how many snapshots the machine has restored
-	groups        [groupCount]*slotGroup
+	identity       *Identity
+	epoch          Epoch
+	replaced       uint64
+	inherited      uint64
+	nextExpiry     uint64 // see state
+	nextDeadline   uint64
+	hiddenUpTo     uint64
+	configuration  Configuration
+	splitSnapshots []*SplitSnapshot
+	table          *Table
+	changes        changeEnd
+	restores       uint64 // how many snapshots the state machine has restored
+	groups         [groupCount]*slotGroup
 }
 
 // The 256 slots are in 16 groups of 16, so that a view after a small entry copies few pointers.
@@ -45,7 +45,7 @@ func emptyView() *View {
 func (v *View) next(st *state, dirty []Slot) *View {
 	n := &View{
 		position: st.position, totals: st.totals, identity: st.identity, epoch: st.epoch, nextDeadline: st.nextDeadline, hiddenUpTo: st.hiddenUpTo,
-		replaced: st.replaced, inherited: st.inherited, nextExpiry: st.nextExpiry, configuration: st.configuration, parts: st.parts, table: st.table, groups: v.groups,
+		replaced: st.replaced, inherited: st.inherited, nextExpiry: st.nextExpiry, configuration: st.configuration, splitSnapshots: st.splitSnapshots, table: st.table, groups: v.groups,
 	}
 	for _, s := range dirty {
 		g := s / groupSize
@@ -75,12 +75,12 @@ func (v *View) Index() uint64 { return v.index }
 // Term returns the Raft term of the last applied entry.
 func (v *View) Term() uint64 { return v.term }
 
-// Elapsed returns the time of the machine, in ms. It grows while a leader writes. Only differences
-// between two values have a meaning.
+// Elapsed returns the time of the state machine, in ms. It grows while a leader writes. Only
+// differences between two values have a meaning.
 func (v *View) Elapsed() uint64 { return v.time }
 
-// Epoch returns the newest epoch of the slot table that this machine knows; 0 before the first
-// init.
+// Epoch returns the newest epoch of the slot table that this state machine knows; 0 before the
+// first init.
 func (v *View) Epoch() Epoch { return v.epoch }
 
 // Keys returns the number of keys in all slots.
@@ -92,7 +92,7 @@ func (v *View) Bytes() uint64 { return v.dataBytes + v.IdempotencyBytes() }
 // KeptBy returns how much memory an older view keeps in use at most, in bytes, in addition to this
 // one: the rows that were replaced or deleted since.
 func (v *View) KeptBy(older *View) uint64 {
-	return min(v.replaced-older.replaced, older.dataBytes+older.PartBytes())
+	return min(v.replaced-older.replaced, older.dataBytes+older.SplitSnapshotBytes())
 }
 
 // DataBytes returns the size of the rows in the slots that this shard owns: the bytes of keys and
@@ -102,17 +102,17 @@ func (v *View) DataBytes() uint64 { return v.dataBytes }
 // IdempotencyBytes returns the size of the idempotency rows: IdempotencyRowBytes for each.
 func (v *View) IdempotencyBytes() uint64 { return v.idempotencyRows * IdempotencyRowBytes }
 
-// PartBytes returns the size of all parts, see Part.Bytes.
-func (v *View) PartBytes() uint64 { return partBytes(v.parts) }
+// SplitSnapshotBytes returns the size of all split snapshots, see SplitSnapshot.Bytes.
+func (v *View) SplitSnapshotBytes() uint64 { return splitSnapshotBytes(v.splitSnapshots) }
 
-// Parts returns what this shard keeps for shards that were split off, ascending by their numbers.
-// The list is read only.
-func (v *View) Parts() []*Part { return v.parts }
+// SplitSnapshots returns what this shard keeps for shards that were split off, ascending by their
+// numbers. The list is read only.
+func (v *View) SplitSnapshots() []*SplitSnapshot { return v.splitSnapshots }
 
 // Configuration returns the members of the shard's Raft group as of Index.
 func (v *View) Configuration() Configuration { return v.configuration }
 
-// Identity returns the identity of the machine. It reports false before the first init.
+// Identity returns the identity of the state machine. It reports false before the first init.
 func (v *View) Identity() (Identity, bool) {
 	if v.identity == nil {
 		return Identity{}, false
@@ -187,14 +187,14 @@ func (v *View) SlotRevision(s Slot) Revision { return v.slot(s).revision }
 // SlotDigest returns the digest of a slot, with its idempotency rows (S3).
 func (v *View) SlotDigest(s Slot) Digest { return v.slot(s).digest.digest() }
 
-// Digest returns the sum of the digests of all slots and parts.
+// Digest returns the sum of the digests of all slots and split snapshots.
 func (v *View) Digest() Digest { return v.total().digest() }
 
 func (v *View) total() (total sum) {
 	for s := range SlotCount {
 		total = total.plus(v.slot(Slot(s)).digest)
 	}
-	for _, p := range v.parts {
+	for _, p := range v.splitSnapshots {
 		total = total.plus(p.digest())
 	}
 	return total

@@ -107,7 +107,8 @@ func (m *Member) create(ctx context.Context, nodes []Node) error {
 	return nil
 }
 
-// proposeToAll sends a proposal to all other nodes, and returns the errors of those that did not accept.
+// proposeToAll sends a proposal to all other nodes, and returns the errors of those that did not
+// accept.
 func (m *Member) proposeToAll(ctx context.Context, proposal Proposal) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -18,7 +18,7 @@ import (
 
 // firstState is what a new shard begins with, and since when its slots take no writes.
 type firstState struct {
-	part  *store.Part
+	part  *store.SplitSnapshot
 	since time.Time
 }
 
@@ -39,7 +39,7 @@ func (n *Node) makeParts(ctx context.Context) {
 	for {
 		var again <-chan time.Time
 		for _, parent := range n.replicas.All() {
-			for _, part := range parent.Controller().View().Parts() {
+			for _, part := range parent.Controller().View().SplitSnapshots() {
 				if err := n.makePart(parent.Controller(), part); err != nil {
 					n.cfg.Logger.Error("the replica of a new shard can't be made: trying again", "shard", part.NewShard, "error", err)
 					again = time.After(partsRetry)
@@ -55,7 +55,7 @@ func (n *Node) makeParts(ctx context.Context) {
 	}
 }
 
-func (n *Node) makePart(parent *controller.Controller, part *store.Part) error {
+func (n *Node) makePart(parent *controller.Controller, part *store.SplitSnapshot) error {
 	since := time.Now()
 	n.making.Lock()
 	defer n.making.Unlock()

@@ -8,7 +8,7 @@ import (
 )
 
 // partOf is what a shard whose only voter is this replica hands to a new shard.
-func partOf(t *testing.T, replica string, newShard store.Shard) *store.Part {
+func partOf(t *testing.T, replica string, newShard store.Shard) *store.SplitSnapshot {
 	t.Helper()
 	m := store.New()
 	m.Configure(1, 1, []string{replica}, nil)
@@ -20,7 +20,7 @@ func partOf(t *testing.T, replica string, newShard store.Shard) *store.Part {
 			t.Fatal(err)
 		}
 	}
-	return m.View().Parts()[0]
+	return m.View().SplitSnapshots()[0]
 }
 
 // After a restart, the log of a shard shows its splits again. Replicas of the new shard that have

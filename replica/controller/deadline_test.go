@@ -68,7 +68,7 @@ func TestReadAfterTickAndConditionWaitForTheLeader(t *testing.T) {
 			must(t, leader.HoldWrites(t.Context(), "test"))
 			time.AfterFunc(200*time.Millisecond, func() { leader.ReleaseWrites("test") })
 			time.Sleep(100 * time.Millisecond)
-			if command.Condition = store.IfAbsent; leader.NoEffect(&command) {
+			if command.Condition = store.IfAbsent; leader.IsNoOp(&command) {
 				t.Error("a condition sees the row")
 			}
 			v, _, err := reader.Read(t.Context(), ReadOptions{AfterTick: true})

@@ -24,7 +24,7 @@ type applyResponse struct {
 // goroutine of raft calls all methods.
 type fsm struct {
 	c       *Controller
-	machine *store.Machine
+	machine *store.StateMachine
 	changed broadcast // fires after each published view
 	// nanoseconds since Controller.started: when the last entries were applied; see ExpiresIn
 	appliedAt atomic.Int64
@@ -39,7 +39,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		responses[i] = f.apply(l)
 	}
 	// one view for all entries that were committed together, before any of them is answered
-	parts := f.machine.View().Parts()
+	parts := f.machine.View().SplitSnapshots()
 	f.appliedAt.Store(int64(time.Since(f.c.started)))
 	f.machine.Publish()
 	if v := f.machine.View(); v.NextExpiryBound() < f.c.awaitedExpiry.Load() || v.NextDeadlineBound() < f.c.awaitedDeadline.Load() {
@@ -93,7 +93,7 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 	f.c.stopwatch.noteEntries()
 	f.c.restoring.Store(true)
 	defer f.c.restoring.Store(false)
-	before, parts := f.machine.View().Index(), f.machine.View().Parts()
+	before, parts := f.machine.View().Index(), f.machine.View().SplitSnapshots()
 	// The snapshot has a later time than the last entry that was applied. Readers see it before
 	// Restore returns, which may take long: so the count begins anew before and after.
 	f.appliedAt.Store(int64(time.Since(f.c.started)))

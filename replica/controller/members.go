@@ -229,7 +229,7 @@ func (c *Controller) checkChange(change MemberChange, id string) error {
 		// Without a committed entry for it, only this replica would have the newest log, and it
 		// could not be elected any more.
 		return newError(wire.CodeConflict, "this replica leads shard "+c.shardText+": hand over the leadership first")
-	case change == RemoveMember && len(c.View().Parts()) > 0:
+	case change == RemoveMember && len(c.View().SplitSnapshots()) > 0:
 		// A restarted replica of the new shard needs the part of its neighbour.
 		return newError(wire.CodeConflict, "shard "+c.shardText+" has just split: its replicas stay until the new shard has snapshots")
 	case change == PromoteMember && !slices.Contains(c.View().Configuration().Learners, id) && !c.isDone(change, id):

@@ -38,33 +38,33 @@ func (c *Controller) Propose(ctx context.Context, command store.Command) (Applie
 }
 
 func (c *Controller) proposeOnce(ctx context.Context, command store.Command) (Applied, error) {
-	if !c.NoEffect(&command) {
+	if !c.IsNoOp(&command) {
 		return c.Start(command).Wait(ctx)
 	}
 	view, receipt, err := c.Read(ctx, ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
 		return Applied{}, notDecided(ctx, err)
 	}
-	if result, noEffect := c.Judge(view, &command); noEffect {
+	if result, noEffect := c.DryRun(view, &command); noEffect {
 		return Applied{Result: result, Index: receipt.Index, Term: receipt.Term, Node: c.cfg.Node}, nil
 	}
 	return c.Start(command).Wait(ctx) // another write came first
 }
 
-// NoEffect reports whether the command would change nothing as far as this node knows, and this
+// IsNoOp reports whether the command would change nothing as far as this node knows, and this
 // node is the leader, which can confirm it. For a put without a condition it costs nothing, for
 // other writes a look at their key.
-func (c *Controller) NoEffect(command *store.Command) bool {
-	_, noEffect := c.Judge(c.View(), command)
+func (c *Controller) IsNoOp(command *store.Command) bool {
+	_, noEffect := c.DryRun(c.View(), command)
 	return noEffect && c.Leading() && !c.closing.Load()
 }
 
-// Judge reports whether the command would change nothing in view, and the result that it would
-// have. It is store.View.NoEffect with one more case: it refuses a write with a new idempotency key
+// DryRun reports whether the command would change nothing in view, and the result that it would
+// have. It is store.View.DryRun with one more case: it refuses a write with a new idempotency key
 // if the slot had no room for such keys within the last second. The view does not know that, and
 // the state machine frees room only as time passes, which it learns from writes in the log.
-func (c *Controller) Judge(view *store.View, command *store.Command) (result store.Result, noEffect bool) {
-	result, noEffect = view.NoEffect(command)
+func (c *Controller) DryRun(view *store.View, command *store.Command) (result store.Result, noEffect bool) {
+	result, noEffect = view.DryRun(command)
 	if noEffect && view.ShowsDueRow(WallClock(), command.Key) {
 		return store.Result{}, false // its entry removes the row first
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 // noteParts tells the node when the parts have changed since the view that had these.
-func (f *fsm) noteParts(before []*store.Part) {
-	after := f.machine.View().Parts()
+func (f *fsm) noteParts(before []*store.SplitSnapshot) {
+	after := f.machine.View().SplitSnapshots()
 	same := len(before) == len(after) && (len(after) == 0 || &before[0] == &after[0])
 	if !same && f.c.cfg.PartsChanged != nil {
 		f.c.cfg.PartsChanged()
@@ -20,7 +20,7 @@ func (f *fsm) noteParts(before []*store.Part) {
 }
 
 // firstState is a part as the log of the new shard needs it; nil without a part.
-func firstState(part *store.Part) *raftstore.FirstState {
+func firstState(part *store.SplitSnapshot) *raftstore.FirstState {
 	if part == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func firstState(part *store.Part) *raftstore.FirstState {
 	for _, id := range part.Members {
 		members = append(members, wire.Member{ID: id})
 	}
-	machine := store.NewMachineFromPart(part) // takes no copy of the rows
+	machine := store.NewFromSplitSnapshot(part) // takes no copy of the rows
 	return &raftstore.FirstState{
 		Index: machine.View().Index(), Term: machine.View().Term(), Configuration: raft.Configuration{Servers: initialServers(members)},
 		Open: func() (io.ReadCloser, int64, error) { return openView(machine.View()) },

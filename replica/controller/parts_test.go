@@ -14,7 +14,7 @@ import (
 )
 
 // partOf is what a shard with these voters hands to a new shard 1.
-func partOf(t *testing.T, voters ...string) *store.Part {
+func partOf(t *testing.T, voters ...string) *store.SplitSnapshot {
 	t.Helper()
 	m := store.New()
 	m.Configure(1, 1, voters, nil)
@@ -27,7 +27,7 @@ func partOf(t *testing.T, voters ...string) *store.Part {
 			t.Fatal(err)
 		}
 	}
-	return m.View().Parts()[0]
+	return m.View().SplitSnapshots()[0]
 }
 
 // A shard that was split off works while one of its nodes is down, also if nobody has met that

@@ -58,9 +58,9 @@ type chooser struct {
 // split is what the replicas of a parent know about a new shard.
 type split struct {
 	// byNode: a replica of the new shard that has log entries has begun with the part of its node.
-	byNode    map[*stoppedNode]*store.Part
-	committed *store.Part // nil: none is known to be
-	first     *shardCopy  // nil: the split was only in logs that are behind
+	byNode    map[*stoppedNode]*store.SplitSnapshot
+	committed *store.SplitSnapshot // nil: none is known to be
+	first     *shardCopy           // nil: the split was only in logs that are behind
 }
 
 // readAll reads the shards in ascending order, so a parent comes before its new shards.
@@ -118,7 +118,7 @@ func (ch *chooser) readShard(ctx context.Context, shard uint32) {
 }
 
 // readReplica returns the Raft id and the state of a node's replica; nil if it has no intact one.
-func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard uint32, part *store.Part) (string, *shardCopy) {
+func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard uint32, part *store.SplitSnapshot) (string, *shardCopy) {
 	for _, made := range node.Replicas {
 		if made.Shard != shard || made.Removed {
 			continue
@@ -152,7 +152,7 @@ func (ch *chooser) noteParts(node *stoppedNode, parent *shardCopy) {
 
 func (ch *chooser) splitOf(shard uint32) *split {
 	if ch.splits[shard] == nil {
-		ch.splits[shard] = &split{byNode: map[*stoppedNode]*store.Part{}}
+		ch.splits[shard] = &split{byNode: map[*stoppedNode]*store.SplitSnapshot{}}
 	}
 	return ch.splits[shard]
 }

@@ -86,7 +86,7 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, logStore string) {
 		must(t, files.Log.StoreLogs(r.log))
 	}
 	if r.snapshot != nil {
-		state := &shardCopy{machine: store.New(), parts: map[uint32]*store.Part{}}
+		state := &shardCopy{machine: store.New(), parts: map[uint32]*store.SplitSnapshot{}}
 		for _, entry := range r.snapshot {
 			must(t, state.apply(entry))
 		}
@@ -192,7 +192,7 @@ func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
 	handOver := &store.Split{NewShard: 2, Slots: store.SlotsOf('c'), Epoch: 2}
 	before := newLog(1).with(2, put("a", "1"), put("c", "1"))
 	parent := before.with(2, store.Command{Kind: store.CommandSplit, Split: handOver})
-	released := testReplica{node: "n1", shard: 1, snapshot: parent.with(2, store.Command{Kind: store.CommandReleasePart, Split: handOver})}
+	released := testReplica{node: "n1", shard: 1, snapshot: parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})}
 	child := testLog{nil}.with(2, put("c", "2"))[1:]
 	runCases(t, map[string]recoveryCase{
 		"only the parent":     {"a=1 c=1 missing[0] stale[1 2]", on(1, parent, "n1")},
@@ -205,15 +205,15 @@ func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
 }
 
 func TestOpenTransactionsAreSettled(t *testing.T) {
-	id, home := store.TransactionID{1}, []byte("b")
-	prepared := newLog(1).with(2, put("a", "old"), store.Command{Kind: store.CommandPrepare, Key: home, Transaction: &store.Transaction{
+	id, primary := store.TransactionID{1}, []byte("b")
+	prepared := newLog(1).with(2, put("a", "old"), store.Command{Kind: store.CommandPrepare, Key: primary, Transaction: &store.Transaction{
 		ID: id, Then: []store.Command{put("a", "then")}, Else: []store.Command{put("a", "else")},
 	}})
-	undecided := newLog(0).with(2, store.Command{Kind: store.CommandPrepare, Key: home, Transaction: &store.Transaction{
-		ID: id, Then: []store.Command{put("b", "then")}, Keys: [][]byte{home, []byte("a")},
+	undecided := newLog(0).with(2, store.Command{Kind: store.CommandPrepare, Key: primary, Transaction: &store.Transaction{
+		ID: id, Then: []store.Command{put("b", "then")}, Keys: [][]byte{primary, []byte("a")},
 	}})
 	decided := func(d store.Decision) []testReplica {
-		return on(0, undecided.with(2, store.Command{Kind: store.CommandDecide, Key: home, Transaction: &store.Transaction{ID: id, Decision: d}}), "n1", "n2")
+		return on(0, undecided.with(2, store.Command{Kind: store.CommandDecide, Key: primary, Transaction: &store.Transaction{ID: id, Decision: d}}), "n1", "n2")
 	}
 	locked := on(1, prepared, "n1", "n2")
 	runCases(t, map[string]recoveryCase{
@@ -221,7 +221,7 @@ func TestOpenTransactionsAreSettled(t *testing.T) {
 		"else":             {"a=else", slices.Concat(locked, decided(store.ExecuteElse))},
 		"aborted":          {"a=old", slices.Concat(locked, decided(store.Abort))},
 		"undecided":        {"a=old", slices.Concat(locked, on(0, undecided, "n1", "n2"))},
-		"home is lost":     {"a=old missing[0] transactions[[a b]]", locked},
+		"primary is lost":  {"a=old missing[0] transactions[[a b]]", locked},
 		"decision deleted": {"a=old stale[1] transactions[[a b]]", slices.Concat(on(1, prepared, "n1"), on(0, newLog(0), "n1", "n2"))},
 		"prepare is lost":  {"b=then stale[1] transactions[[a b]]", slices.Concat(on(1, newLog(1), "n1"), decided(store.ExecuteThen))},
 	})

@@ -24,20 +24,20 @@ func (p position) compare(other position) int {
 // shardCopy is the state of a shard at the end of one log.
 type shardCopy struct {
 	shard   uint32
-	machine *store.Machine
+	machine *store.StateMachine
 	end     position
 	written time.Time // of the last entry or the snapshot
 	// committed is the state at commitIndex. If even the split that made the shard is not known to
 	// be committed, it is a state of the parent, and commitIndex is 0.
 	committed   *store.View
 	commitIndex uint64
-	parts       map[uint32]*store.Part // all that the replay has seen, by new shard
-	isCurrent   bool                   // rule 3
+	parts       map[uint32]*store.SplitSnapshot // all that the replay has seen, by new shard
+	isCurrent   bool                            // rule 3
 }
 
 // copyOfPart returns the first state of a shard that was split off from c.
-func (c *shardCopy) copyOfPart(part *store.Part) *shardCopy {
-	machine := store.NewMachineFromPart(part)
+func (c *shardCopy) copyOfPart(part *store.SplitSnapshot) *shardCopy {
+	machine := store.NewFromSplitSnapshot(part)
 	child := &shardCopy{shard: uint32(part.NewShard), machine: machine, end: position{1, 1}, written: c.written, committed: c.committed}
 	if c.isCurrent || part.Index <= c.commitIndex {
 		child.committed, child.commitIndex = machine.View(), 1
@@ -66,13 +66,13 @@ func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raf
 
 // replayReplica applies the snapshot and the whole log of a replica. part is the first state of a
 // shard that a split has made, or nil. A replica that has stored nothing gives an empty copy.
-func replayReplica(ctx context.Context, node *stoppedNode, made membership.Replica, part *store.Part) (*shardCopy, error) {
+func replayReplica(ctx context.Context, node *stoppedNode, made membership.Replica, part *store.SplitSnapshot) (*shardCopy, error) {
 	path := node.replicaDirectory(made.Shard)
 	files, err := checkReplica(path, node, made)
 	if err != nil {
 		return nil, err
 	}
-	c := &shardCopy{shard: made.Shard, machine: store.New(), parts: map[uint32]*store.Part{}}
+	c := &shardCopy{shard: made.Shard, machine: store.New(), parts: map[uint32]*store.SplitSnapshot{}}
 	if files.SnapshotIndex > 0 {
 		if err := c.loadSnapshot(path, files); err != nil {
 			return nil, err
@@ -86,7 +86,7 @@ func replayReplica(ctx context.Context, node *stoppedNode, made membership.Repli
 		if part == nil {
 			return nil, fmt.Errorf("it has no snapshot yet, and needs an intact replica of shard %d", *made.Parent)
 		}
-		c.machine = store.NewMachineFromPart(part)
+		c.machine = store.NewFromSplitSnapshot(part)
 	}
 	c.commitIndex = max(commitIndex, c.machine.View().Index())
 	c.publish()
@@ -160,7 +160,7 @@ func (c *shardCopy) publish() {
 	if view.Index() <= c.commitIndex {
 		c.committed = view
 	}
-	for _, part := range view.Parts() {
+	for _, part := range view.SplitSnapshots() {
 		c.parts[uint32(part.NewShard)] = part
 	}
 }

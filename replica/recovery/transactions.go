@@ -30,11 +30,11 @@ func (s *sources) openTransactions() (all []*openTransaction) {
 		for _, lock := range view.Locks() {
 			if s[view.Slot(lock.Key)] == c {
 				t := find(lock.ID)
-				t.keys, t.locked = append(t.keys, lock.Home, lock.Key), append(t.locked, lock.Key)
+				t.keys, t.locked = append(t.keys, lock.Primary, lock.Key), append(t.locked, lock.Key)
 			}
 		}
 		for _, decided := range view.Decided() {
-			if s[view.Slot(decided.Home)] == c {
+			if s[view.Slot(decided.Primary)] == c {
 				t := find(decided.ID)
 				t.keys, t.decision = append(t.keys, decided.Keys...), decided.Decision
 			}

@@ -79,7 +79,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 	return s
 }
 
-// manyShards gives a transaction a home shard and two others, which can disagree.
+// manyShards gives a transaction a primary shard and two others, which can disagree.
 const manyShards = 3
 
 func spansShards(f workload.Feature) bool { return f.SpansShards }

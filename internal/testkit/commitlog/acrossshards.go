@@ -20,7 +20,7 @@ func CheckSplits(shards []*Replay) error {
 		if r.Final.Table != nil {
 			planned = r.Final.Table.Splits
 		}
-		for _, part := range sortedValues(r.Parts) {
+		for _, part := range sortedValues(r.SplitSnapshots) {
 			shard := part.First.Identity.Shard
 			executed[shard] = true
 			if plan := planned[shard]; uint32(plan.Parent) != r.Shard || plan.Slots != part.Slots || plan.Epoch != part.First.Epoch {

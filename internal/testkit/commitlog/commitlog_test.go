@@ -108,11 +108,11 @@ func TestDamagedOrUnorderedEntriesAreRefused(t *testing.T) {
 func TestLogOfNewShardGoesOn(t *testing.T) {
 	slots := store.SlotsOf('a')
 	parent, err := New(0, nil, log(put("a", "1", store.Command{}), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: slots, Epoch: 2}}, put("a", "lost", store.Command{})))
-	if err != nil || parent.Parts[1] == nil {
-		t.Fatalf("parts %v, %v", parent.Parts, err)
+	if err != nil || parent.SplitSnapshots[1] == nil {
+		t.Fatalf("parts %v, %v", parent.SplitSnapshots, err)
 	}
 	entry := store.AppendEntry(nil, store.Entry{Commands: []store.Command{put("a", "2", store.Command{})}})
-	child, err := New(1, parent.Parts[1], []Entry{{Index: 2, Term: 2, Data: entry}})
+	child, err := New(1, parent.SplitSnapshots[1], []Entry{{Index: 2, Term: 2, Data: entry}})
 	if err != nil || len(child.Commits) != 1 || child.DigestAt(1) == "" {
 		t.Fatalf("commits %v, first digest %q, %v", child.Commits, child.DigestAt(1), err)
 	}

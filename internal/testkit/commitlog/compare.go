@@ -89,7 +89,7 @@ func compareTransactions(got *store.View, want *model.Shard) error {
 		return cmp.Or(cmp.Compare(a.Slot, b.Slot), bytes.Compare(a.ID[:], b.ID[:]))
 	}) {
 		if d := want.Decisions[id]; len(d.Keys) > 0 { // only the digest shows the others
-			wantDecided = append(wantDecided, store.DecidedTransaction{ID: d.ID, Home: d.Keys[0], Decision: d.Decision, Keys: d.Keys, Since: d.Since})
+			wantDecided = append(wantDecided, store.DecidedTransaction{ID: d.ID, Primary: d.Keys[0], Decision: d.Decision, Keys: d.Keys, Since: d.Since})
 		}
 	}
 	return cmp.Or(differ("locks", locks, wantLocks), differ("decisions", got.Decided(), wantDecided))
@@ -108,15 +108,15 @@ func compareTable(view *store.View, want *model.Table) error {
 }
 
 func compareParts(got *store.View, want *model.Shard) error {
-	if err := differ("number of parts", len(got.Parts()), len(want.Parts)); err != nil {
+	if err := differ("number of parts", len(got.SplitSnapshots()), len(want.SplitSnapshots)); err != nil {
 		return err
 	}
-	for i, w := range sortedValues(want.Parts) {
-		p, shard := got.Parts()[i], w.First.Identity.Shard
+	for i, w := range sortedValues(want.SplitSnapshots) {
+		p, shard := got.SplitSnapshots()[i], w.First.Identity.Shard
 		data, requests := w.First.Bytes()
 		err := cmp.Or(
-			differ("part", p, &store.Part{NewShard: shard, Slots: w.Slots, Index: w.Index, Term: w.Term, Members: p.Members}),
-			CompareState(store.NewMachineFromPart(p).View(), w.First), differ("bytes", p.Bytes(), data+requests),
+			differ("part", p, &store.SplitSnapshot{NewShard: shard, Slots: w.Slots, Index: w.Index, Term: w.Term, Members: p.Members}),
+			CompareState(store.NewFromSplitSnapshot(p).View(), w.First), differ("bytes", p.Bytes(), data+requests),
 		)
 		if err != nil {
 			return fmt.Errorf("first state of shard %d: %w", shard, err)
@@ -136,7 +136,7 @@ func sortedValues[K cmp.Ordered, V any](all map[K]V) (values []V) {
 // CompareEntry applies an encoded entry to a machine, and returns the first difference from what
 // the model did at this step: in the results, in the changes that watchers get, or in the counts.
 // want is the model after the step.
-func CompareEntry(machine *store.Machine, encoded []byte, step *Step, want *model.Shard) error {
+func CompareEntry(machine *store.StateMachine, encoded []byte, step *Step, want *model.Shard) error {
 	before := machine.View()
 	results, err := machine.Apply(step.Index, step.Term, encoded)
 	if err := cmp.Or(err, differ("number of results", len(results), len(step.Results))); err != nil {

@@ -34,36 +34,36 @@ type Replay struct {
 	Steps   []Step
 	Commits []lin.Commit
 	Final   *model.Shard // after the last step
-	// Parts are what the shard handed to new shards, by the number of the new one.
-	Parts map[uint32]*Part
+	// SplitSnapshots are what the shard handed to new shards, by the number of the new one.
+	SplitSnapshots map[uint32]*SplitSnapshot
 	// Difference is the first one between store and the model, at DifferenceIndex; nil: none.
 	Difference      error
 	DifferenceIndex uint64
 
-	first, cursor *model.Shard   // before the first step; the last result of stateAt
-	machine       *store.Machine // nil after a difference
-	compared      int            // number of steps at the last snapshot
+	first, cursor *model.Shard        // before the first step; the last result of stateAt
+	machine       *store.StateMachine // nil after a difference
+	compared      int                 // number of steps at the last snapshot
 }
 
-// Part is the first state of a shard that a split has made.
-type Part struct {
-	model.Part
-	actual *store.Part // nil if store has made none
+// SplitSnapshot is the first state of a shard that a split has made.
+type SplitSnapshot struct {
+	model.SplitSnapshot
+	actual *store.SplitSnapshot // nil if store has made none
 }
 
 // keptChangeBytes is enough for the changes of any one entry.
 const keptChangeBytes = 16 << 20
 
 // New applies entries, which must be all that the shard committed, in order; those that are no
-// commands may be missing. part is from Replay.Parts of the parent, or nil if no split has made
-// the shard. An error says that an entry can't be applied: then no node may have applied it either.
-// What was applied before is returned with it.
-func New(shard uint32, part *Part, entries []Entry) (*Replay, error) {
-	r := &Replay{Shard: shard, Parts: map[uint32]*Part{}, first: model.New()}
+// commands may be missing. part is from Replay.SplitSnapshots of the parent, or nil if no split has
+// made the shard. An error says that an entry can't be applied: then no node may have applied it
+// either. What was applied before is returned with it.
+func New(shard uint32, part *SplitSnapshot, entries []Entry) (*Replay, error) {
+	r := &Replay{Shard: shard, SplitSnapshots: map[uint32]*SplitSnapshot{}, first: model.New()}
 	if part == nil {
 		r.use(store.New())
 	} else if r.first = part.First; part.actual != nil {
-		r.use(store.NewMachineFromPart(part.actual))
+		r.use(store.NewFromSplitSnapshot(part.actual))
 	}
 	r.Final = r.first.Clone()
 	return r, r.Append(entries)
@@ -87,7 +87,7 @@ func (r *Replay) Append(entries []Entry) error {
 	return nil
 }
 
-func (r *Replay) use(machine *store.Machine) {
+func (r *Replay) use(machine *store.StateMachine) {
 	machine.KeepChanges(keptChangeBytes)
 	r.machine = machine
 }
@@ -103,8 +103,8 @@ func (r *Replay) apply(e Entry) error {
 	}
 	step := Step{e.Index, e.Term, decoded, r.Final.Apply(e.Index, e.Term, decoded)}
 	r.Steps = append(r.Steps, step)
-	for _, part := range step.Parts {
-		r.Parts[uint32(part.First.Identity.Shard)] = &Part{Part: part}
+	for _, part := range step.SplitSnapshots {
+		r.SplitSnapshots[uint32(part.First.Identity.Shard)] = &SplitSnapshot{SplitSnapshot: part}
 	}
 	return r.addCommits(&step)
 }
@@ -118,14 +118,14 @@ func (r *Replay) compare(e Entry, isLast bool) error {
 	}
 	view := r.machine.View()
 	size := len(r.Final.Rows) + len(r.Final.Requests) + int(view.DataBytes()>>10)
-	if !isLast && len(step.Parts) == 0 && len(r.Steps)-r.compared < 50+size/4 {
+	if !isLast && len(step.SplitSnapshots) == 0 && len(r.Steps)-r.compared < 50+size/4 {
 		return nil
 	}
 	if err := CompareState(view, r.Final); err != nil {
 		return err
 	}
-	for _, part := range view.Parts() {
-		if p := r.Parts[uint32(part.NewShard)]; p.actual == nil {
+	for _, part := range view.SplitSnapshots() {
+		if p := r.SplitSnapshots[uint32(part.NewShard)]; p.actual == nil {
 			p.actual = part
 		}
 	}
@@ -142,7 +142,7 @@ func (r *Replay) compare(e Entry, isLast bool) error {
 
 // compareFuture lets centuries pass for a machine and its model. No view shows whether a row is
 // scheduled for expiry, and most expiries lie beyond the end of a run.
-func compareFuture(machine *store.Machine, want *model.Shard) error {
+func compareFuture(machine *store.StateMachine, want *model.Shard) error {
 	const centuries = 1 << 43 // ms
 	step := Step{Index: want.Index + 1, Term: want.Term + 1}
 	step.Entry = store.Entry{Time: centuries, Stopwatch: store.Reading{Term: step.Term, Elapsed: centuries}}

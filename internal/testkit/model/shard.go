@@ -12,17 +12,17 @@ const slotCount = 256
 
 // Shard is the state of one shard. Its fields are read only. It is not safe for concurrent use.
 type Shard struct {
-	Identity    *store.Identity // nil before the first init
-	Index, Term uint64          // of the last entry
-	Elapsed     uint64          // the replicated clock, in ms
-	Epoch       store.Epoch
-	Slots       [slotCount]Slot
-	Rows        map[string]store.Row // also hidden ones; see Get
-	Requests    map[RequestID]*Request
-	Locks       map[string]Lock
-	Decisions   map[DecisionID]Decision
-	Parts       map[store.Shard]Part // by new shard, until they are released
-	Table       *Table               // nil except at shard 0
+	Identity       *store.Identity // nil before the first init
+	Index, Term    uint64          // of the last entry
+	Elapsed        uint64          // the replicated clock, in ms
+	Epoch          store.Epoch
+	Slots          [slotCount]Slot
+	Rows           map[string]store.Row // also hidden ones; see Get
+	Requests       map[RequestID]*Request
+	Locks          map[string]Lock
+	Decisions      map[DecisionID]Decision
+	SplitSnapshots map[store.Shard]SplitSnapshot // by new shard, until they are released
+	Table          *Table                        // nil except at shard 0
 
 	wallClock uint64          // of the last entry, ms since 1970
 	stopwatch store.Reading   // the last one that was counted
@@ -40,12 +40,12 @@ type Slot struct {
 
 // Effects lists what one entry did, each in its order.
 type Effects struct {
-	Results  []store.Result // one for each command
-	Changes  []Change
-	Decided  []Decision
-	Unlocked []Unlock
-	Parts    []Part
-	HasLocks bool // afterwards
+	Results        []store.Result // one for each command
+	Changes        []Change
+	Decided        []Decision
+	Unlocked       []Unlock
+	SplitSnapshots []SplitSnapshot
+	HasLocks       bool // afterwards
 }
 
 // Change is what a watcher must see.
@@ -60,7 +60,7 @@ type Change struct {
 func New() *Shard {
 	return &Shard{
 		Rows: map[string]store.Row{}, Requests: map[RequestID]*Request{}, Locks: map[string]Lock{},
-		Decisions: map[DecisionID]Decision{}, Parts: map[store.Shard]Part{}, expiring: map[string]bool{},
+		Decisions: map[DecisionID]Decision{}, SplitSnapshots: map[store.Shard]SplitSnapshot{}, expiring: map[string]bool{},
 	}
 }
 
@@ -68,7 +68,7 @@ func New() *Shard {
 func (s *Shard) Clone() *Shard {
 	c := *s
 	c.Rows, c.Requests, c.Locks = maps.Clone(s.Rows), maps.Clone(s.Requests), maps.Clone(s.Locks)
-	c.Decisions, c.Parts, c.expiring = maps.Clone(s.Decisions), maps.Clone(s.Parts), maps.Clone(s.expiring)
+	c.Decisions, c.SplitSnapshots, c.expiring = maps.Clone(s.Decisions), maps.Clone(s.SplitSnapshots), maps.Clone(s.expiring)
 	if s.Table != nil {
 		c.Table = s.Table.clone()
 	}
@@ -132,7 +132,7 @@ func (s *Shard) execute(c *store.Command) store.Result {
 		return s.ifOwner(c, s.forget)
 	case store.CommandSplit:
 		return store.Result{Code: s.split(c.Split)}
-	case store.CommandReleasePart:
+	case store.CommandReleaseSplit:
 		return store.Result{Code: s.releasePart(c.Split.NewShard)}
 	}
 	return s.changeTable(c)

@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// Part is what a split hands to a new shard.
-type Part struct {
+// SplitSnapshot is what a split hands to a new shard.
+type SplitSnapshot struct {
 	Slots       store.SlotSet
 	Index, Term uint64 // of the split in the log of the parent
 	First       *Shard // the new shard at index 1; clone it before Apply
@@ -34,8 +34,8 @@ func (s *Shard) split(c *store.Split) store.Code {
 		return store.SplitRefused
 	}
 	s.Epoch = max(s.Epoch, c.Epoch)
-	s.Parts[c.NewShard] = Part{c.Slots, s.Index, s.Term, s.handOver(c)}
-	s.effects.Parts = append(s.effects.Parts, s.Parts[c.NewShard])
+	s.SplitSnapshots[c.NewShard] = SplitSnapshot{c.Slots, s.Index, s.Term, s.handOver(c)}
+	s.effects.SplitSnapshots = append(s.effects.SplitSnapshots, s.SplitSnapshots[c.NewShard])
 	return store.OK
 }
 
@@ -71,6 +71,6 @@ func (s *Shard) releasePart(shard store.Shard) store.Code {
 	if len(s.handedTo(shard)) == 0 {
 		return store.SplitRefused
 	}
-	delete(s.Parts, shard)
+	delete(s.SplitSnapshots, shard)
 	return store.OK
 }

@@ -16,7 +16,7 @@ type Lock struct {
 	store.Lock
 	// Writes has the operation on the key by decision; nil if there is none.
 	Writes  map[store.Decision]*store.Command
-	allKeys [][]byte // only in the lock of the home key
+	allKeys [][]byte // only in the lock of the primary key
 }
 
 // Unlock is the end of a lock.
@@ -25,7 +25,7 @@ type Unlock struct {
 	Decision store.Decision
 }
 
-// DecisionID is a transaction in the slot of its home key.
+// DecisionID is a transaction in the slot of its primary key.
 type DecisionID struct {
 	Slot store.Slot
 	ID   store.TransactionID
@@ -159,7 +159,7 @@ func (s *Shard) transact(c *store.Command) store.Result {
 	return s.once(c, s.executePlan)
 }
 
-// commit compares, decides and executes at the home shard. A refusal leaves nothing behind.
+// commit compares, decides and executes at the primary shard. A refusal leaves nothing behind.
 func (s *Shard) commit(c *store.Command) store.Result {
 	if _, isDecided := s.Decisions[s.decisionID(c)]; isDecided || s.Elapsed >= c.Transaction.Deadline {
 		return store.Result{Code: store.Aborted}
@@ -177,7 +177,7 @@ func (s *Shard) commit(c *store.Command) store.Result {
 	})
 }
 
-// prepare compares and locks. The home shard refuses what is decided or was executed before.
+// prepare compares and locks. The primary shard refuses what is decided or was executed before.
 func (s *Shard) prepare(c *store.Command) store.Result {
 	t := c.Transaction
 	isHome := len(t.Keys) > 0
@@ -205,7 +205,7 @@ func (s *Shard) prepare(c *store.Command) store.Result {
 
 func (s *Shard) lock(key []byte, c *store.Command) {
 	t := c.Transaction
-	l := Lock{Lock: store.Lock{Key: key, ID: t.ID, Home: c.Key, Since: s.Elapsed}, Writes: map[store.Decision]*store.Command{}}
+	l := Lock{Lock: store.Lock{Key: key, ID: t.ID, Primary: c.Key, Since: s.Elapsed}, Writes: map[store.Decision]*store.Command{}}
 	for decision, operations := range map[store.Decision][]store.Command{store.ExecuteThen: t.Then, store.ExecuteElse: t.Else} {
 		for i, o := range operations {
 			if o.Kind != store.CommandGet && bytes.Equal(o.Key, key) {
@@ -219,17 +219,17 @@ func (s *Shard) lock(key []byte, c *store.Command) {
 	s.Locks[string(key)] = l
 }
 
-// decide stores the first decision. It is an abort if the home key is not locked, or if the
+// decide stores the first decision. It is an abort if the primary key is not locked, or if the
 // idempotency key forbids the execution.
 func (s *Shard) decide(c *store.Command) store.Result {
 	first, isDecided := s.Decisions[s.decisionID(c)]
-	home, locked := s.Locks[string(c.Key)]
+	primary, locked := s.Locks[string(c.Key)]
 	switch {
 	case isDecided && len(first.Keys) > 0:
 		return store.Result{Code: codeOf(first.Decision)}
 	case isDecided:
 		return store.Result{Code: store.Forgotten}
-	case !locked || home.ID != c.Transaction.ID:
+	case !locked || primary.ID != c.Transaction.ID:
 		s.storeDecision(c, store.Abort, nil)
 		return store.Result{Code: store.Forgotten}
 	}
@@ -240,7 +240,7 @@ func (s *Shard) decide(c *store.Command) store.Result {
 			return store.Result{Code: codeOf(wanted)}
 		})
 	}
-	s.storeDecision(c, decision, home.allKeys)
+	s.storeDecision(c, decision, primary.allKeys)
 	return r
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 )
 
-// Prepared has the settings for building with a patch. sim/internal/build.Config and wasm.Config have fields
-// with the same names.
+// Prepared has the settings for building with a patch. sim/internal/build.Config and wasm.Config
+// have fields with the same names.
 type Prepared struct {
 	Overlay map[string]string // file of the project -> absolute path of its copy; "" deletes it
 	Patches []wasm.Patch      // patches of dependencies

@@ -1,5 +1,5 @@
-// Package traceviewer writes a run of the simulator or of jepsen-lite as one web page that needs no other
-// file. The page opens at the first failure, and lists the events that show it.
+// Package traceviewer writes a run of the simulator or of jepsen-lite as one web page that needs no
+// other file. The page opens at the first failure, and lists the events that show it.
 //
 // All sentences are made here from recorded data. The scripts in page/ only draw and play them.
 // Times are nanoseconds on the clock of the clients' history.
@@ -53,8 +53,8 @@ type Evidence struct {
 	Unsure   bool            // Reply only makes the error visible; an earlier reply may be the wrong one
 }
 
-// WriteFile writes the trace viewer. It replaces a file only if that is a trace viewer, because commands choose
-// names beside the files of their user.
+// WriteFile writes the trace viewer. It replaces a file only if that is a trace viewer, because
+// commands choose names beside the files of their user.
 func (r *Run) WriteFile(name string) error {
 	old, err := os.ReadFile(name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -162,7 +162,7 @@ func (o *owner) drawRival(keys []*ownedKey) func() judgment {
 	k, called := oneOf(o.random, keys...), time.Now()
 	switch draw := o.random.IntN(8); {
 	case draw < 3:
-		reversed := slices.Clone(keys[o.random.IntN(2):]) // for another home key
+		reversed := slices.Clone(keys[o.random.IntN(2):]) // for another primary key
 		slices.Reverse(reversed)
 		t := o.newTransaction(reversed)
 		return func() judgment { return t.send(o.client) }

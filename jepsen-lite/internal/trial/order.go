@@ -76,13 +76,13 @@ func (p *processes) order(all []replicaState) order {
 // replaced the beginning of the log, the order is incomplete and cannot be used.
 func readOrder(all []replicaState, folders map[string]string) (o order) {
 	o.commits, o.findings = []lin.Commit{}, differentStates(all)
-	parts := map[uint32]*commitlog.Part{} // of shards that splits have made
-	for _, shard := range shardsOf(all) { // in order: a new shard has a higher number than its parent
+	parts := map[uint32]*commitlog.SplitSnapshot{} // of shards that splits have made
+	for _, shard := range shardsOf(all) {          // in order: a new shard has a higher number than its parent
 		replay, why := o.shard(shard, parts[shard], all, folders)
 		if why != "" {
 			return order{why: why, findings: o.findings}
 		}
-		maps.Copy(parts, replay.Parts)
+		maps.Copy(parts, replay.SplitSnapshots)
 		o.commits = append(o.commits, workload.WithoutApplications(replay.Commits)...)
 		for _, s := range all {
 			if s.shard != shard {
@@ -119,7 +119,7 @@ func differentStates(all []replicaState) (findings []string) {
 }
 
 // shard replays the log of one shard. part is its first state; nil if no split has made it.
-func (o *order) shard(shard uint32, part *commitlog.Part, all []replicaState, folders map[string]string) (*commitlog.Replay, string) {
+func (o *order) shard(shard uint32, part *commitlog.SplitSnapshot, all []replicaState, folders map[string]string) (*commitlog.Replay, string) {
 	var disks []disk
 	for _, s := range all {
 		if s.shard != shard {

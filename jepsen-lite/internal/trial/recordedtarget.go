@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
-// target returns a target that records for the trace viewer what nemeses do to nodes and links. The name of
-// a fault does not tell that: a mixture does several things at different times.
+// target returns a target that records for the trace viewer what nemeses do to nodes and links. The
+// name of a fault does not tell that: a mixture does several things at different times.
 func (r *Recorder) target(plain *nemesis.Target) *nemesis.Target {
 	t := *plain
 	t.Nodes = r.nodes(plain.Nodes)

@@ -62,7 +62,8 @@ func OfRun() Kind {
 // CoverageFile is the profile of a campaign for "go tool cover".
 const CoverageFile = "coverage.out"
 
-// OfCampaign is a folder with the schedules that failed, their trace viewer pages, and the coverage.
+// OfCampaign is a folder with the schedules that failed, their trace viewer pages, and the
+// coverage.
 func OfCampaign() Kind { return Kind{"seed-*.json", ViewerOf("seed-*.json"), CoverageFile} }
 
 // MayMake returns the error that Make would return, without changing anything. Call it before a
@@ -154,7 +155,8 @@ Make it shorter, if it fails:    kvsim shrink %[3]s%[4]s
 `, r.Seed, cmp.Or(r.Reason(), "good"), path, patch, ReportFolder, ScheduleFile, ResultFile, LogFile, HistoryFile, CommitsFile, traceviewer.File)
 }
 
-// Finish writes the result, history, report and trace viewer, and replaces the files of an earlier run.
+// Finish writes the result, history, report and trace viewer, and replaces the files of an earlier
+// run.
 func (f *Folder) Finish(s *schedule.Schedule, r *Record) error {
 	history := lin.History{Model: lin.Kvorum, Operations: r.History, Annotations: r.Annotations}
 	report := *r.Report

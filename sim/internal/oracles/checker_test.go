@@ -113,7 +113,7 @@ func TestRepliesAboutForeignSlotsAreReported(t *testing.T) {
 	}})
 	parent, err1 := commitlog.New(0, nil, []commitlog.Entry{{Index: 10, Term: 1, Data: split}})
 	other, err2 := commitlog.New(1, nil, nil)
-	child, err3 := commitlog.New(2, parent.Parts[2], nil)
+	child, err3 := commitlog.New(2, parent.SplitSnapshots[2], nil)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		t.Fatal(err)
 	}

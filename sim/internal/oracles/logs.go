@@ -59,7 +59,7 @@ func (logs CommittedLogs) proposed(shard uint32, index uint64) int64 {
 // Replay executes the entries that were committed since its last call, with the reference model
 // and with store.
 func (lc *LogChecker) Replay() (logs CommittedLogs) {
-	parts, haveSent := map[uint32]*commitlog.Part{}, lc.Topology.ShardNumbers()
+	parts, haveSent := map[uint32]*commitlog.SplitSnapshot{}, lc.Topology.ShardNumbers()
 	for shard := range uint32(store.SlotCount) { // a new shard has a higher number than its parent
 		log, _ := lc.logs.of(shard)
 		if slices.Contains(haveSent, int(shard)) {
@@ -74,7 +74,7 @@ func (lc *LogChecker) Replay() (logs CommittedLogs) {
 			log.Replay, _ = commitlog.New(shard, parts[shard], nil) // only entries cause errors
 		}
 		lc.replayNewEntries(log)
-		maps.Copy(parts, log.Parts)
+		maps.Copy(parts, log.SplitSnapshots)
 		logs = append(logs, log)
 	}
 	lc.logs = logs
@@ -195,7 +195,7 @@ func (logs CommittedLogs) mayAnswer(op *lin.Operation) bool {
 		return false
 	}
 	slot := log.Final.Slots[log.Final.SlotOf(op.Key)]
-	if split := log.Parts[uint32(slot.MovedTo)]; split != nil {
+	if split := log.SplitSnapshots[uint32(slot.MovedTo)]; split != nil {
 		return op.Receipt.Index < split.Index || op.Receipt.Index == split.Index && op.Kind != lin.Get
 	}
 	return slot.Owned // no slot is added to a shard later

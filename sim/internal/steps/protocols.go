@@ -58,10 +58,10 @@ func ofFeatures() []Protocol {
 		Protocol{Name: "transaction", UsedBy: []string{"transfers", "transactions", "races", "atomic-backups", "leases", "queues", "writes", "repeats"}, Frequent: true}.with(
 			clientCall("POST /v1/txn", "coordinator"),
 			call("prepare", step+"prepare", "coordinator", "participant"), entry("prepare", "participant"),
-			call("commit", step+"commit", "coordinator", "home"), entry("commit", "home"),
-			call("decide", step+"decide", "coordinator", "home"), entry("decide", "home"),
+			call("commit", step+"commit", "coordinator", "primary"), entry("commit", "primary"),
+			call("decide", step+"decide", "coordinator", "primary"), entry("decide", "primary"),
 			call("finish", step+"finish", "coordinator", "participant"), entry("finish", "participant"),
-			call("forget", step+"forget", "coordinator", "home"), entry("forget", "home"),
+			call("forget", step+"forget", "coordinator", "primary"), entry("forget", "primary"),
 		),
 		Protocol{Name: "watch", UsedBy: []string{"watches", "events", "locks", "elections", "queues"}, Frequent: true}.with(
 			clientCall("GET /v1/watch", "watch-server"),

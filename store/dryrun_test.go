@@ -7,16 +7,16 @@ import (
 	"pgregory.net/rapid"
 )
 
-// If NoEffect returns a result, the machine must give the same one and change nothing. It must do
-// so for all puts, deletes and registrations without an idempotency key that change nothing.
-func TestNoEffect(t *testing.T) {
+// If DryRun returns a result, the state machine must give the same one and change nothing. It must
+// do so for all puts, deletes and registrations without an idempotency key that change nothing.
+func TestDryRun(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m, commands := New(), DrawCommands(t)
 		do(t, m, 0, Command{Kind: CommandInit, Identity: new(GenIdentity.Draw(t, "identity"))})
 		for range 40 {
 			c := commands.Draw(t, "command")
 			before := m.View()
-			want, none := before.NoEffect(&c)
+			want, none := before.DryRun(&c)
 			got := mustApply(t, m, Entry{Commands: []Command{c}})[0]
 			after := m.View()
 			changed := before.Digest() != after.Digest() || !sameTable(before, after)

@@ -2,24 +2,24 @@ package store
 
 import "slices"
 
-// NoEffect returns the result of a command that would change nothing if it were applied next. It is
-// the result that the machine would give. It reports false if the command would change something,
-// or if the view can't tell. A refused write with a new idempotency key does change something: the
-// refusal is stored with the key. Otherwise a delayed copy of the request could be executed after
-// its sender got the refusal.
-func (v *View) NoEffect(c *Command) (Result, bool) {
+// DryRun returns the result of a command that would change nothing if it were applied next. It is
+// the result that the state machine would give. It reports false if the command would change
+// something, or if the view can't tell. A refused write with a new idempotency key does change
+// something: the refusal is stored with the key. Otherwise a delayed copy of the request could be
+// executed after its sender got the refusal.
+func (v *View) DryRun(c *Command) (Result, bool) {
 	switch {
 	case c.Kind.writesKey():
-		return v.writeWithoutEffect(c)
+		return v.dryRunWrite(c)
 	case c.Kind == CommandPrepareRestore:
-		return v.preparationWithoutEffect(c.SlotRevision)
+		return v.dryRunPreparation(c.SlotRevision)
 	case c.Kind == CommandRegisterShard:
-		return v.registrationWithoutEffect(c)
+		return v.dryRunRegistration(c)
 	}
 	return Result{}, false
 }
 
-func (v *View) writeWithoutEffect(c *Command) (Result, bool) {
+func (v *View) dryRunWrite(c *Command) (Result, bool) {
 	if v.identity == nil {
 		return Result{Code: Uninitialised}, true
 	}
@@ -33,10 +33,10 @@ func (v *View) writeWithoutEffect(c *Command) (Result, bool) {
 		return Result{}, false
 	}
 	if c.Kind == CommandRestore {
-		return c.restoreWithoutEffect(slot, r)
+		return c.dryRunRestore(slot, r)
 	}
 	if c.IdempotencyKey != "" {
-		return slot.repetitionWithoutEffect(c, r, v.inherited)
+		return slot.dryRunRepetition(c, r, v.inherited)
 	}
 	if c.Kind == CommandPut && c.Condition == Always {
 		return Result{}, false
@@ -63,10 +63,10 @@ func (v *View) writeWithoutEffect(c *Command) (Result, bool) {
 	return r, true
 }
 
-// repetitionWithoutEffect handles writes whose idempotency key is known and which are refused. It
-// leaves two cases to the machine: IdempotencyGap, as the missing write may still arrive, and the
-// repetition of a write that was applied, as it is rare.
-func (s *slotContent) repetitionWithoutEffect(c *Command, r Result, inherited uint64) (Result, bool) {
+// dryRunRepetition handles writes whose idempotency key is known and which are refused. It
+// leaves two cases to the state machine: IdempotencyGap, as the missing write may still arrive, and
+// the repetition of a write that was applied, as it is rare.
+func (s *slotContent) dryRunRepetition(c *Command, r Result, inherited uint64) (Result, bool) {
 	first := s.idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
 	if first == nil || c.Number > MaxNumber {
 		return Result{}, false
@@ -97,7 +97,7 @@ func (v *View) IsRepetition(c *Command) bool {
 	return first != nil && (c.Number == 0 || c.Number <= first.number())
 }
 
-func (v *View) registrationWithoutEffect(c *Command) (Result, bool) {
+func (v *View) dryRunRegistration(c *Command) (Result, bool) {
 	r := Result{Code: OK, Epoch: v.epoch}
 	switch {
 	case v.identity == nil:

@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// Part is the content of slots that a shard handed to a new one: the first state of the new shard.
-// The parent keeps it until CommandReleasePart. It never changes, and all its fields are read only.
-type Part struct {
+// SplitSnapshot is the content of slots that a shard handed to a new one: the first state of the
+// new shard. The parent keeps it until CommandReleaseSplit. It never changes, and all its fields
+// are read only.
+type SplitSnapshot struct {
 	NewShard    Shard
 	Slots       SlotSet
 	Index, Term uint64   // of the split in the log of the parent
@@ -18,28 +19,29 @@ type Part struct {
 }
 
 // Epoch returns the epoch since which the new shard owns the slots.
-func (p *Part) Epoch() Epoch { return p.view.epoch }
+func (p *SplitSnapshot) Epoch() Epoch { return p.view.epoch }
 
-// Bytes returns the size of the part as View.Bytes counts it. It shares this memory with machines
-// made from it, until they change their rows.
-func (p *Part) Bytes() uint64 { return p.view.Bytes() }
+// Bytes returns the size of the split snapshot as View.Bytes counts it. It shares this memory with
+// state machines made from it, until they change their rows.
+func (p *SplitSnapshot) Bytes() uint64 { return p.view.Bytes() }
 
-func partBytes(parts []*Part) (n uint64) {
-	for _, p := range parts {
+func splitSnapshotBytes(splitSnapshots []*SplitSnapshot) (n uint64) {
+	for _, p := range splitSnapshots {
 		n += p.Bytes()
 	}
 	return n
 }
 
-// newPart makes a part from the first state of a new shard.
-func newPart(index, term uint64, st *state) *Part {
+// newSplitSnapshot makes a split snapshot from the first state of a new shard.
+func newSplitSnapshot(index, term uint64, st *state) *SplitSnapshot {
 	slots := st.owned()
 	view, usage := emptyView().next(st, slices.Collect(slots.All())), st.usage
-	return &Part{NewShard: st.identity.Shard, Slots: slots, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
+	return &SplitSnapshot{NewShard: st.identity.Shard, Slots: slots, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
 }
 
-// cut takes the slots of a split out of the machine. Nothing is copied but the roots of the trees.
-func (m *Machine) cut(s *Split) *Part {
+// cut takes the slots of a split out of the state machine. Nothing is copied but the roots of the
+// trees.
+func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 	identity := *m.state.identity
 	identity.Shard = s.NewShard
 	// The terms of the new shard begin anew, so no stopwatch has been read yet. The elapsed time
@@ -57,16 +59,17 @@ func (m *Machine) cut(s *Split) *Part {
 		m.state.usage.move(slot, &first.usage)
 	}
 	first.hiddenUpTo = m.state.hiddenUpTo
-	part := newPart(m.state.index, m.state.term, first)
-	part.view.changes = m.changes.end()
-	return part
+	child := newSplitSnapshot(m.state.index, m.state.term, first)
+	child.view.changes = m.changes.end()
+	return child
 }
 
-// NewMachineFromPart returns a machine of the new shard as of index 1 and term 1: the log of the
-// new shard begins at index 2. It has all rows, revisions and idempotency rows of the part, and its
-// elapsed time goes on from that of the parent. It takes a time that does not depend on the number
-// of rows. Any goroutine may call it, and any number of machines can be made from one part.
-func NewMachineFromPart(p *Part) *Machine {
+// NewFromSplitSnapshot returns a state machine of the new shard as of index 1 and term 1: the log
+// of the new shard begins at index 2. It has all rows, revisions and idempotency rows of the split
+// snapshot, and its elapsed time goes on from that of the parent. It takes a time that does not
+// depend on the number of rows. Any goroutine may call it, and any number of state machines can be
+// made from one split snapshot.
+func NewFromSplitSnapshot(p *SplitSnapshot) *StateMachine {
 	m, v := New(), p.view
 	m.state = &state{
 		position: v.position, totals: v.totals, identity: v.identity, epoch: v.epoch, hiddenUpTo: v.hiddenUpTo,
@@ -80,7 +83,7 @@ func NewMachineFromPart(p *Part) *Machine {
 	return m
 }
 
-// fork returns a copy of an immutable slot that a machine can change.
+// fork returns a copy of an immutable slot that a state machine can change.
 func (s *slotContent) fork() slotContent {
 	forked := *s
 	forked.rows, forked.expiries, forked.idempotencyRows = s.rows.fork(), s.expiries.fork(), s.idempotencyRows.fork()
@@ -89,10 +92,11 @@ func (s *slotContent) fork() slotContent {
 	return forked
 }
 
-// digest covers the rows and what identifies the part, so that an empty part counts, too. It leaves
-// out the members: tools that replay a log compare digests, and may not have the entries of Raft.
-func (p *Part) digest() sum {
-	b := []byte{hashPart}
+// digest covers the rows and what identifies the split snapshot, so that an empty one
+// counts, too. It leaves out the members: tools that replay a log compare digests, and may not have
+// the entries of Raft.
+func (p *SplitSnapshot) digest() sum {
+	b := []byte{hashSplitSnapshot}
 	for _, n := range []uint64{uint64(p.NewShard), p.Index, p.Term, uint64(p.view.epoch), p.view.time} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}

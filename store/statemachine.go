@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// Machine is the state machine of one shard. One goroutine may call Apply, Step, Advance,
+// StateMachine is the state machine of one shard. One goroutine may call Apply, Step, Advance,
 // Configure, Publish and Restore; any goroutine may call View and Restoring.
-type Machine struct {
+type StateMachine struct {
 	state *state
 	view  atomic.Pointer[View]
 
@@ -26,26 +26,27 @@ type Machine struct {
 	restores uint64
 }
 
-// New returns an empty machine. Its first command must be an init, unless Restore is called.
-func New() *Machine {
-	m := &Machine{state: new(state), hasher: newHasher(), dirty: make([]Slot, 0, SlotCount)}
+// New returns an empty state machine. Its first command must be an init, unless Restore is called.
+func New() *StateMachine {
+	m := &StateMachine{state: new(state), hasher: newHasher(), dirty: make([]Slot, 0, SlotCount)}
 	m.view.Store(emptyView())
 	return m
 }
 
-// View returns the machine as it was when it was last published. It never changes and is never nil.
-func (m *Machine) View() *View { return m.view.Load() }
+// View returns the state machine as it was when it was last published. It never changes and is
+// never nil.
+func (m *StateMachine) View() *View { return m.view.Load() }
 
 // Restoring returns the size of the state that Restore is reading, in bytes as View.Bytes and
-// View.PartBytes count them; 0 if it is not running.
-func (m *Machine) Restoring() uint64 { return m.restoring.Load() }
+// View.SplitSnapshotBytes count them; 0 if it is not running.
+func (m *StateMachine) Restoring() uint64 { return m.restoring.Load() }
 
 // Apply applies all commands of a log entry, in order, and publishes one view. It returns a result
 // for each command. For an entry at or below the applied index it returns nil, nil, as raft applies
-// entries again after a restart. An error wraps ErrEntry and leaves the machine unchanged. The
-// caller must then stop serving, because every later answer would be wrong. The machine keeps no
-// reference to entry (S2).
-func (m *Machine) Apply(index, term uint64, entry []byte) ([]Result, error) {
+// entries again after a restart. An error wraps ErrEntry and leaves the state machine unchanged.
+// The caller must then stop serving, because every later answer would be wrong. The state machine
+// keeps no reference to entry (S2).
+func (m *StateMachine) Apply(index, term uint64, entry []byte) ([]Result, error) {
 	results, err := m.Step(index, term, entry)
 	if err == nil {
 		m.Publish()
@@ -55,7 +56,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) ([]Result, error) {
 
 // Step is Apply without a view; its changes are visible after the next Publish. Entries that were
 // committed together can share one view, which saves copies of the tree nodes that they all change.
-func (m *Machine) Step(index, term uint64, entry []byte) ([]Result, error) {
+func (m *StateMachine) Step(index, term uint64, entry []byte) ([]Result, error) {
 	if index <= m.state.index { // S5
 		return nil, nil
 	}
@@ -78,7 +79,7 @@ func (m *Machine) Step(index, term uint64, entry []byte) ([]Result, error) {
 
 // Advance sets the applied index after an entry without commands. It ignores an index at or below
 // the applied one. It is visible after the next Publish.
-func (m *Machine) Advance(index, term uint64) {
+func (m *StateMachine) Advance(index, term uint64) {
 	if index > m.state.index { // S5
 		m.state.index, m.state.term = index, term
 	}
@@ -86,7 +87,7 @@ func (m *Machine) Advance(index, term uint64) {
 
 // Configure does the same for an entry that changes Raft's configuration, and remembers it. A
 // shard that splits hands the voters to the new shard.
-func (m *Machine) Configure(index, term uint64, voters, learners []string) {
+func (m *StateMachine) Configure(index, term uint64, voters, learners []string) {
 	if index > m.state.index { // S5
 		m.state.index, m.state.term = index, term
 		m.state.configuration = Configuration{Index: index, Voters: slices.Clone(voters), Learners: slices.Clone(learners)}
@@ -94,7 +95,7 @@ func (m *Machine) Configure(index, term uint64, voters, learners []string) {
 }
 
 // Publish makes everything that was applied since the last view visible, in one step (S1).
-func (m *Machine) Publish() {
+func (m *StateMachine) Publish() {
 	if m.state.index > m.view.Load().index {
 		m.publish()
 	}
@@ -102,7 +103,7 @@ func (m *Machine) Publish() {
 
 // recycle keeps the list of commands for the next entry. It removes references to this entry (S2),
 // and drops an unusually large list.
-func (m *Machine) recycle(commands []Command) {
+func (m *StateMachine) recycle(commands []Command) {
 	const keep = 4096
 	clear(commands)
 	if cap(commands) <= keep {
@@ -111,7 +112,7 @@ func (m *Machine) recycle(commands []Command) {
 }
 
 // touch returns a slot that is about to change, and notes it for the next view.
-func (m *Machine) touch(s Slot) *slotContent {
+func (m *StateMachine) touch(s Slot) *slotContent {
 	if !m.touched[s] {
 		m.touched[s] = true
 		m.dirty = append(m.dirty, s)
@@ -119,7 +120,7 @@ func (m *Machine) touch(s Slot) *slotContent {
 	return &m.state.slots[s]
 }
 
-func (m *Machine) publish() {
+func (m *StateMachine) publish() {
 	v := m.view.Load().next(m.state, m.dirty)
 	v.changes, v.restores = m.changes.end(), m.restores
 	m.changes.views++
