@@ -1,9 +1,13 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"os"
 	"strconv"
 	"strings"
 	"syscall"
@@ -11,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/internal/httpapi"
+	"github.com/kvorum/kvorum/internal/membership"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // checkAddress returns an error unless address is host:port. what is its name in the error, such as
@@ -62,4 +68,73 @@ func portError(flag, address string, err error) error {
 		advice = "this user may not use the port: " + advice + ", with a port from 1024"
 	}
 	return fmt.Errorf("cannot listen on %s: %w; %s", address, err, advice)
+}
+
+// advertiser works out the addresses by which others reach this node.
+type advertiser struct {
+	cfg           *Config
+	member        *membership.Member
+	peerAddr      string // as listened on
+	addressInJoin string // see findAddressInJoin; set before the first replica is opened
+}
+
+// node is this node as the cluster lists it.
+func (a *advertiser) node() wire.Node {
+	peers := cmp.Or(a.cfg.AdvertisePeer, a.addressInJoin)
+	if peers == "" {
+		peers = membership.WithHost(a.peerAddr, a.hostInPlan())
+	}
+	host, _, _ := net.SplitHostPort(peers) // was checked
+	return wire.Node{Name: a.cfg.Node, Disk: a.member.Disk(), PeerAddress: peers, APIAddress: membership.WithHost(a.cfg.AdvertiseAPI, host), Zone: a.cfg.Zone}
+}
+
+// hostInPlan is the host by which this node was known when its cluster was created. If that was
+// loopback, or if it joined later, it is the machine's name: other machines must reach it.
+func (a *advertiser) hostInPlan() string {
+	plan, _ := a.member.Plan()
+	for _, first := range plan.Nodes {
+		host, _, _ := net.SplitHostPort(first.PeerAddress)
+		if address, err := netip.ParseAddr(host); first.Name == a.cfg.Node && (err != nil || !address.IsLoopback()) { // it may have lost its disk since
+			return host
+		}
+	}
+	machine, _ := os.Hostname() // without a name the addresses stay as they are
+	return machine
+}
+
+// findAddressInJoin finds the address in Config.Join that leads to this node: that by which the
+// others reach it.
+func (a *advertiser) findAddressInJoin(ctx context.Context) {
+	if a.cfg.AdvertisePeer == "" {
+		a.addressInJoin = a.member.OwnAddress(ctx)
+	}
+}
+
+// ownHosts are names that this node has: the machine's, those that the flags give it, and those
+// that the machine's file of hosts gives to loopback. They work without AllowedHosts: the
+// administrator of this machine chose them, and DNS can't change them.
+func (c Config) ownHosts() []string {
+	names := append([]string{c.Listen, c.AdvertiseAPI}, c.Join...)
+	if machine, err := os.Hostname(); err == nil {
+		names = append(names, machine)
+	}
+	if table, err := os.ReadFile("/etc/hosts"); err == nil { // not every system has one
+		names = append(names, loopbackNames(string(table))...)
+	}
+	return names
+}
+
+// loopbackNames are the names that a file like /etc/hosts gives to loopback addresses.
+func loopbackNames(table string) (names []string) {
+	for line := range strings.Lines(table) {
+		line, _, _ = strings.Cut(line, "#")
+		fields := strings.Fields(line)
+		if len(fields) == 0 {
+			continue
+		}
+		if address, err := netip.ParseAddr(fields[0]); err == nil && address.Unmap().IsLoopback() {
+			names = append(names, fields[1:]...)
+		}
+	}
+	return names
 }

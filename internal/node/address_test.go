@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,5 +49,13 @@ func TestWrongAddressesAreExplained(t *testing.T) {
 	}
 	if _, err := OpenDev(t.Context(), DevConfig{Listen: "foo", Shards: 1, Nodes: 1, DataDir: memdir.New(t)}); err == nil || !strings.Contains(err.Error(), `"foo" is not host:port`) {
 		t.Error(err)
+	}
+}
+
+func TestLoopbackNames(t *testing.T) {
+	table := "127.0.0.1\tlocalhost kv.test # a.comment\n127.0.1.1 box.lan.example box\n::1 six.example\n\n#127.0.0.1 not.this\n10.0.0.5 far.example\n0.0.0.0 blocked.example\nnonsense x.example\n127.0.0.1"
+	want := []string{"localhost", "kv.test", "box.lan.example", "box", "six.example"}
+	if got := loopbackNames(table); !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -12,9 +12,9 @@ import (
 // dataCheckInterval is how often a node checks that its files are still in its data directory.
 const dataCheckInterval = time.Second
 
-// keepCheckingData ends the node when its files are deleted, replaced or unmounted. It would
+// dataCheckLoop ends the node when its files are deleted, replaced or unmounted. It would
 // otherwise count for majorities with writes that no restart finds. It returns when ctx ends.
-func (n *Node) keepCheckingData(ctx context.Context) {
+func (n *Node) dataCheckLoop(ctx context.Context) {
 	directory, _ := os.Stat(n.cfg.DataDir) // without it, only a missing directory is noticed
 	for {
 		select {
@@ -23,12 +23,10 @@ func (n *Node) keepCheckingData(ctx context.Context) {
 			return
 		}
 		if err := n.checkData(directory); err != nil && ctx.Err() == nil {
-			for _, r := range n.replicas.All() {
-				r.Controller().StopWrites()
-			}
+			n.host.stopWrites()
 			n.isStopping.Store(true)
 			n.SetDrainTime(0)
-			n.fail(err)
+			n.tasks.fail(err)
 			return
 		}
 	}

@@ -226,21 +226,13 @@ func (d *Dev) Close(ctx context.Context) error {
 }
 
 func (d *Dev) close(ctx context.Context) error {
-	var errs []error
+	errs := make([]error, len(d.Nodes))
 	if d.router != nil {
 		errs = append(errs, d.router.Close(ctx))
 	}
-	var mu sync.Mutex
 	var closing sync.WaitGroup
-	for _, n := range d.Nodes {
-		closing.Add(1)
-		go func() {
-			defer closing.Done()
-			err := n.closeNow(ctx)
-			mu.Lock()
-			defer mu.Unlock()
-			errs = append(errs, err)
-		}()
+	for i, n := range d.Nodes {
+		closing.Go(func() { errs[i] = n.closeNow(ctx) })
 	}
 	closing.Wait()
 	return errors.Join(errs...)

@@ -172,7 +172,7 @@ func testNodeReturnsAfterAllItsShardsHaveMoved(t *testing.T) {
 	c.join = nil
 	start()
 	c.eventually("n3 to delete its old replicas", func(wire.PlacementPlan) bool {
-		has := c.nodes["n3"].has()
+		has := c.nodes["n3"].host.has()
 		return has[0] != "n3" && has[1] != "n3"
 	})
 }

@@ -81,11 +81,11 @@ func TestNoReplicaIsPreparedWithoutMembers(t *testing.T) {
 	}
 	c.start("n1") // alone, so its shards have no leader
 	n := c.nodes["n1"]
-	for !n.hasJoined.Load() {
+	for !n.host.hasJoined.Load() {
 		runtime.Gosched()
 	}
 	parent := uint32(1)
-	if id, err := n.addReplica(wire.NewReplica{Shard: 2, Parent: &parent}); err == nil || !strings.Contains(err.Error(), "not caught up") {
+	if id, err := n.host.addReplica(wire.NewReplica{Shard: 2, Parent: &parent}); err == nil || !strings.Contains(err.Error(), "not caught up") {
 		t.Errorf("prepared replica %q, %v", id, err)
 	}
 	if _, has := n.member.Replica(2); has {
@@ -99,7 +99,7 @@ func TestNoReplicaIsPreparedWithoutMembers(t *testing.T) {
 func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := openAloneOn(t, new(memnet.Network), nil)
-		if err := n.makePart(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
+		if err := n.host.makeSplitReplica(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
 			t.Fatal(err)
 		}
 		await(t, "the first snapshot", func() bool {
@@ -111,10 +111,10 @@ func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.replicas.Remove(n.replicas.Get(7))
-		if err := os.RemoveAll(n.replicaFolder(7)); err != nil {
+		if err := os.RemoveAll(n.host.dirs.path(7)); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.reopenReplicas(); err == nil || !strings.Contains(err.Error(), "shard-7 is gone") {
+		if err := n.host.reopenReplicas(); err == nil || !strings.Contains(err.Error(), "shard-7 is gone") {
 			t.Errorf("opened without its folder: %v", err)
 		}
 		// before the first snapshot it waits for its parent
@@ -125,7 +125,7 @@ func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
 		if err := n.member.SetRemoved(7, "a"); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.reopenReplicas(); err != nil || n.replicas.Get(8) != nil {
+		if err := n.host.reopenReplicas(); err != nil || n.replicas.Get(8) != nil {
 			t.Errorf("a replica without a snapshot: %v", err)
 		}
 	})
@@ -187,7 +187,7 @@ func TestDataFolderHasOneProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		made, _ := n.member.Replica(0)
-		if err := n.drop(t.Context(), made); err != nil {
+		if err := n.host.drop(t.Context(), made); err != nil {
 			t.Fatal(err)
 		}
 		if second, err := open(n.cfg, l.api, l.peers); err == nil || !strings.Contains(err.Error(), "in use by another process") {
@@ -217,14 +217,14 @@ func TestReplicaThatAnEarlierParentPreparedIsReplaced(t *testing.T) {
 	if err := n.member.SetMade(membership.Replica{Shard: 7, ID: "a~earlier", Parent: &parent}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.makePart(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
+	if err := n.host.makeSplitReplica(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
 		t.Fatal(err)
 	}
 	if made, _ := n.member.Replica(7); made.ID != "a" {
 		t.Errorf("the node has replica %q", made.ID)
 	}
 	// The node may have asked about the earlier one before, and get the answer only now.
-	if err := n.drop(t.Context(), membership.Replica{Shard: 7, ID: "a~earlier"}); err != nil || n.replicas.Get(7) == nil {
+	if err := n.host.drop(t.Context(), membership.Replica{Shard: 7, ID: "a~earlier"}); err != nil || n.replicas.Get(7) == nil {
 		t.Errorf("the new replica was closed in place of the earlier one: %v", err)
 	}
 }

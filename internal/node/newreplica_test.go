@@ -40,7 +40,7 @@ func openAloneOn(t *testing.T, on Network, logger *slog.Logger) *Node {
 			t.Errorf("close: %v", err)
 		}
 	})
-	await(t, "the cluster", n.hasJoined.Load)
+	await(t, "the cluster", n.host.hasJoined.Load)
 	return n
 }
 
@@ -60,15 +60,15 @@ func await(t *testing.T, what string, holds func() bool) {
 func TestNewReplicaIsMadeForOneConfiguration(t *testing.T) {
 	n := openAlone(t)
 	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
-	first, err := n.addReplica(wanted)
+	first, err := n.host.addReplica(wanted)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := n.addReplica(wanted); err != nil || again != first {
+	if again, err := n.host.addReplica(wanted); err != nil || again != first {
 		t.Errorf("repeated: replica %s and %v, want %s", again, err, first)
 	}
 	wanted.Configuration++
-	if id, err := n.addReplica(wanted); err == nil || !strings.Contains(err.Error(), first) {
+	if id, err := n.host.addReplica(wanted); err == nil || !strings.Contains(err.Error(), first) {
 		t.Errorf("after a change of the members: replica %s and %v, want a refusal", id, err)
 	}
 }
@@ -77,14 +77,14 @@ func TestNewReplicaIsMadeForOneConfiguration(t *testing.T) {
 // so a new one takes its place.
 func TestFolderOfUnknownReplicaIsReplaced(t *testing.T) {
 	n := openAlone(t)
-	left, err := n.joinedConfig(membership.Replica{Shard: 7, ID: controller.NewReplicaID("a"), Joined: true})
+	left, err := n.host.replicaConfig(membership.Replica{Shard: 7, ID: controller.NewReplicaID("a"), Joined: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := controller.MakeFolder(left); err != nil {
 		t.Fatal(err)
 	}
-	if id, err := n.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err != nil || id == left.ID {
+	if id, err := n.host.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err != nil || id == left.ID {
 		t.Errorf("replica %s and %v", id, err)
 	}
 }
@@ -94,18 +94,18 @@ func TestFolderOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
 	n := openAlone(t)
 	const unknown, withData, recorded = 7, 8, 9
 	for _, shard := range []uint32{unknown, withData, recorded} {
-		cfg, err := n.joinedConfig(membership.Replica{Shard: shard, ID: "a", Joined: true})
+		cfg, err := n.host.replicaConfig(membership.Replica{Shard: shard, ID: "a", Joined: true})
 		if err := errors.Join(err, controller.MakeFolder(cfg)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	waitsForPart := membership.Replica{Shard: recorded, ID: "a", Parent: new(uint32)}
-	err := os.WriteFile(filepath.Join(n.replicaFolder(withData), "raft.db"), nil, 0o600)
-	if err := errors.Join(err, n.member.SetMade(waitsForPart), n.reopenReplicas()); err != nil {
+	err := os.WriteFile(filepath.Join(n.host.dirs.path(withData), "raft.db"), nil, 0o600)
+	if err := errors.Join(err, n.member.SetMade(waitsForPart), n.host.reopenReplicas()); err != nil {
 		t.Fatal(err)
 	}
 	for shard, stays := range map[uint32]bool{unknown: false, withData: true, recorded: true} {
-		if _, err := os.Stat(n.replicaFolder(shard)); (err == nil) != stays {
+		if _, err := os.Stat(n.host.dirs.path(shard)); (err == nil) != stays {
 			t.Errorf("the folder of shard %d must stay: %t; got %v", shard, stays, err)
 		}
 	}
@@ -149,16 +149,16 @@ func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
 			await(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
 			await(t, "the folder", func() bool {
-				if _, err := n.addReplica(wanted); err == nil {
+				if _, err := n.host.addReplica(wanted); err == nil {
 					t.Fatal("the replica was made without a record")
 				}
-				return raftstore.HasIdentity(n.replicaFolder(wanted.Shard))
+				return raftstore.HasIdentity(n.host.dirs.path(wanted.Shard))
 			})
 			if err := os.RemoveAll(obstacle); err != nil {
 				t.Fatal(err)
 			}
 			await(t, "the deletion of the folder", func() bool {
-				_, err := os.Stat(n.replicaFolder(wanted.Shard))
+				_, err := os.Stat(n.host.dirs.path(wanted.Shard))
 				return errors.Is(err, os.ErrNotExist)
 			})
 		})
@@ -169,12 +169,12 @@ func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 func TestPreparationThatFailedIsRepeated(t *testing.T) {
 	n, parent := openAlone(t), uint32(0)
 	made := splitReplica(n.replicas.Get(parent).Controller(), 7, []string{"a"})
-	cfg, err := n.joinedConfig(made)
-	if err := errors.Join(err, n.makeFolder(cfg, made)); err != nil {
+	cfg, err := n.host.replicaConfig(made)
+	if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "the preparation", func() bool {
-		_, err := n.addReplica(wire.NewReplica{Shard: 7, Parent: &parent})
+		_, err := n.host.addReplica(wire.NewReplica{Shard: 7, Parent: &parent})
 		return err == nil
 	})
 	if raftstore.IsUnused(cfg.DataDir) {
@@ -188,8 +188,8 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 	record := func(t *testing.T) (*Node, string) {
 		n := openAlone(t)
 		made := membership.Replica{Shard: wanted.Shard, ID: controller.NewReplicaID("a"), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
-		cfg, err := n.joinedConfig(made)
-		if err := errors.Join(err, n.makeFolder(cfg, made)); err != nil {
+		cfg, err := n.host.replicaConfig(made)
+		if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {
 			t.Fatal(err)
 		}
 		return n, cfg.DataDir
@@ -199,7 +199,7 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(folder, "raft.db"), make([]byte, 5000), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.addReplica(wanted); err != nil {
+		if _, err := n.host.addReplica(wanted); err != nil {
 			t.Error(err)
 		}
 	})
@@ -209,13 +209,13 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 		if err := os.Mkdir(obstacle, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.addReplica(wanted); err == nil {
+		if _, err := n.host.addReplica(wanted); err == nil {
 			t.Fatal("the replica is open, and would end the node")
 		}
 		if err := os.Remove(obstacle); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.addReplica(wanted); err != nil {
+		if _, err := n.host.addReplica(wanted); err != nil {
 			t.Error(err)
 		}
 	})
@@ -245,10 +245,10 @@ func TestFolderStaysWhileTheRecordCannotBeWritten(t *testing.T) {
 	await(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
 	var identities []string
 	for range 2 {
-		if _, err := n.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err == nil {
+		if _, err := n.host.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err == nil {
 			t.Fatal("the replica was made without a record")
 		}
-		identity, err := os.ReadFile(filepath.Join(n.replicaFolder(7), raftstore.IdentityFile))
+		identity, err := os.ReadFile(filepath.Join(n.host.dirs.path(7), raftstore.IdentityFile))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@ func TestReplicaIsNotDeletedWithoutMajority(t *testing.T) {
 		n := c.nodes["n1"]
 		for _, made := range n.member.Replicas() {
 			await(t, "the loss of the leader", func() bool { return !n.replicas.Get(made.Shard).Controller().IsMember() })
-			if n.wasRemoved(t.Context(), made, unusedReplicas{}) {
+			if n.host.wasRemoved(t.Context(), n.router.CommittedMembers, made, unusedReplicas{}) {
 				t.Errorf("the replica of shard %d counts as removed", made.Shard)
 			}
 		}
@@ -64,12 +64,12 @@ func TestUnusedReplicasAreRemoved(t *testing.T) {
 func TestRemainsOfRemovedReplicaAreDeleted(t *testing.T) {
 	n := openAlone(t)
 	removed := membership.Replica{Shard: 7, ID: "a", Removed: true}
-	file := filepath.Join(n.replicaFolder(7), "raft.db")
+	file := filepath.Join(n.host.dirs.path(7), "raft.db")
 	for _, step := range []struct {
 		made membership.Replica
 		left bool
 	}{{removed, false}, {membership.Replica{Shard: 7, ID: "b"}, true}} {
-		if err := os.MkdirAll(n.replicaFolder(7), 0o700); err != nil {
+		if err := os.MkdirAll(n.host.dirs.path(7), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -78,7 +78,7 @@ func TestRemainsOfRemovedReplicaAreDeleted(t *testing.T) {
 		if err := n.member.SetMade(step.made); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.drop(t.Context(), removed); err != nil {
+		if err := n.host.drop(t.Context(), removed); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(file); (err == nil) != step.left {
@@ -94,12 +94,12 @@ func TestReplicaThatFailsToCloseLeavesNoMetrics(t *testing.T) {
 	cancel()
 	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
 	for failed := false; !failed; wanted.Configuration++ { // a close may succeed without any time
-		if _, err := n.addReplica(wanted); err != nil {
+		if _, err := n.host.addReplica(wanted); err != nil {
 			t.Fatal(err)
 		}
 		await(t, "the start of Raft", func() bool { return n.replicas.Get(wanted.Shard).Controller().Status().Role != "stopped" })
 		made, _ := n.member.Replica(wanted.Shard)
-		failed = n.drop(ended, made) != nil
+		failed = n.host.drop(ended, made) != nil
 	}
 	families, err := n.registry.Gather()
 	if err != nil {

@@ -4,77 +4,174 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/membership"
+	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
 )
 
-// replicaFolder is the data folder of the replica of a shard.
-func (n *Node) replicaFolder(shard uint32) string {
-	return filepath.Join(n.cfg.DataDir, fmt.Sprintf("%s%d", membership.ReplicaFolderPrefix, shard))
+// replicaHost creates, opens, closes and deletes the replicas of a node.
+type replicaHost struct {
+	cfg       *Config
+	replicas  *replica.Set
+	member    *membership.Member
+	self      *advertiser
+	dirs      replicaDirs
+	snapshots firstSnapshots
+	tasks     *tasks
+	port      *peer.Server
+	// shared has what is the same for all replicas, and known before the node has joined.
+	shared controller.Config
+
+	making    sync.Mutex    // held while a replica is made or deleted
+	closing   bool          // no replica is made any more; guarded by making
+	hasJoined atomic.Bool   // openAll has succeeded
+	splits    chan struct{} // one token: see noteSplit
 }
 
-// shardOfFolder returns the shard that the name of a replica's folder stands for.
-func shardOfFolder(name string) (shard uint32, ok bool) {
-	number, ok := strings.CutPrefix(name, membership.ReplicaFolderPrefix)
-	parsed, err := strconv.ParseUint(number, 10, 32)
-	return uint32(parsed), ok && err == nil
-}
-
-// replicaConfig is the configuration of a replica, without what was settled when its cluster was
-// created.
-func (n *Node) replicaConfig(shard uint32, members []wire.Member) controller.Config {
-	return controller.Config{
-		Cluster: n.cfg.Cluster, Shard: shard, Node: n.cfg.Node, Members: members, DataDir: n.replicaFolder(shard),
-		Disk: n.disk, MemoryQuota: n.cfg.MemoryQuota, MemoryElsewhere: func() uint64 { return n.memoryUsed(shard) },
-		Replicas: func() int { return len(n.replicas.All()) },
-		Turns:    &n.turns, Activity: &n.activity,
-		Tuning: n.cfg.Tuning, Logger: n.cfg.Logger, Registerer: n.registry, Security: n.security, Dial: n.cfg.dial, MaxValueBytes: n.cfg.MaxValueBytes,
+// openAll opens the node's replicas, and creates those that a new cluster begins with.
+func (h *replicaHost) openAll() error {
+	for _, first := range h.member.FirstReplicas() {
+		if h.member.HasMade(first.Shard, first.ID) {
+			continue
+		}
+		if err := h.makeReplica(first, nil); err != nil {
+			return err
+		}
+		if first.Members[0].ID == h.cfg.Node {
+			h.leadFirst(first.Shard)
+		}
 	}
+	if err := h.reopenReplicas(); err != nil {
+		return err
+	}
+	h.hasJoined.Store(true)
+	return nil
 }
 
-func (n *Node) openReplica(config controller.Config) error {
-	c, err := controller.Open(config, n.port)
+// reopenReplicas opens the replicas that the node has made before. Those of shards that were made
+// by a split, and have no snapshot yet, wait for their split snapshot: see splitLoop.
+func (h *replicaHost) reopenReplicas() error {
+	if err := h.dirs.deleteUnrecorded(); err != nil {
+		h.dirs.hasUnrecorded.Store(true)
+		h.cfg.Logger.Warn("an unused folder could not be deleted: the node tries it again", "error", err)
+	}
+	for _, made := range h.member.Replicas() {
+		folder := h.dirs.path(made.Shard)
+		switch {
+		case h.replicas.Get(made.Shard) != nil: // made a moment ago
+			continue
+		case made.Removed:
+			if err := h.dirs.deleteRemains(made.Shard); err != nil {
+				return err
+			}
+			continue
+		case made.Parent != nil && !made.Independent:
+			has, err := raftstore.HasSnapshot(folder)
+			if err == nil && !has {
+				continue
+			}
+			if err == nil {
+				err = h.member.SetIndependent(made.Shard, made.ID)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if err := h.makeReplica(made, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeReplica opens a replica of this node; the first time it makes it, durably noted before it may
+// vote. first is the first state of a shard that was made by a split, if it is needed.
+func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) error {
+	cfg, err := h.replicaConfig(made)
 	if err != nil {
 		return err
 	}
-	cfg := n.cfg
-	plan, _ := n.member.Plan()
-	n.replicas.Add(replica.New(c, replica.Options{
+	if first != nil {
+		cfg.Part, cfg.PartSince = first.snapshot, first.since
+	}
+	if h.member.HasMade(made.Shard, made.ID) {
+		if !raftstore.HasIdentity(cfg.DataDir) {
+			return fmt.Errorf("this node has a replica of shard %d, but %s is gone: bring it back, or %s", made.Shard, cfg.DataDir, raftstore.DamageAdvice)
+		}
+		return h.openReplica(cfg)
+	}
+	if h.dirs.hasUnrecorded.Load() { // the disk may have a record of the folder: see deleteAfterFailure
+		if err := h.member.Rewrite(); err != nil {
+			return err
+		}
+	}
+	// A crash may have come between the two next steps, and left a folder under another id.
+	if err := os.RemoveAll(cfg.DataDir); err != nil {
+		return err
+	}
+	if err := h.dirs.create(cfg, made); err != nil {
+		return err
+	}
+	return h.openReplica(cfg)
+}
+
+// leadFirst has this node's replica call the first election of a new shard.
+func (h *replicaHost) leadFirst(shard uint32) {
+	if r := h.replicas.Get(shard); r != nil { // else the node is stopping
+		h.tasks.running.Go(r.Controller().LeadFirst)
+	}
+}
+
+// replicaConfig is the configuration of a replica in the cluster that the node has joined.
+func (h *replicaHost) replicaConfig(made membership.Replica) (controller.Config, error) {
+	plan, _ := h.member.Plan()
+	function, err := store.ParseSlotFunction(plan.SlotFunction)
+	cfg := h.shared
+	cfg.Shard, cfg.ID, cfg.Members, cfg.Joins, cfg.DataDir = made.Shard, made.ID, made.Members, made.Joined, h.dirs.path(made.Shard)
+	cfg.ClusterID, cfg.ShardCount, cfg.SlotFunction, cfg.IdempotencyBytes = plan.ID, plan.ShardCount, function, plan.IdempotencyBytes
+	cfg.Disks = plan.Disks()
+	cfg.Disks[h.cfg.Node] = h.member.Disk()
+	cfg.MemoryElsewhere = func() uint64 { return h.memoryUsed(made.Shard) }
+	cfg.Replicas = func() int { return len(h.replicas.All()) }
+	cfg.PartsChanged = h.noteSplit
+	return cfg, err
+}
+
+func (h *replicaHost) openReplica(config controller.Config) error {
+	c, err := controller.Open(config, h.port)
+	if err != nil {
+		return err
+	}
+	cfg := h.cfg
+	plan, _ := h.member.Plan()
+	h.replicas.Add(replica.New(c, replica.Options{
 		MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget,
-		Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"shard": fmt.Sprint(config.Shard)}, n.registry), Version: cfg.Version, APIAddress: n.asMember().APIAddress,
-		Late: n.hasJoined.Load(), ClusterID: plan.ID,
+		Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"shard": fmt.Sprint(config.Shard)}, h.shared.Registerer), Version: cfg.Version, APIAddress: h.self.node().APIAddress,
+		Late: h.hasJoined.Load(), ClusterID: plan.ID,
 	}))
-	n.joined.Go(func() {
+	h.tasks.running.Go(func() {
 		select {
 		case err := <-c.Fatal():
-			n.fail(err)
+			h.tasks.fail(err)
 		case <-c.Closed():
 		}
 	})
 	return nil
 }
 
-// fail ends the node: Wait returns the first error.
-func (n *Node) fail(err error) {
-	select {
-	case n.fatal <- err:
-	default: // an earlier one has not been looked at yet
-	}
-}
-
 // memoryUsed is what the replicas use of the memory quota, without that of one shard.
-func (n *Node) memoryUsed(except uint32) (bytes uint64) {
-	for _, r := range n.replicas.All() {
+func (h *replicaHost) memoryUsed(except uint32) (bytes uint64) {
+	for _, r := range h.replicas.All() {
 		if r.Controller().Shard() != except {
 			bytes += r.Controller().MemoryUsed()
 		}
@@ -83,27 +180,41 @@ func (n *Node) memoryUsed(except uint32) (bytes uint64) {
 }
 
 // handOver transfers the leaderships of this node to others, all at once.
-func (n *Node) handOver(ctx context.Context) {
+func (h *replicaHost) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	var transfers sync.WaitGroup
-	for _, r := range n.replicas.All() {
+	for _, r := range h.replicas.All() {
 		c := r.Controller()
 		if !c.Leading() || len(c.Members()) < 2 {
 			continue
 		}
 		transfers.Go(func() {
 			if err := c.TransferLeadership(ctx, ""); err != nil {
-				n.cfg.Logger.Warn("leadership not handed over; the others will elect", "shard", c.Shard(), "error", err)
+				h.cfg.Logger.Warn("leadership not handed over; the others will elect", "shard", c.Shard(), "error", err)
 			}
 		})
 	}
 	transfers.Wait()
 }
 
+// stopWrites makes all replicas refuse writes.
+func (h *replicaHost) stopWrites() {
+	for _, r := range h.replicas.All() {
+		r.Controller().StopWrites()
+	}
+}
+
+// stopMaking waits for a replica that is being made, and refuses further ones.
+func (h *replicaHost) stopMaking() {
+	h.making.Lock()
+	defer h.making.Unlock()
+	h.closing = true
+}
+
 // closeReplicas closes all replicas at once.
-func (n *Node) closeReplicas(ctx context.Context) error {
-	all := n.replicas.All()
+func (h *replicaHost) closeReplicas(ctx context.Context) error {
+	all := h.replicas.All()
 	errs := make([]error, len(all))
 	var closing sync.WaitGroup
 	for i, r := range all {

@@ -87,7 +87,7 @@ func (c *virtualCluster) restart(i int, security Security) {
 
 func (c *virtualCluster) awaitJoined(i int) {
 	c.t.Helper()
-	c.await(i, "joined", c.nodes[i].hasJoined.Load)
+	c.await(i, "joined", c.nodes[i].host.hasJoined.Load)
 }
 
 // await waits for a condition, during which the node must not fail.

@@ -28,14 +28,14 @@ func partOf(t *testing.T, replica string, newShard store.Shard) *store.SplitSnap
 func TestRemovedReplicaIsNotMadeAgain(t *testing.T) {
 	n := openAlone(t)
 	parent, part := n.replicas.Get(0).Controller(), partOf(t, "a", 7)
-	if err := n.makePart(parent, part); err != nil || n.replicas.Get(7) == nil {
+	if err := n.host.makeSplitReplica(parent, part); err != nil || n.replicas.Get(7) == nil {
 		t.Fatalf("the split made no replica: %v", err)
 	}
 	made, _ := n.member.Replica(7)
-	if err := n.drop(t.Context(), made); err != nil {
+	if err := n.host.drop(t.Context(), made); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.makePart(parent, part); err != nil || n.replicas.Get(7) != nil {
+	if err := n.host.makeSplitReplica(parent, part); err != nil || n.replicas.Get(7) != nil {
 		t.Errorf("the same split again: replica %v, %v", n.replicas.Get(7) != nil, err)
 	}
 }
@@ -52,7 +52,7 @@ func TestClosedReplicaGivesNoTable(t *testing.T) {
 		}
 	}
 	made, _ := n.member.Replica(0)
-	if err := n.drop(t.Context(), made); err != nil {
+	if err := n.host.drop(t.Context(), made); err != nil {
 		t.Fatal(err)
 	}
 	if table, err := closed.Table(t.Context(), 1<<60, time.Minute); err == nil {

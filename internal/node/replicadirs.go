@@ -1,0 +1,69 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/kvorum/kvorum/internal/membership"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/replica/raftstore"
+)
+
+// replicaDirs creates and deletes the directories of replicas, in step with the node's record.
+type replicaDirs struct {
+	root          string
+	member        *membership.Member
+	hasUnrecorded atomic.Bool // a folder may be left that the record does not have
+}
+
+// path is the data folder of the replica of a shard.
+func (d *replicaDirs) path(shard uint32) string {
+	return filepath.Join(d.root, fmt.Sprintf("%s%d", membership.ReplicaFolderPrefix, shard))
+}
+
+// shardOfFolder returns the shard that the name of a replica's folder stands for.
+func shardOfFolder(name string) (shard uint32, ok bool) {
+	number, ok := strings.CutPrefix(name, membership.ReplicaFolderPrefix)
+	parsed, err := strconv.ParseUint(number, 10, 32)
+	return uint32(parsed), ok && err == nil
+}
+
+// create makes the folder of a replica, with only its identity, and records the replica. The
+// folder gets other files only afterwards, so deleteUnrecorded can tell that it was never used.
+func (d *replicaDirs) create(cfg controller.Config, made membership.Replica) error {
+	err := controller.MakeFolder(cfg)
+	if err == nil {
+		err = d.member.SetMade(made)
+	}
+	if err != nil {
+		d.hasUnrecorded.Store(true)
+	}
+	return err
+}
+
+// deleteRemains deletes what is left of a shard's replica that was removed: a crash or an error of
+// the disk may have come before the end. The caller holds making, or nothing else runs yet.
+func (d *replicaDirs) deleteRemains(shard uint32) error {
+	if _, has := d.member.Replica(shard); has {
+		return nil // the folder is that of a newer replica
+	}
+	return os.RemoveAll(d.path(shard))
+}
+
+// deleteUnrecorded deletes folders of replicas that were made and not recorded. The node may never
+// get another replica of their shards. The record on the disk must be that in memory.
+func (d *replicaDirs) deleteUnrecorded() error {
+	entries, err := os.ReadDir(d.root)
+	for _, e := range entries {
+		shard, isReplica := shardOfFolder(e.Name())
+		if isReplica && raftstore.IsUnused(d.path(shard)) {
+			err = errors.Join(err, d.deleteRemains(shard))
+		}
+	}
+	return err
+}

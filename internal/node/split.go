@@ -1,0 +1,197 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/membership"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/store"
+)
+
+// A shard that splits hands some of its slots to a new shard. Each node with a replica of the old
+// shard makes one of the new shard, from the split snapshot that its own replica holds in memory.
+// Until the new replica has a snapshot on this disk, it can be opened only when the old one has
+// that split snapshot: after a restart that is when it has applied the split again.
+
+// firstState is what a new shard begins with, and since when its slots take no writes.
+type firstState struct {
+	snapshot *store.SplitSnapshot
+	since    time.Time
+}
+
+// noteSplit has splitLoop look again: a shard has split, or released a split snapshot.
+func (h *replicaHost) noteSplit() {
+	select {
+	case h.splits <- struct{}{}:
+	default:
+	}
+}
+
+// splitRetry is the time between two attempts to make a replica of a new shard.
+const splitRetry = time.Second
+
+// splitLoop makes replicas of new shards whenever a shard of this node has split, until ctx ends.
+// If one can't be made, for example on a full disk, the others go on and it tries again.
+func (h *replicaHost) splitLoop(ctx context.Context) {
+	for {
+		var again <-chan time.Time
+		for _, parent := range h.replicas.All() {
+			for _, snapshot := range parent.Controller().View().SplitSnapshots() {
+				if err := h.makeSplitReplica(parent.Controller(), snapshot); err != nil {
+					h.cfg.Logger.Error("the replica of a new shard can't be made: trying again", "shard", snapshot.NewShard, "error", err)
+					again = time.After(splitRetry)
+				}
+			}
+		}
+		select {
+		case <-h.splits:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (h *replicaHost) makeSplitReplica(parent *controller.Controller, snapshot *store.SplitSnapshot) error {
+	since := time.Now()
+	h.making.Lock()
+	defer h.making.Unlock()
+	shard, id := uint32(snapshot.NewShard), parent.ID()
+	_, has := h.member.Replica(shard)
+	switch {
+	case h.replicas.Get(shard) != nil || !slices.Contains(snapshot.Members, id):
+		return nil // it is open, or its parent came to the shard later
+	case !has && h.member.HasMade(shard, id):
+		return nil // it was removed
+	}
+	if err := h.removeOtherPrepared(shard, id); err != nil {
+		return err
+	}
+	if err := h.makeReplica(splitReplica(parent, shard, snapshot.Members), &firstState{snapshot, since}); err != nil {
+		return err
+	}
+	h.cfg.Logger.Info("made a replica of a new shard", "shard", shard, "parent", parent.Shard(), "index", snapshot.Index)
+	if parent.Leading() {
+		h.leadFirst(shard)
+	}
+	if r := h.replicas.Get(shard); r != nil { // else the node is stopping
+		h.tasks.running.Go(func() { h.snapshots.take(r.Controller()) })
+	}
+	return nil
+}
+
+// removeOtherPrepared removes a replica of a new shard that was prepared by an earlier replica of
+// its parent on this node. That one had left before the split, so it was never a member.
+func (h *replicaHost) removeOtherPrepared(shard uint32, id string) error {
+	if other, has := h.member.Replica(shard); has && other.Parent != nil && !h.member.HasMade(shard, id) {
+		return h.member.SetRemoved(shard, other.ID)
+	}
+	return nil
+}
+
+// splitReplica describes this node's replica of a shard that is split off. Its members have the ids
+// of the parent's.
+func splitReplica(parent *controller.Controller, shard uint32, members []string) membership.Replica {
+	parentShard := parent.Shard()
+	made := membership.Replica{Shard: shard, ID: parent.ID(), Parent: &parentShard}
+	for _, member := range members {
+		m := parent.Locate(member)
+		m.ID = member
+		made.Members = append(made.Members, m)
+	}
+	return made
+}
+
+// prepareSplit makes the files of the node's replica of a shard that is about to be split off. The
+// caller holds making.
+func (h *replicaHost) prepareSplit(shard, parentShard uint32) (id string, err error) {
+	r := h.replicas.Get(parentShard)
+	if r == nil {
+		return "", fmt.Errorf("this node has no replica of shard %d", parentShard)
+	}
+	parent := r.Controller()
+	members := parent.View().Configuration().Voters
+	if !slices.Contains(members, parent.ID()) { // it has just started, or is a learner
+		return "", fmt.Errorf("the replica of shard %d on node %s has not caught up: try again", parentShard, h.cfg.Node)
+	}
+	made := splitReplica(parent, shard, members)
+	recorded, has := h.member.Replica(shard)
+	switch {
+	case h.replicas.Get(shard) != nil, !has && h.member.HasMade(shard, made.ID):
+		return made.ID, nil // it is open, or was removed
+	case has && recorded.ID != made.ID:
+		return made.ID, nil // the folder is in use: see removeOtherPrepared
+	}
+	cfg, err := h.replicaConfig(made)
+	if err == nil && !has {
+		err = h.dirs.create(cfg, made)
+	}
+	if err != nil {
+		return "", err
+	}
+	return made.ID, controller.Prepare(cfg) // an earlier attempt may have failed here
+}
+
+// firstSnapshotDelay is the time between the start of a new shard and its first snapshot.
+const firstSnapshotDelay = time.Second
+
+// The time between two attempts at the first snapshot of a new shard. It doubles after each
+// failure, as an attempt may fill the disk for a moment.
+const (
+	firstSnapshotPause   = 100 * time.Millisecond
+	longestSnapshotPause = 10 * time.Second
+)
+
+// firstSnapshots takes the first snapshots of new shards.
+type firstSnapshots struct {
+	snapshotting chan struct{} // full while one is taken
+	member       *membership.Member
+	log          *slog.Logger
+}
+
+// take takes a snapshot of a replica that has none, so that the parent can release the
+// split snapshot. Raft takes one only when something was written to the new shard: its leader does
+// so first. It takes one after the other, and begins late: a large one keeps the disk busy, and the
+// new shards need it for their first elections.
+func (s *firstSnapshots) take(c *controller.Controller) {
+	select {
+	case <-time.After(firstSnapshotDelay):
+	case <-c.Closed():
+		return
+	}
+	for pause := firstSnapshotPause; !c.HasSnapshot(); {
+		if err := s.snapshotInTurn(c); err != nil {
+			s.log.Debug("no snapshot of the new shard yet", "shard", c.Shard(), "error", err)
+			pause = min(2*pause, longestSnapshotPause)
+		} else {
+			pause = firstSnapshotPause
+		}
+		select {
+		case <-c.Closed():
+			return
+		case <-time.After(pause):
+		}
+	}
+	if err := s.member.SetIndependent(c.Shard(), c.ID()); err != nil { // the next start does it
+		s.log.Warn("the record of the node could not be written", "error", err)
+	}
+}
+
+// snapshotInTurn makes one attempt while no other replica does. Between two attempts others have
+// their turn: a replica that never hears of a leader must not keep them waiting.
+func (s *firstSnapshots) snapshotInTurn(c *controller.Controller) error {
+	select {
+	case s.snapshotting <- struct{}{}:
+		defer func() { <-s.snapshotting }()
+	case <-c.Closed():
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), controller.SnapshotTimeout)
+	defer cancel()
+	_, err := c.Snapshot(ctx)
+	return err
+}
