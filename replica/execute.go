@@ -22,7 +22,7 @@ func (r *Replica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error
 
 func (r *Replica) read(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
-		Consistency: req.Consistency, MaxStale: req.MaxStale, MinIndex: req.Session.Index(r.shard), Patience: req.AttemptTimeout,
+		Consistency: req.Consistency, MaxStale: req.MaxStale, MinIndex: req.Session.Index(r.shard), Timeout: req.AttemptTimeout,
 	}, func(key []byte) bool { return bytes.Equal(key, req.Key) }, req.Key)
 	if err != nil {
 		return kv.Reply{}, err

@@ -31,7 +31,7 @@ func (r *Replica) Pack(ctx context.Context, requests []*kv.Request, session kv.S
 	p := &packRun{replica: r, requests: requests, results: make([]wire.BatchResult, len(requests))}
 	proposals := p.startWrites()
 	if slices.Contains(proposals, nil) {
-		view, read, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable, MinIndex: session.Index(r.shard), Patience: patience})
+		view, read, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable, MinIndex: session.Index(r.shard), Timeout: patience})
 		if err != nil && !hasWrites {
 			return nil, nil, err
 		}

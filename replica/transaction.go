@@ -33,7 +33,7 @@ const lockPatience = 500 * time.Millisecond
 // Transact carries out one step of a transaction. This replica must lead. If the step is to lock
 // keys, waits says that it waits for those that others hold, for lockPatience at most.
 func (r *Replica) Transact(ctx context.Context, command store.Command, waits bool) (TransactionStep, error) {
-	takesCommit := command.Kind != store.CommandTransact && r.controller.MembersReadLogFormat()
+	takesCommit := command.Kind != store.CommandTransact
 	if command.Kind == store.CommandCommit && !takesCommit {
 		// the code with which a leader of an older release refuses it
 		return TransactionStep{}, wire.Invalid("not all members of shard %d are known to read this step", r.shard)
@@ -124,9 +124,9 @@ func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, is
 	if err != nil || o.Consistency == wire.Stale && o.MinIndex == 0 || !view.HasLocks() {
 		return view, read, err
 	}
-	if o.Patience > 0 {
+	if o.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, o.Patience)
+		ctx, cancel = context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
 	}
 	if view, err = r.unlocked(ctx, view, isOfInterest); err != nil {

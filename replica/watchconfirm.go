@@ -27,7 +27,7 @@ func (w *watches) keepConfirmed(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		_, _, err := w.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Bounded, MaxStale: confirmInterval, Patience: confirmInterval})
+		_, _, err := w.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Bounded, MaxStale: confirmInterval, Timeout: confirmInterval})
 		if err == nil {
 			confirmed = time.Now()
 		} else if ctx.Err() == nil && time.Since(confirmed) >= maxUnconfirmed {

@@ -177,33 +177,23 @@ func startBareRaft(b *testing.B, tuning Tuning) *bareRaft {
 	var transports []*raft.NetworkTransport
 	for i := range 3 {
 		t, err := raft.NewTCPTransportWithLogger("127.0.0.1:0", nil, 3, 5*time.Second, hclog.NewNullLogger())
-		if err != nil {
-			b.Fatal(err)
-		}
+		must(b, err)
 		transports = append(transports, t)
 		servers = append(servers, raft.Server{ID: raft.ServerID(fmt.Sprint(i)), Address: t.LocalAddr()})
 	}
 	var nodes []*raft.Raft
 	for i, t := range transports {
 		log, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(b.TempDir(), "raft.db"), BoltOptions: &bolt.Options{NoFreelistSync: true, FreelistType: bolt.FreelistMapType}})
-		if err != nil {
-			b.Fatal(err)
-		}
+		must(b, err)
 		cache, err := raft.NewLogCache(512, log)
-		if err != nil {
-			b.Fatal(err)
-		}
+		must(b, err)
 		config := raft.DefaultConfig()
 		config.LocalID, config.Logger = servers[i].ID, hclog.NewNullLogger()
 		config.BatchApplyCh, config.MaxAppendEntries, config.CommitTimeout = true, 64, tuning.CommitTimeout
 		snapshots := raft.NewInmemSnapshotStore()
-		if err := raft.BootstrapCluster(config, cache, log, snapshots, t, raft.Configuration{Servers: servers}); err != nil {
-			b.Fatal(err)
-		}
+		must(b, raft.BootstrapCluster(config, cache, log, snapshots, t, raft.Configuration{Servers: servers}))
 		r, err := raft.NewRaft(config, emptyFSM{}, cache, log, snapshots, t)
-		if err != nil {
-			b.Fatal(err)
-		}
+		must(b, err)
 		nodes = append(nodes, r)
 		b.Cleanup(func() {
 			if err := r.Shutdown().Error(); err != nil {
@@ -260,7 +250,7 @@ func BenchmarkReadBesideWrites(b *testing.B) {
 	for _, writers := range []int{0, 64} {
 		for _, consistency := range []wire.Consistency{wire.Stale, wire.Linearizable} {
 			b.Run(fmt.Sprintf("%s/writers-%d", consistency, writers), func(b *testing.B) {
-				stop, done := writeBeside(s.nodes[leader], writers, 0)
+				stop, done := writeBeside(s.nodes[leader], writers, 0, func(error) {})
 				b.ResetTimer()
 				for range b.N {
 					if _, err := s.get(leader, "key", consistency); err != nil {
@@ -275,7 +265,7 @@ func BenchmarkReadBesideWrites(b *testing.B) {
 	}
 }
 
-func writeBeside(c *Controller, writers int, pause time.Duration) (stop chan struct{}, done *sync.WaitGroup) {
+func writeBeside(c *Controller, writers int, pause time.Duration, failed func(error)) (stop chan struct{}, done *sync.WaitGroup) {
 	stop, done = make(chan struct{}), &sync.WaitGroup{}
 	for w := range writers {
 		done.Go(func() {
@@ -285,7 +275,9 @@ func writeBeside(c *Controller, writers int, pause time.Duration) (stop chan str
 					return
 				default:
 					// same last byte, same slot
-					_, _ = c.Propose(context.Background(), put(fmt.Sprintf("%d-key", w), "beside"))
+					if _, err := c.Propose(context.Background(), put(fmt.Sprintf("%d-key", w), "beside")); err != nil {
+						failed(err)
+					}
 					time.Sleep(pause)
 				}
 			}

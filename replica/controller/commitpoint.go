@@ -4,6 +4,9 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
 // commitPoint is what a leader's answer to a ReadIndex request tells about the log: the entry at
@@ -23,67 +26,55 @@ type commitPoint struct {
 // true: the leader has just answered, and a majority has confirmed it. A leader that commits
 // nothing new causes no such message, so followers still notice one that hangs.
 type commitPoints struct {
-	newest atomic.Pointer[commitPoint] // that raft may not know yet; nil: none
-	wake   chan struct{}               // has a token when passCommitPoints should look again
+	*env
+	fsm     *fsm
+	refused *timedTerm                  // the term of a slow leader whose messages are refused
+	newest  atomic.Pointer[commitPoint] // that raft may not know yet; nil: none
+	due     wake.Signal                 // run should look again
 }
 
-// learn remembers a commit point and wakes passCommitPoints.
+// learn remembers a commit point and wakes run.
 func (p *commitPoints) learn(point commitPoint) {
 	p.newest.Store(&point)
-	p.wakeUp()
+	p.due.Send()
 }
 
 // stored is called after each write to the log: the entry at the commit point may be there now.
 func (p *commitPoints) stored() {
 	if p.newest.Load() != nil {
-		p.wakeUp()
+		p.due.Send()
 	}
 }
 
-func (p *commitPoints) wakeUp() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
-
-// passCommitPoints gives commit points to raft until the controller closes. If the entry has not
+// run gives commit points to raft until the controller closes. If the entry has not
 // arrived yet, or another one is still in its place, it tries again after the next write to the
 // log.
-func (c *Controller) passCommitPoints() {
+func (p *commitPoints) run() {
 	for {
 		select {
-		case <-c.commits.wake:
-		case <-c.closed:
+		case <-p.due:
+		case <-p.ctx.Done():
 			return
 		}
-		g, point := c.group.Load(), c.commits.newest.Load()
-		if g == nil || point == nil { // g is nil while the raft instance is being replaced
+		instance, point := p.guard.Instance(), p.newest.Load()
+		if instance == nil || point == nil { // instance is nil while the raft instance is being replaced
 			continue
 		}
-		if r := g.raft(); r.CommitIndex() >= point.index || r.CurrentTerm() > point.term || c.View().Index() >= point.index {
-			c.commits.newest.CompareAndSwap(point, nil)
+		if r := instance.Raft(); r.CommitIndex() >= point.index || r.CurrentTerm() > point.term || p.fsm.view().Index() >= point.index {
+			p.newest.CompareAndSwap(point, nil)
 			continue
 		}
-		if c.stores.Log.Stored() < point.index || c.slowLeader.refused.is(point.term) {
+		if p.stores.Log.Stored() < point.index || p.refused.is(point.term) {
 			continue
 		}
-		select {
-		// nobody reads raft's answer: the next round of this loop sees whether the entry is
-		// committed
-		case g.transport.inbound <- raft.RPC{Command: point.message(), RespChan: make(chan raft.RPCResponse, 1)}:
-		case <-g.stop:
-		case <-c.closed:
-			return
-		}
+		instance.Deliver(p.ctx, point.message()) // the next pass sees whether the entry is committed
 	}
 }
 
 // message is what the leader would send to a follower that has all entries up to the point.
 func (p *commitPoint) message() *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
-		// addresses are replica ids
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(p.leader), Addr: []byte(p.leader)},
+		RPCHeader: raftguard.Header(p.leader),
 		Term:      p.term, PrevLogEntry: p.index, PrevLogTerm: p.term, LeaderCommitIndex: p.index,
 	}
 }

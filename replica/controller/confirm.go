@@ -21,10 +21,10 @@ const promptReply = 5 * time.Millisecond
 // Any majority is enough. So it first asks only as many voters as a majority needs, and prefers
 // those that answered promptly the last time. As soon as one of them says "no", or promptReply is
 // over, it asks all.
-func (c *Controller) confirmTerm(ctx context.Context, r *raft.Raft, term uint64) *Error {
-	voters, missing := c.otherVoters(r)
+func (ri *readIndex) confirmTerm(ctx context.Context, r *raft.Raft, term uint64) *Error {
+	voters, missing := ri.otherVoters(r)
 	if r.CurrentTerm() != term { // these may be the voters of a later leader
-		return c.misdirected()
+		return ri.role.misdirected()
 	}
 	if missing <= 0 {
 		return nil
@@ -33,7 +33,7 @@ func (c *Controller) confirmTerm(ctx context.Context, r *raft.Raft, term uint64)
 	asked := 0
 	ask := func(upTo int) {
 		for ; asked < upTo; asked++ {
-			voters[asked].askTerm(term, replies)
+			voters[asked].requestTerm(term, replies)
 		}
 	}
 	first := movePromptFirst(voters, missing)
@@ -41,14 +41,14 @@ func (c *Controller) confirmTerm(ctx context.Context, r *raft.Raft, term uint64)
 
 	promptTimer := time.NewTimer(promptReply)
 	defer promptTimer.Stop()
-	timeout := time.NewTimer(c.cfg.Tuning.ConfirmTimeout)
+	timeout := time.NewTimer(ri.cfg.Tuning.ConfirmTimeout)
 	defer timeout.Stop()
 	for answers := 0; answers < len(voters); {
 		select {
 		case reply := <-replies:
 			answers++
 			if reply.term > term { // somebody may lead in that term
-				return c.misdirected()
+				return ri.role.misdirected()
 			}
 			if reply.answer != controlYes { // "no", or the voter could not be reached
 				ask(len(voters))
@@ -60,37 +60,37 @@ func (c *Controller) confirmTerm(ctx context.Context, r *raft.Raft, term uint64)
 			}
 		case <-promptTimer.C:
 			// Mark all voters that were asked as slow. A prompt answer clears the mark, see
-			// askTerm.
+			// requestTerm.
 			for _, p := range voters[:asked] {
 				p.slow.Store(true)
 			}
 			ask(len(voters))
 		case <-timeout.C:
-			return c.noMajority()
+			return ri.noMajority()
 		case <-ctx.Done():
-			return newError(wire.CodeDraining, "node "+c.cfg.Node+" is shutting down: ask another node")
+			return newError(wire.CodeDraining, "node "+ri.cfg.Node+" is shutting down: ask another node")
 		}
 	}
-	return c.noMajority()
+	return ri.noMajority()
 }
 
-func (c *Controller) noMajority() *Error {
-	return newError(wire.CodeNoLeader, "node "+c.cfg.Node+" reaches no majority of its shard: ask another node, or try again")
+func (ri *readIndex) noMajority() *Error {
+	return newError(wire.CodeNoLeader, "node "+ri.cfg.Node+" reaches no majority of its shard: ask another node, or try again")
 }
 
 // otherVoters returns the voters besides this node, and how many of them a majority needs: one less
 // if this node is a voter itself.
-func (c *Controller) otherVoters(r *raft.Raft) (others []*controlPeer, missing int) {
+func (ri *readIndex) otherVoters(r *raft.Raft) (others []*controlPeer, missing int) {
 	total, own := 0, 0
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		total++
-		if string(s.ID) == c.cfg.ID {
+		if string(s.ID) == ri.cfg.ID {
 			own = 1
 		} else {
-			others = append(others, c.controlPeer(string(s.ID)))
+			others = append(others, ri.peers.get(string(s.ID)))
 		}
 	}
 	return others, total/2 + 1 - own
@@ -112,10 +112,10 @@ func movePromptFirst(voters []*controlPeer, needed int) int {
 	return needed
 }
 
-// askTerm asks a voter whether it is in term, and remembers whether it answers promptly. If no
+// requestTerm asks a voter whether it is in term, and remembers whether it answers promptly. If no
 // reply comes, replies gets the zero frame, which counts as "no". The channel needs room for it,
 // since confirmTerm may have returned.
-func (p *controlPeer) askTerm(term uint64, replies chan<- controlFrame) {
+func (p *controlPeer) requestTerm(term uint64, replies chan<- controlFrame) {
 	asked := time.Now()
 	p.send(controlFrame{kind: controlConfirm, term: term}, func(reply controlFrame, ok bool) {
 		p.slow.Store(!ok || time.Since(asked) > promptReply)

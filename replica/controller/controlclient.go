@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
 const (
@@ -24,15 +25,90 @@ type controlRequest struct {
 	reply controlReplyTo
 }
 
+// controlPeers are the control connections to other replicas, made when they are first needed.
+type controlPeers struct {
+	*env
+	role   *role
+	dialer *dialer
+	mu     sync.RWMutex
+	byID   map[string]*controlPeer
+}
+
+// get returns the control connection to a replica.
+func (ps *controlPeers) get(id string) *controlPeer {
+	ps.mu.RLock()
+	p := ps.byID[id]
+	ps.mu.RUnlock()
+	if p != nil {
+		return p
+	}
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if p := ps.byID[id]; p != nil {
+		return p
+	}
+	if ps.ctx.Err() != nil {
+		return &controlPeer{id: id} // a nil queue takes nothing: send answers not ok
+	}
+	p = &controlPeer{id: id, queue: make(chan controlRequest, controlQueue)}
+	ps.byID[id] = p
+	ps.life.tasks.Go(func() { p.run(ps.ctx, ps.dialer, controlTimeout(ps.cfg.Tuning)) })
+	return p
+}
+
+// others are the connections to all other voters.
+func (ps *controlPeers) others() []*controlPeer {
+	var others []*controlPeer
+	for _, id := range raftguard.Voters(ps.role.servers()) {
+		if id != ps.cfg.ID {
+			others = append(others, ps.get(id))
+		}
+	}
+	return others
+}
+
+// canLead asks a member whether it could lead.
+func (ps *controlPeers) canLead(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, ps.cfg.Tuning.ConfirmTimeout)
+	defer cancel()
+	reply, ok := ps.get(id).call(ctx, controlFrame{kind: controlStatus})
+	return ok && reply.answer == controlYes
+}
+
+// majorityIsUp reports whether so many members can vote that this replica can be elected.
+func (ps *controlPeers) majorityIsUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, ps.cfg.Tuning.ConfirmTimeout)
+	defer cancel()
+	others := ps.others()
+	isUp := func(_ string, reply controlFrame) bool { return reply.answer == controlYes }
+	return poll(ctx, others, (len(others)+1)/2, controlFrame{kind: controlStatus}, isUp)
+}
+
+// poll sends a request to all peers, and reports whether the missing number of them agree in time.
+func poll(ctx context.Context, peers []*controlPeer, missing int, request controlFrame, agrees agreement) bool {
+	answers := make(chan bool, len(peers))
+	for _, other := range peers {
+		other.send(request, func(reply controlFrame, ok bool) { answers <- ok && agrees(other.id, reply) })
+	}
+	for left := len(peers); left > 0 && missing > 0; left-- {
+		select {
+		case counts := <-answers:
+			if counts {
+				missing--
+			}
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return missing == 0
+}
+
 // controlPeer sends control requests to one member over one connection, which it dials when there
 // is something to send. run ends with its context.
 type controlPeer struct {
-	c     *Controller
 	id    string // of the replica
 	queue chan controlRequest
 	slow  atomic.Bool // it did not answer the last confirmation in time: others are asked first
-
-	format memberFormat
 }
 
 // send queues a request. reply is called exactly once, from another goroutine or, if the queue is
@@ -62,7 +138,7 @@ func (p *controlPeer) call(ctx context.Context, f controlFrame) (controlFrame, b
 	}
 }
 
-func (p *controlPeer) run(ctx context.Context) {
+func (p *controlPeer) run(ctx context.Context, d *dialer, timeout time.Duration) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -70,14 +146,14 @@ func (p *controlPeer) run(ctx context.Context) {
 			return
 		case first := <-p.queue:
 			dialCtx, cancel := context.WithTimeout(ctx, controlDialTimeout)
-			conn, err := p.c.dialMember(dialCtx, peer.Control, p.id)
+			conn, err := d.dial(dialCtx, peer.Control, p.id)
 			cancel()
 			if err != nil {
 				first.reply(controlFrame{}, false)
 				p.failQueued() // they would meet the same
 				continue
 			}
-			newControlSession(conn, controlPatience(p.c.cfg.Tuning)).run(ctx, first, p.queue)
+			newControlSession(conn, timeout).run(ctx, first, p.queue)
 		}
 	}
 }
@@ -97,12 +173,12 @@ func (p *controlPeer) failQueued() {
 //
 // A connection can die without an error, if the peer's address is gone or a middlebox has forgotten
 // the connection: small frames still fit into the kernel's buffer. So a session that owes replies
-// and receives none for as long as patience is closed, and the next request dials again. A living
-// peer answers sooner (see controlPatience).
+// and receives none for as long as timeout is closed, and the next request dials again. A living
+// peer answers sooner (see controlTimeout).
 type controlSession struct {
-	conn     net.Conn
-	patience time.Duration
-	mu       struct {
+	conn    net.Conn
+	timeout time.Duration
+	mu      struct {
 		sync.Mutex
 		next    uint64
 		pending map[uint64]controlReplyTo
@@ -111,14 +187,14 @@ type controlSession struct {
 	ended chan struct{} // closed when the reader has ended
 }
 
-// controlPatience is twice the longest time that a living peer takes for a reply (answerReadIndex).
+// controlTimeout is twice the longest time that a living peer takes for a reply (answerReadIndex).
 // Together with controlDialTimeout it limits how long reads miss a voter whose connection died. A
 // paused peer costs one dial at a time, of controlDialTimeout at most, and only while there are
 // requests for it.
-func controlPatience(t Tuning) time.Duration { return 2 * t.ConfirmTimeout }
+func controlTimeout(t Tuning) time.Duration { return 2 * t.ConfirmTimeout }
 
-func newControlSession(conn net.Conn, patience time.Duration) *controlSession {
-	s := &controlSession{conn: conn, patience: patience, ended: make(chan struct{})}
+func newControlSession(conn net.Conn, timeout time.Duration) *controlSession {
+	s := &controlSession{conn: conn, timeout: timeout, ended: make(chan struct{})}
 	s.mu.pending = map[uint64]controlReplyTo{}
 	return s
 }
@@ -165,7 +241,7 @@ func (s *controlSession) register(reply controlReplyTo) (uint64, bool) {
 		return 0, false
 	}
 	if len(s.mu.pending) == 0 {
-		s.expect(time.Now().Add(s.patience))
+		s.expect(time.Now().Add(s.timeout))
 	}
 	s.mu.next++
 	s.mu.pending[s.mu.next] = reply
@@ -188,7 +264,7 @@ func (s *controlSession) answered(id uint64) controlReplyTo {
 	if len(s.mu.pending) == 0 {
 		s.expect(time.Time{})
 	} else {
-		s.expect(time.Now().Add(s.patience))
+		s.expect(time.Now().Add(s.timeout))
 	}
 	return reply
 }

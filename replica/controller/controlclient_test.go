@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"bytes"
 	"io"
 	"net"
 	"testing"
@@ -23,7 +24,7 @@ func TestReadsOutliveForgottenConnections(t *testing.T) {
 			s.allReady()
 			for _, i := range []int{1, 2} {
 				eventually(t, "a control connection", func() bool {
-					_, ok := s.nodes[0].controlPeer(s.members[i].ID).call(t.Context(), controlFrame{kind: controlStatus})
+					_, ok := s.nodes[0].peers.get(s.members[i].ID).call(t.Context(), controlFrame{kind: controlStatus})
 					return ok
 				})
 				s.links[0][i].forget(lost...)
@@ -36,7 +37,7 @@ func TestReadsOutliveForgottenConnections(t *testing.T) {
 				value, err := s.get(0, "k", wire.Linearizable)
 				return err == nil && value == "v"
 			})
-			t.Logf("reads failed for %v; the bound is %v", time.Since(forgotten), controlPatience(fastTuning())+controlDialTimeout)
+			t.Logf("reads failed for %v; the bound is %v", time.Since(forgotten), controlTimeout(fastTuning())+controlDialTimeout)
 		})
 	}
 }
@@ -51,11 +52,11 @@ type testSession struct {
 	replies chan bool // whether each request was answered
 }
 
-const testPatience = 2 * time.Second
+const testTimeout = 2 * time.Second
 
 func newTestSession(t *testing.T) *testSession {
 	near, far := net.Pipe()
-	s := &testSession{newControlSession(near, testPatience), far, make(chan controlRequest), make(chan struct{}), make(chan bool, 10_000)}
+	s := &testSession{newControlSession(near, testTimeout), far, make(chan controlRequest), make(chan struct{}), make(chan bool, 10_000)}
 	go func() {
 		s.run(t.Context(), s.request(), s.queue)
 		close(s.ended)
@@ -73,9 +74,7 @@ func (s *testSession) read(t *testing.T) controlFrame {
 	t.Helper()
 	var buffer [controlFrameBytes]byte
 	f, err := readControlFrame(s.peer, &buffer)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return f
 }
 
@@ -87,7 +86,7 @@ func (s *testSession) answer(t *testing.T, f controlFrame) {
 	}
 }
 
-// TestSilentControlConnectionIsClosed: after patience, though further requests are made all the
+// TestSilentControlConnectionIsClosed: after timeout, though further requests are made all the
 // time.
 func TestSilentControlConnectionIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -103,8 +102,8 @@ func TestSilentControlConnectionIsClosed(t *testing.T) {
 				over = true
 			}
 		}
-		if took := time.Since(began); took < testPatience || took > testPatience+10*time.Millisecond {
-			t.Fatalf("given up after %v, want %v", took, testPatience)
+		if took := time.Since(began); took < testTimeout || took > testTimeout+10*time.Millisecond {
+			t.Fatalf("given up after %v, want %v", took, testTimeout)
 		}
 		synctest.Wait()
 		for range requests {
@@ -125,8 +124,8 @@ func TestControlConnectionToPausedPeerIsClosed(t *testing.T) {
 		s.read(t)
 		asked := time.Now()
 		<-s.ended
-		if took := time.Since(asked); took != testPatience {
-			t.Fatalf("given up after %v, want %v", took, testPatience)
+		if took := time.Since(asked); took != testTimeout {
+			t.Fatalf("given up after %v, want %v", took, testTimeout)
 		}
 	})
 }
@@ -140,7 +139,7 @@ func TestSlowControlConnectionIsKept(t *testing.T) {
 		for range 10 {
 			s.queue <- s.request()
 			f := s.read(t)
-			<-time.After(testPatience - time.Millisecond)
+			<-time.After(testTimeout - time.Millisecond)
 			s.answer(t, f)
 		}
 		s.answer(t, late)
@@ -154,5 +153,35 @@ func TestSlowControlConnectionIsKept(t *testing.T) {
 		}
 		s.peer.Close()
 		<-s.ended
+	})
+}
+
+// FuzzControlFrame: what decodes encodes to the same bytes; nothing else is accepted.
+func FuzzControlFrame(f *testing.F) {
+	f.Add(controlFrame{kind: controlConfirm, id: 1, term: 2, answer: 3, index: 4}.append(nil))
+	f.Add(controlFrame{kind: controlStatus | controlReply, id: 1 << 63}.append(nil))
+	f.Add(controlFrame{kind: controlProbe, index: probeBytes}.append(nil)[:controlFrameBytes])
+	f.Add(append([]byte{byte(controlProbe)}, bytes.Repeat([]byte{0xff}, controlFrameBytes-1)...))
+	f.Add([]byte{})
+	f.Add(make([]byte, controlFrameBytes))
+	f.Add(bytes.Repeat([]byte{0xff}, controlFrameBytes+1))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		frame, err := decodeControlFrame(b)
+		if err != nil {
+			return
+		}
+		switch frame.kind &^ controlReply {
+		case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe:
+		default:
+			t.Fatalf("kind %d accepted", frame.kind)
+		}
+		b = append(bytes.Clone(b), make([]byte, frame.padding())...)
+		if back := frame.append(nil); !bytes.Equal(back, b) {
+			t.Fatalf("%x became %x", b, back)
+		}
+		var buffer [controlFrameBytes]byte
+		if again, err := readControlFrame(bytes.NewReader(b), &buffer); err != nil || again != frame {
+			t.Fatalf("%v, %v", again, err)
+		}
 	})
 }

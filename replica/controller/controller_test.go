@@ -1,56 +1,288 @@
 package controller
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 func TestShardWritesReadsAndSurvives(t *testing.T) {
-	memnet.Test(t, testShardWritesReadsAndSurvives)
-}
-
-func testShardWritesReadsAndSurvives(t *testing.T) {
-	s := newTestShard(t, 3, nil)
-	leader := s.leader()
-	for k := range 50 {
-		s.mustPut(fmt.Sprint("key", k), fmt.Sprint("value", k))
-	}
-	for i := range s.nodes {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, nil)
+		leader := s.leader()
 		for k := range 50 {
-			got, err := s.get(i, fmt.Sprint("key", k), wire.Linearizable)
-			if err != nil || got != fmt.Sprint("value", k) {
-				t.Fatalf("node %d key%d: %q, %v", i, k, got, err)
+			s.mustPut(fmt.Sprint("key", k), fmt.Sprint("value", k))
+		}
+		for i := range s.nodes {
+			for k := range 50 {
+				got, err := s.get(i, fmt.Sprint("key", k), wire.Linearizable)
+				if err != nil || got != fmt.Sprint("value", k) {
+					t.Fatalf("node %d key%d: %q, %v", i, k, got, err)
+				}
 			}
 		}
-	}
-	s.stop(leader)
-	next := s.leader()
-	if next == leader {
-		t.Fatal("the stopped node leads")
-	}
-	s.mustPut("after", "failover")
-	s.start(leader)
-	eventually(t, "the restarted node to read", func() bool {
-		got, err := s.get(leader, "after", wire.Linearizable)
-		if err == nil && got != "failover" {
-			t.Fatalf("restarted node reads %q", got)
+		s.stop(leader)
+		next := s.leader()
+		if next == leader {
+			t.Fatal("the stopped node leads")
 		}
-		return err == nil
+		s.mustPut("after", "failover")
+		s.start(leader)
+		eventually(t, "the restarted node to read", func() bool {
+			got, err := s.get(leader, "after", wire.Linearizable)
+			if err == nil && got != "failover" {
+				t.Fatalf("restarted node reads %q", got)
+			}
+			return err == nil
+		})
+		for i := range s.nodes { // everything at once
+			s.stop(i)
+		}
+		for i := range s.nodes {
+			s.start(i)
+		}
+		s.leader()
+		for i := range s.nodes {
+			eventually(t, "node to be ready", func() bool { return len(s.nodes[i].NotReady()) == 0 })
+			if got, err := s.get(i, "key7", wire.Stale); err != nil || got != "value7" {
+				t.Fatalf("node %d after restart: %q, %v", i, got, err)
+			}
+		}
 	})
-	for i := range s.nodes { // everything at once
-		s.stop(i)
-	}
-	for i := range s.nodes {
-		s.start(i)
-	}
-	s.leader()
-	for i := range s.nodes {
-		eventually(t, "node to be ready", func() bool { return len(s.nodes[i].NotReady()) == 0 })
-		if got, err := s.get(i, "key7", wire.Stale); err != nil || got != "value7" {
-			t.Fatalf("node %d after restart: %q, %v", i, got, err)
+}
+
+// TestFailedNodeAnswersNoRead: after a fatal error the data of a node may be wrong.
+func TestFailedNodeAnswersNoRead(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, nil)
+		s.leader()
+		s.mustPut("k", "v")
+		s.allReady()
+		s.nodes[0].life.fail(errors.New("planted"))
+		for _, consistency := range []wire.Consistency{wire.Linearizable, wire.Bounded, wire.Stale} {
+			if value, err := s.get(0, "k", consistency); err == nil {
+				t.Errorf("%s read of a failed node answered %q", consistency, value)
+			}
 		}
+		if reasons := s.nodes[0].NotReady(); len(reasons) == 0 {
+			t.Error("a failed node is ready")
+		}
+	})
+}
+
+// TestWaitingReadFailsWithItsNode: the node fails while a read waits for its index.
+func TestWaitingReadFailsWithItsNode(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newLinkedShard(t, 3, func(i int, cfg *Config) {
+			if i == 2 {
+				neverElects(cfg)
+			}
+		})
+		s.lead(0)
+		s.allReady()
+		s.cutBoth(2, 0, 1) // nobody tells it that the index is not there yet
+		c := s.nodes[2]
+		ended := make(chan error, 1)
+		target := c.View().Index() + 2 // a failed machine still publishes what it had applied
+		go func() {
+			_, _, err := c.Read(context.Background(), ReadOptions{Consistency: wire.Stale, MinIndex: target})
+			ended <- err
+		}()
+		s.mustPut("one", "1")
+		c.life.fail(errors.New("planted"))
+		c.fsm.machine.Advance(target, 1)
+		c.fsm.machine.Publish()
+		c.fsm.changed.Fire()
+		if err := <-ended; !errors.Is(err, newError(wire.CodeNotReady, "")) {
+			t.Fatalf("the read ended with %v", err)
+		}
+	})
+}
+
+// TestOtherFlagsThanTheShardsAreFatal: the first Init in the log wins; a node that was started with
+// other flags must not serve.
+func TestOtherFlagsThanTheShardsAreFatal(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, nil)
+		s.leader()
+		c := s.nodes[0]
+		f := &fsm{env: c.env, machine: store.New()}
+		id := store.Identity{Cluster: "test", ShardCount: 2, SlotFunction: store.LastByte, IdempotencyBytes: 1}
+		entry := store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandInit, Identity: &id}}})
+		f.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogCommand, Data: entry}})
+		select {
+		case err := <-c.Fatal():
+			t.Log(err)
+		default:
+			t.Fatal("the node goes on")
+		}
+	})
+}
+
+// TestBoundedReadCountsFromStartOfRound: a bounded read may use a round that began within the
+// bound, not one that ended within it.
+func TestBoundedReadCountsFromStartOfRound(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, nil)
+		s.leader()
+		s.allReady()
+		c := s.nodes[0]
+		rounds := 0
+		inner := c.readIndex.leaderReads.round
+		c.readIndex.leaderReads.round = func(ctx context.Context) (readPoint, *Error) {
+			point, err := inner(ctx)
+			rounds++
+			point.started = time.Now().Add(-200 * time.Millisecond) // a round that took so long
+			return point, err
+		}
+		c.reads.freshAt.Store(0)
+		eventually(t, "such a round to be possible since the start", func() bool { return time.Since(c.started) > time.Second })
+		for range 2 {
+			if _, _, err := c.Read(t.Context(), ReadOptions{Consistency: wire.Bounded, MaxStale: 190 * time.Millisecond}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if rounds != 2 {
+			t.Fatalf("%d rounds: the second read went by a round that began before its bound", rounds)
+		}
+		if _, _, err := c.Read(t.Context(), ReadOptions{Consistency: wire.Bounded, MaxStale: 2 * time.Minute}); err != nil || rounds != 2 {
+			t.Fatalf("%d rounds, %v: a round that began within the bound was not used", rounds, err)
+		}
+	})
+}
+
+// TestTransferUnderLoadReplacesNothing: a successful transfer refuses writes for a moment; this
+// must not count as a stuck one.
+func TestTransferUnderLoadReplacesNothing(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, nil)
+		leader := s.leader()
+		s.allReady()
+		c := s.nodes[leader]
+		before := c.guard.Instance()
+		var isRefused atomic.Bool
+		stop, done := writeBeside(c, 16, time.Millisecond, func(err error) {
+			if strings.Contains(err.Error(), "being handed over") {
+				isRefused.Store(true)
+			}
+		})
+		eventually(t, "a transfer that refuses a write", func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			if c.Leading() {
+				_ = c.raft().LeadershipTransfer().Error() // as if the writes could not be held
+			} else if leading := s.leader(); leading != leader {
+				_ = s.nodes[leading].TransferLeadership(ctx, c.Node())
+			}
+			return isRefused.Load() && !c.Leading()
+		})
+		close(stop)
+		done.Wait()
+		deadline := time.After(6 * c.cfg.Tuning.ElectionTimeout)
+		for ended := false; !ended; {
+			select {
+			case <-deadline:
+				ended = true
+			case <-time.After(c.cfg.pollInterval()):
+			}
+			if c.guard.Instance() != before {
+				t.Fatal("raft was replaced")
+			}
+		}
+	})
+}
+
+// TestMetricsOfHalfOpenReplicaAreNotShown: a node serves /metrics while it opens a replica, whose
+// stores do not exist yet.
+func TestMetricsOfHalfOpenReplicaAreNotShown(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	newController(Config{Registerer: registry}.withDefaults(), nil)
+	if shown, err := registry.Gather(); err != nil || len(shown) > 0 {
+		t.Fatalf("%d metrics are shown, %v", len(shown), err)
 	}
+}
+
+// TestUnfinishedSnapshotIsGivenUp: Raft reads a snapshot in its main loop, so a sender that falls
+// silent would stop the replica.
+func TestUnfinishedSnapshotIsGivenUp(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(_ int, cfg *Config) {
+			neverElects(cfg)
+			cfg.Tuning.RPCTimeout = 500 * time.Millisecond
+		})
+		eventually(t, "raft to run", func() bool { return s.nodes[0].raft() != nil })
+		r := s.nodes[0].raft()
+		request := &raft.InstallSnapshotRequest{
+			RPCHeader: s.header(1), SnapshotVersion: raft.SnapshotVersionMax, Term: 5, LastLogIndex: 100, LastLogTerm: 5,
+			Configuration: raft.EncodeConfiguration(r.GetConfiguration().Configuration()), ConfigurationIndex: 1,
+			Size: 1 << 30, // the sender's own timeout grows with it
+		}
+		go s.fakePeer(1).InstallSnapshot("n0", "n0", request, new(raft.InstallSnapshotResponse), strings.NewReader(""))
+		eventually(t, "the snapshot to begin", func() bool { return r.CurrentTerm() == 5 })
+		nextLeader := s.fakePeer(2)
+		eventually(t, "the replica to answer the next leader", func() bool {
+			return nextLeader.AppendEntries("n0", "n0", s.heartbeat(2, 6), new(raft.AppendEntriesResponse)) == nil
+		})
+	})
+}
+
+func TestCloseDoesNotWaitForASilentFollower(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
+			neverElects(cfg)
+			// without the pipeline, Raft waits for each reply
+			cfg.Tuning.RPCTimeout, cfg.Tuning.MaxRPCsInFlight = time.Hour, 1
+		})
+		s.electFirst(0)
+		s.mustPut("x", "1")
+		s.allSee("x", "1")
+		s.links[0][2].hold(forward)
+		s.mustPut("x", "2")
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		if err := s.nodes[0].Close(ctx); err != nil || ctx.Err() != nil {
+			t.Errorf("close: %v, %v", err, ctx.Err())
+		}
+	})
+}
+
+// TestCloseDoesNotWaitForFrozenPeers: a node that asks for votes, and is not answered, stops long
+// before its requests time out. (Found by the simulator, seed 1700: "raft did not stop in time".)
+func TestCloseDoesNotWaitForFrozenPeers(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
+			neverElects(cfg)
+			cfg.Tuning.RPCTimeout = time.Hour
+		})
+		s.electFirst(0)
+		s.mustPutAt(0, "k", "v")
+		for _, i := range []int{1, 2} { // what node 0 sends arrives, and no reply comes back
+			s.links[0][i].hold(back)
+			s.links[i][0].hold(forward)
+		}
+		eventually(t, "a request without an answer", func() bool {
+			return s.links[0][1].waiting[back].Load() > 0 && s.links[0][2].waiting[back].Load() > 0
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := s.nodes[0].Close(ctx); err != nil {
+			t.Error(err)
+		}
+		s.nodes[0] = nil
+		for _, i := range []int{1, 2} {
+			s.links[0][i].heal()
+			s.links[i][0].heal()
+		}
+	})
 }

@@ -3,14 +3,14 @@ package controller
 import (
 	"bufio"
 	"context"
+	"net"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/replica/raftstore"
-	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -18,9 +18,17 @@ import (
 // readers, so few are needed.
 const controlPending = 64
 
-// serveControl answers the control requests of the other members. It ends with the listener.
-func (c *Controller) serveControl() {
-	listener := c.endpoint.Listener(peer.Control)
+// controlServer answers the control requests of the other members.
+type controlServer struct {
+	*env
+	role       *role
+	readIndex  *readIndex
+	expiry     *expiry
+	slowLeader *slowLeaderCheck
+}
+
+// serve ends with the listener.
+func (s *controlServer) serve(listener net.Listener) {
 	var sessions sync.WaitGroup
 	defer sessions.Wait()
 	for {
@@ -28,16 +36,12 @@ func (c *Controller) serveControl() {
 		if err != nil {
 			return
 		}
-		sessions.Add(1)
-		go func() {
-			defer sessions.Done()
-			c.serveControlConn(conn.(*peer.Conn))
-		}()
+		sessions.Go(func() { s.serveConn(conn.(*peer.Conn)) })
 	}
 }
 
-func (c *Controller) serveControlConn(conn *peer.Conn) {
-	ctx, cancel := context.WithCancel(c.ctx)
+func (s *controlServer) serveConn(conn *peer.Conn) {
+	ctx, cancel := context.WithCancel(s.ctx)
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	defer cancel()
@@ -66,21 +70,19 @@ func (c *Controller) serveControlConn(conn *peer.Conn) {
 		}
 		switch f.kind {
 		case controlConfirm:
-			reply(c.answerConfirm(f))
+			reply(s.answerConfirm(f))
 		case controlStatus:
-			reply(c.answerStatus(f))
+			reply(s.answerStatus(f))
 		case controlLeaderLink:
-			reply(c.slowLeader.answer(f))
+			reply(s.slowLeader.answer(f))
 		case controlProbe:
 			reply(controlFrame{kind: controlProbe | controlReply, id: f.id, index: f.index})
 		case controlReadIndex:
 			tokens <- struct{}{}
-			waiting.Add(1)
-			go func() {
-				defer waiting.Done()
-				reply(c.answerReadIndex(ctx, f, raft.ServerID(conn.Peer.Node)))
+			waiting.Go(func() {
+				reply(s.answerReadIndex(ctx, f, raft.ServerID(conn.Peer.Node)))
 				<-tokens
-			}()
+			})
 		default:
 			return // a reply, which nobody has asked for on this connection
 		}
@@ -89,9 +91,9 @@ func (c *Controller) serveControlConn(conn *peer.Conn) {
 
 // answerConfirm says whether this voter is in exactly the given term. A voter stores a term before
 // it votes in it. So once a later leader was elected, no majority answers yes any more.
-func (c *Controller) answerConfirm(f controlFrame) controlFrame {
-	out := controlFrame{kind: controlConfirm | controlReply, id: f.id, index: store.LogFormat}
-	if r := c.raft(); r != nil {
+func (s *controlServer) answerConfirm(f controlFrame) controlFrame {
+	out := controlFrame{kind: controlConfirm | controlReply, id: f.id}
+	if r := s.guard.Raft(); r != nil {
 		out.term = r.CurrentTerm()
 		if out.term == f.term {
 			out.answer = controlYes
@@ -101,35 +103,31 @@ func (c *Controller) answerConfirm(f controlFrame) controlFrame {
 }
 
 // answerStatus says whether this node could lead.
-func (c *Controller) answerStatus(f controlFrame) controlFrame {
+func (s *controlServer) answerStatus(f controlFrame) controlFrame {
 	out := controlFrame{kind: controlStatus | controlReply, id: f.id}
-	if r := c.raft(); r != nil {
+	if r := s.guard.Raft(); r != nil {
 		out.term, out.index = r.CurrentTerm(), r.LastIndex()
-		if c.isFitToLead(r) {
+		if s.role.isFitToLead(r) {
 			out.answer = controlYes
 		}
 	}
 	return out
 }
 
-func (c *Controller) isFitToLead(r *raft.Raft) bool {
-	return c.disk.State() == raftstore.DiskOK && !c.disk.Slow() && !c.draining.Load() && r.State() != raft.Shutdown
-}
-
 // answerReadIndex returns the index that the reads of a follower must wait for. It takes at most
 // ConfirmTimeout: the follower waits no longer, and closes a connection without any reply for twice
 // that time. A replica that was removed is refused: it would wait for entries that it never gets.
-func (c *Controller) answerReadIndex(ctx context.Context, f controlFrame, follower raft.ServerID) controlFrame {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.Tuning.ConfirmTimeout)
+func (s *controlServer) answerReadIndex(ctx context.Context, f controlFrame, follower raft.ServerID) controlFrame {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
 	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
-	if f.index == readAfterTick && (!c.Leading() || c.awaitTick(ctx, time.Time{}) != nil) {
+	if f.index == readAfterTick && (!s.role.leading() || s.expiry.awaitTick(ctx, time.Time{}) != nil) {
 		return out
 	}
-	point, err := c.leaderReads.wait(ctx)
-	switch g := c.group.Load(); {
+	point, err := s.readIndex.leaderReads.wait(ctx)
+	switch {
 	case err != nil && err.Code != wire.CodeMisdirected:
-	case err != nil || g == nil || !g.stillReplicates(point.term, follower):
+	case err != nil || !raftguard.Replicates(s.guard.Raft(), point.term, follower):
 		out.answer = controlNoFollower
 	default:
 		out.answer, out.term, out.index = controlYes, point.term, point.index

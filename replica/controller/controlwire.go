@@ -11,8 +11,7 @@ import (
 type controlKind byte
 
 const (
-	// Are you in this term? The reply has the replier's term, and as index its store.LogFormat; 0
-	// before format 4.
+	// Are you in this term? The reply has the replier's term.
 	controlConfirm controlKind = 1
 	// Which index must a linearizable read wait for? "Yes" if a majority confirmed the leader; then
 	// the reply has that index and the leader's term.

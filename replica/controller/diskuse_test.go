@@ -30,49 +30,49 @@ func folderBytes(t *testing.T, folder string) (sum int64) {
 
 // TestDiskUseFollowsData: overwriting does not fill the disk, restarts don't either, and what was
 // deleted is given back: the log's entries, the room in its file, and the old snapshot.
-func TestDiskUseFollowsData(t *testing.T) { memnet.Test(t, testDiskUseFollowsData) }
-
-func testDiskUseFollowsData(t *testing.T) {
-	const value, keys = 64 << 10, 16 // 1 MiB
-	s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.Tuning.LogLeastBytes = 64 << 10 })
-	use := func() int64 { return folderBytes(t, s.folders[0]) }
-	for round := range 8 {
+func TestDiskUseFollowsData(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const value, keys = 64 << 10, 16 // 1 MiB
+		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.Tuning.LogLeastBytes = 64 << 10 })
+		use := func() int64 { return folderBytes(t, s.folders[0]) }
+		for round := range 8 {
+			for n := range keys {
+				s.mustPut(fmt.Sprint("k", n), strings.Repeat("v", value))
+			}
+			// A snapshot or a copy of the log may be under way.
+			eventually(t, "the disk use to be in proportion to the data", func() bool { return use() <= 10*keys*value+1<<20 })
+			if round%4 == 3 {
+				s.stop(0)
+				s.start(0)
+			}
+		}
+		c := s.nodes[s.leader()]
+		if _, err := c.Snapshot(context.Background()); err != nil {
+			t.Fatal(err)
+		}
 		for n := range keys {
-			s.mustPut(fmt.Sprint("k", n), strings.Repeat("v", value))
+			_, err := c.Propose(context.Background(), store.Command{Kind: store.CommandDelete, Key: fmt.Append(nil, "k", n)})
+			must(t, err)
 		}
-		// A snapshot or a copy of the log may be under way.
-		eventually(t, "the disk use to be in proportion to the data", func() bool { return use() <= 10*keys*value+1<<20 })
-		if round%4 == 3 {
-			s.stop(0)
-			s.start(0)
+		for n := range 500 { // as much log as makes a snapshot due
+			s.mustPut("small", fmt.Sprint(n))
 		}
-	}
-	c := s.nodes[s.leader()]
-	if _, err := c.Snapshot(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	for n := range keys {
-		_, err := c.Propose(context.Background(), store.Command{Kind: store.CommandDelete, Key: fmt.Append(nil, "k", n)})
-		must(t, err)
-	}
-	for n := range 500 { // as much log as makes a snapshot due
-		s.mustPut("small", fmt.Sprint(n))
-	}
-	eventually(t, "the space to be given back", func() bool { return use() < keys*value/2 })
-	if s.mustPut("after", "v"); s.nodes[0].View().Keys() != 2 {
-		t.Errorf("%d keys", s.nodes[0].View().Keys())
-	}
+		eventually(t, "the space to be given back", func() bool { return use() < keys*value/2 })
+		if s.mustPut("after", "v"); s.nodes[0].View().Keys() != 2 {
+			t.Errorf("%d keys", s.nodes[0].View().Keys())
+		}
+	})
 }
 
-func TestSnapshotIsTakenEarlyInAPause(t *testing.T) { memnet.Test(t, testSnapshotIsTakenEarlyInAPause) }
-
-func testSnapshotIsTakenEarlyInAPause(t *testing.T) {
-	s := newTestShard(t, 1, func(_ int, cfg *Config) {
-		cfg.Tuning.SnapshotBytes, cfg.Tuning.LogLeastBytes, cfg.Tuning.SnapshotThreshold = 1<<20, 1<<20, 1<<20
+func TestSnapshotIsTakenEarlyInAPause(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, func(_ int, cfg *Config) {
+			cfg.Tuning.SnapshotBytes, cfg.Tuning.LogLeastBytes, cfg.Tuning.SnapshotThreshold = 1<<20, 1<<20, 1<<20
+		})
+		s.mustPut("k", strings.Repeat("v", 600<<10))
+		c := s.nodes[s.leader()]
+		eventually(t, "a snapshot before it is due", func() bool { return c.fsm.snapshots.index.Load() > 0 })
 	})
-	s.mustPut("k", strings.Repeat("v", 600<<10))
-	c := s.nodes[s.leader()]
-	eventually(t, "a snapshot before it is due", func() bool { return c.use.snapshot.Load() > 0 })
 }
 
 func TestLargeShardsTakeSnapshotsLessOften(t *testing.T) {

@@ -3,37 +3,30 @@ package controller
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
-// ExpiresIn returns how long a row still lives, whose expiry is as in store.Row. While the shard
-// has no leader, the time of the machine may stand still, and the row live longer. Only the leader
-// knows this time exactly. Another replica counts from when it applied the last entry, so it may
-// return more than is left: little more, or, after its restart in an idle shard, for how long it
-// was idle.
-func (c *Controller) ExpiresIn(expires uint64) time.Duration {
-	view, now := c.View(), uint64(0)
-	if c.Leading() {
-		now = view.TimeAt(c.stopwatch.read())
-	} else {
-		now = view.Elapsed() + uint64(c.sinceApplied().Milliseconds())
-	}
-	if expires <= now { // it is there: so it expires at any moment
-		return time.Millisecond
-	}
-	return time.Duration(expires-now) * time.Millisecond
+// expiry makes the leader write entries when rows are due, by time to live or by deadline.
+type expiry struct {
+	*env
+	role       *role
+	fsm        *fsm
+	proposer   *proposer
+	peers      *controlPeers
+	tickRounds *readRounds
 }
 
-// Age returns how long ago something happened at a time of the machine: see store.View.Elapsed.
-func (c *Controller) Age(since uint64) time.Duration {
-	return time.Duration(c.View().Elapsed()-since)*time.Millisecond + c.sinceApplied()
-}
-
-// sinceApplied is how long ago the last entry was applied.
-func (c *Controller) sinceApplied() time.Duration {
-	return time.Since(c.started) - time.Duration(c.fsm.appliedAt.Load())
+// expiryAlarm lets the state machine wake expiry.run when a row is due earlier than that expects.
+type expiryAlarm struct {
+	expiry   atomic.Uint64 // the time of the state machine for which it waits; 0: it does not lead
+	deadline atomic.Uint64 // the same for the wall clock
+	due      wake.Signal
 }
 
 // expirePause is the pause between entries that only remove rows. Each removes up to
@@ -45,46 +38,46 @@ const expirePause = 10 * time.Millisecond
 // entry.
 const clockInterval = time.Second
 
-// noExpiryWait is how long superviseExpiry waits if nothing expires.
+// noExpiryWait is how long run waits if nothing expires.
 const noExpiryWait = time.Hour
 
-// superviseExpiry makes the leader write an entry when a row is due to expire and no other entry
+// run makes the leader write an entry when a row is due to expire and no other entry
 // comes: entries bring the time with which the machine removes rows.
-func (c *Controller) superviseExpiry() {
+func (e *expiry) run() {
 	for {
-		wait := min(c.untilExpiry(), c.untilDeadline())
+		wait := min(e.untilExpiry(), e.untilDeadline())
 		if wait <= 0 {
 			wait = expirePause
-			if _, err := c.Start(store.Command{Kind: store.CommandTick}).Wait(c.ctx); err != nil {
+			if err := e.proposer.writeTick(e.ctx); err != nil {
 				wait = time.Second // no space, perhaps, or another one leads
 			}
 		}
 		select {
-		case <-c.expiry: // perhaps a row that expires earlier
+		case <-e.fsm.alarm.due: // perhaps a row that expires earlier
 		case <-time.After(wait):
-		case <-c.closed:
+		case <-e.ctx.Done():
 			return
 		}
 	}
 }
 
 // untilExpiry is the time until an entry is needed for the next row. If no row expires, or this
-// node does not lead, it is a long time: then noteExpiry ends the wait.
-func (c *Controller) untilExpiry() time.Duration {
-	c.awaitedExpiry.Store(math.MaxUint64) // before View: an expiry that is added in between is not missed
-	v := c.View()
-	if !c.Leading() {
-		c.awaitedExpiry.Store(0)
+// node does not lead, it is a long time: then the alarm ends the wait.
+func (e *expiry) untilExpiry() time.Duration {
+	e.fsm.alarm.expiry.Store(math.MaxUint64) // before View: an expiry that is added in between is not missed
+	v := e.fsm.view()
+	if !e.role.leading() {
+		e.fsm.alarm.expiry.Store(0)
 		return noExpiryWait
 	}
-	now := v.TimeAt(c.stopwatch.read())
-	next, untilClockEntry := v.NextExpiryBound(), clockInterval-c.sinceApplied()
+	now := v.TimeAt(e.fsm.stopwatch.read())
+	next, untilClockEntry := v.NextExpiryBound(), clockInterval-e.fsm.sinceApplied()
 	if next <= now || untilClockEntry <= 0 {
 		next = v.NextExpiry()
 	}
-	c.awaitedExpiry.Store(next)
+	e.fsm.alarm.expiry.Store(next)
 	if next <= v.Elapsed() { // the last entry left rows: those of clients may come soon enough
-		return expirePause - c.sinceApplied()
+		return expirePause - e.fsm.sinceApplied()
 	}
 	if next <= now {
 		return 0
@@ -101,19 +94,97 @@ const handoverDelay = 50 * time.Millisecond
 
 // writeElapsedTime precedes a handover. A successor that has just started or caught up does not
 // know how old the last entry is.
-func (c *Controller) writeElapsedTime(ctx context.Context) {
-	if c.sinceApplied() < handoverDelay || c.disk.Slow() || c.View().NextExpiry() == math.MaxUint64 {
+func (e *expiry) writeElapsedTime(ctx context.Context) {
+	if e.fsm.sinceApplied() < handoverDelay || e.disk.Slow() || e.fsm.view().NextExpiry() == math.MaxUint64 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, handoverDelay)
 	defer cancel()
-	_, _ = c.Start(store.Command{Kind: store.CommandTick}).Wait(ctx) // after an error rows only live longer
+	_ = e.proposer.writeTick(ctx) // after an error rows only live longer
 }
 
-// noteExpiry makes superviseExpiry look again.
-func (c *Controller) noteExpiry() {
-	select {
-	case c.expiry <- struct{}{}:
-	default:
+// WallClock returns the time of this node as deadlines have it: in ms since 1970.
+func WallClock() uint64 { return uint64(max(time.Now().UnixMilli(), 0)) }
+
+// wallClockInterval is how often a leader looks at its wall clock while rows have a deadline.
+// Timers do not notice that this clock was set, or that the machine was suspended.
+const wallClockInterval = time.Second
+
+// untilDeadline is untilExpiry for rows with a deadline.
+func (e *expiry) untilDeadline() time.Duration {
+	e.fsm.alarm.deadline.Store(math.MaxUint64) // before View, as in untilExpiry
+	if !e.role.leading() {
+		e.fsm.alarm.deadline.Store(0)
+		return noExpiryWait
 	}
+	v, now := e.fsm.view(), WallClock()
+	next := v.NextDeadlineBound()
+	e.fsm.alarm.deadline.Store(next)
+	switch {
+	case v.HasHiddenRows(): // entries of clients may come soon enough
+		return expirePause - e.fsm.sinceApplied()
+	case next <= now: // the row may be gone: then the entry only corrects the bound
+		return 0
+	case next == math.MaxUint64:
+		return noExpiryWait
+	}
+	return time.Duration(min(next-now, uint64(wallClockInterval.Milliseconds()))) * time.Millisecond
+}
+
+// awaitTick returns when an entry is committed that the leader has made after the call. Readers
+// share these entries. It waits until end at most; the zero time: until ctx ends.
+func (e *expiry) awaitTick(ctx context.Context, end time.Time) *Error {
+	ctx, cancel := until(ctx, end)
+	defer cancel()
+	_, err := e.tickRounds.wait(ctx)
+	return err
+}
+
+// tickRound writes an entry, or asks the leader to. It gives no read point.
+func (e *expiry) tickRound(ctx context.Context) (readPoint, *Error) {
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.Tuning.ConfirmTimeout)
+	defer cancel()
+	leader, isWritten := "", false
+	if r := e.guard.Raft(); r != nil {
+		leader = string(raftguard.Leader(r))
+	}
+	if leader == e.cfg.ID {
+		isWritten = e.proposer.writeTick(ctx) == nil
+	} else if leader != "" {
+		reply, ok := e.peers.get(leader).call(ctx, controlFrame{kind: controlReadIndex, index: readAfterTick})
+		isWritten = ok && reply.answer == controlYes
+	}
+	if !isWritten {
+		return readPoint{}, newError(wire.CodeNoLeader, "a key has reached its deadline, and no leader of shard "+e.shardText+" could write that to the log: try again")
+	}
+	return readPoint{}, nil
+}
+
+// expiryInterval is the time for each overdue row while clients write. To remove a row takes about
+// a microsecond, so each replica spends 4 % of a core on it.
+const expiryInterval = 25 * time.Microsecond
+
+// expiryPace spreads the removal of very many rows over time. Without it each entry would remove
+// store.MaxExpirations of them, which takes longer than the rest of a write.
+type expiryPace struct {
+	lastEntry time.Time
+	wasTick   bool // the last entry had no other command
+}
+
+// next returns the store.Entry.ExpiryLimit for an entry that is proposed now; 0: none is needed.
+func (p *expiryPace) next(now time.Time, commands []store.Command) uint64 {
+	isTick := len(commands) == 1 && commands[0].Kind == store.CommandTick
+	isIdle := isTick && p.wasTick
+	limit := uint64(now.Sub(p.lastEntry) / expiryInterval)
+	p.lastEntry, p.wasTick = now, isTick
+	for i := range commands { // however fast rows are added, more are removed
+		limit++
+		if t := commands[i].Transaction; t != nil {
+			limit += uint64(max(len(t.Then), len(t.Else)) + len(t.Keys))
+		}
+	}
+	if isIdle || limit >= store.MaxExpirations {
+		return 0
+	}
+	return limit
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -106,6 +107,8 @@ type faultyStep struct {
 	kind, term, index, logTerm, other, variant byte
 	data                                       []byte
 }
+
+const maxTermStep = 1 << 32 // as in raftguard
 
 // faultyNumber is mostly near the victim's terms and indexes, and sometimes very large.
 func faultyNumber(b byte) uint64 {
@@ -212,20 +215,20 @@ func newVictim(t *testing.T) victim {
 func (v victim) restart() {
 	old := v.nodes[0]
 	v.stop(0)
-	if old != nil && old.failed() != nil {
-		v.t.Fatalf("the replica has failed: %v", old.failed())
+	if old != nil && old.life.failed() != nil {
+		v.t.Fatalf("the replica has failed: %v", old.life.failed())
 	}
 	v.start(0)
 	v.running()
 }
 
 // running waits for the raft instance.
-func (v victim) running() (g *group) {
+func (v victim) running() (g *raftguard.Instance) {
 	eventually(v.t, "raft to run", func() bool {
-		if err := v.nodes[0].failed(); err != nil {
+		if err := v.nodes[0].life.failed(); err != nil {
 			v.t.Fatalf("the replica has failed: %v", err)
 		}
-		g = v.nodes[0].group.Load()
+		g = v.nodes[0].guard.Instance()
 		return g != nil
 	})
 	return g
@@ -251,7 +254,7 @@ func (v victim) takeDrawn(random *rand.Rand) {
 	upTo := func(n uint64) byte { return byte(random.Uint64N(n + 1)) }
 	kinds := []byte{stepAppend, stepAppend, stepAppend, stepAppend, stepAppend, stepSnapshot, stepSnapshot, stepOwnSnapshot, stepOwnSnapshot, stepTimeoutNow, stepRestart}
 	for range 16 {
-		r := v.running().raft()
+		r := v.running().Raft()
 		term := min(r.CurrentTerm()+uint64(upTo(2)/2), 11)
 		s := faultyStep{kind: kinds[random.IntN(len(kinds))], term: byte(term), index: upTo(11), logTerm: upTo(term), other: upTo(11)}
 		if s.kind == stepAppend {
@@ -276,12 +279,8 @@ func (v victim) takeDrawn(random *rand.Rand) {
 func (v victim) receive(sent io.Reader) {
 	closed := make(chan struct{})
 	pipe, _ := net.Pipe()
-	g := v.running()
-	select {
-	case g.stream.accept <- scriptedConn{pipe, sent, sync.OnceFunc(func() { close(closed) })}:
-	case <-g.stop:
-		return
-	}
+	v.running()
+	v.nodes[0].guard.Accept(scriptedConn{pipe, sent, sync.OnceFunc(func() { close(closed) })})
 	select {
 	case <-closed:
 	case <-time.After(20 * time.Second):

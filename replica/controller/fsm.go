@@ -1,14 +1,17 @@
 package controller
 
 import (
+	"context"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/replica/raftguard"
+	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -21,16 +24,19 @@ type applyResponse struct {
 
 // fsm connects raft and the state machine. It implements raft.BatchingFSM, so that it also gets
 // configuration entries: they raise the applied index, too, and a read may wait for that. One
-// goroutine of raft calls all methods.
+// goroutine of raft calls the methods of that interface.
 type fsm struct {
-	c       *Controller
+	*env
 	machine *store.StateMachine
-	changed broadcast // fires after each published view
-	// nanoseconds since Controller.started: when the last entries were applied; see ExpiresIn
+	changed wake.Broadcast // fires after each published view
+	// nanoseconds since the start: when the last entries were applied; see ExpiresIn
 	appliedAt atomic.Int64
+	stopwatch stopwatch
+	alarm     expiryAlarm
+	snapshots snapshotMarks
+	restores  atomic.Uint64 // successful calls of Restore
+	restoring atomic.Bool   // Restore is under way
 }
-
-var _ raft.BatchingFSM = (*fsm)(nil)
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
@@ -40,15 +46,15 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	// one view for all entries that were committed together, before any of them is answered
 	parts := f.machine.View().SplitSnapshots()
-	f.appliedAt.Store(int64(time.Since(f.c.started)))
+	f.appliedAt.Store(int64(time.Since(f.started)))
 	f.machine.Publish()
-	if v := f.machine.View(); v.NextExpiryBound() < f.c.awaitedExpiry.Load() || v.NextDeadlineBound() < f.c.awaitedDeadline.Load() {
-		f.c.noteExpiry()
+	if v := f.machine.View(); v.NextExpiryBound() < f.alarm.expiry.Load() || v.NextDeadlineBound() < f.alarm.deadline.Load() {
+		f.alarm.due.Send()
 	}
 	f.noteParts(parts)
-	f.c.checkIdentity(f.machine.View())
-	f.changed.fire()
-	f.c.cfg.Activity.batches.Add(1)
+	f.checkIdentity(f.machine.View())
+	f.changed.Fire()
+	f.cfg.Activity.batches.Add(1)
 	return responses
 }
 
@@ -56,7 +62,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 func (f *fsm) apply(l *raft.Log) applyResponse {
-	response := applyResponse{index: l.Index, term: l.Term, err: f.c.failed()}
+	response := applyResponse{index: l.Index, term: l.Term, err: f.life.failed()}
 	if response.err != nil {
 		// after an entry that failed, later ones must not be applied, nor raise the applied index
 		return response
@@ -65,7 +71,7 @@ func (f *fsm) apply(l *raft.Log) applyResponse {
 	case raft.LogCommand:
 	case raft.LogConfiguration:
 		servers := raft.DecodeConfiguration(l.Data).Servers
-		f.machine.Configure(l.Index, l.Term, voters(servers), withSuffrage(servers, raft.Nonvoter))
+		f.machine.Configure(l.Index, l.Term, raftguard.Voters(servers), raftguard.WithSuffrage(servers, raft.Nonvoter))
 		return response
 	default:
 		f.machine.Advance(l.Index, l.Term)
@@ -73,88 +79,159 @@ func (f *fsm) apply(l *raft.Log) applyResponse {
 	}
 	response.results, response.err = f.machine.Step(l.Index, l.Term, l.Data)
 	if response.err != nil {
-		f.c.fail(fmt.Errorf("log entry %d cannot be applied (%w): a newer kvorum wrote it, or memory is damaged; start a version that knows it", l.Index, response.err))
+		f.life.fail(fmt.Errorf("log entry %d cannot be applied (%w): a newer kvorum wrote it, or memory is damaged; start a version that knows it", l.Index, response.err))
 	}
 	return response
 }
 
 // Snapshot implements raft.FSM: O(1), the view is immutable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if err := f.c.failed(); err != nil {
+	if err := f.life.failed(); err != nil {
 		return nil, err
 	}
-	return fsmSnapshot{f.c, f.machine.View()}, nil
+	return fsmSnapshot{&f.snapshots, f.isBusy, f.machine.View()}, nil
 }
 
 // Restore implements raft.FSM. The state machine builds the new state aside before it replaces the
-// old one (guard G6), and ignores a snapshot that is older than what it has applied (guard G5).
+// old one (guard G6, partial restore), and ignores a snapshot that is older than what it has
+// applied (guard G5, late snapshot).
 func (f *fsm) Restore(content io.ReadCloser) error {
 	defer content.Close()
-	f.c.stopwatch.noteEntries()
-	f.c.restoring.Store(true)
-	defer f.c.restoring.Store(false)
+	f.stopwatch.noteEntries()
+	f.restoring.Store(true)
+	defer f.restoring.Store(false)
 	before, parts := f.machine.View().Index(), f.machine.View().SplitSnapshots()
 	// The snapshot has a later time than the last entry that was applied. Readers see it before
 	// Restore returns, which may take long: so the count begins anew before and after.
-	f.appliedAt.Store(int64(time.Since(f.c.started)))
-	if err := f.machine.Restore(f.c.paceFirstSnapshot(content)); err != nil {
+	f.appliedAt.Store(int64(time.Since(f.started)))
+	if err := f.machine.Restore(f.paceFirstSnapshot(f.guard.Raft(), content)); err != nil {
 		return err
 	}
-	f.appliedAt.Store(int64(time.Since(f.c.started)))
+	f.appliedAt.Store(int64(time.Since(f.started)))
 	f.noteParts(parts)
-	f.c.metrics.restores.Inc()
-	f.c.restores.Add(1)
-	f.c.noteSnapshot(f.machine.View().Index())
-	f.c.log.Info("snapshot restored", "applied_before", before, "applied", f.machine.View().Index())
-	f.c.checkIdentity(f.machine.View())
-	f.changed.fire()
+	f.metrics.restores.Inc()
+	f.restores.Add(1)
+	f.snapshots.note(f.machine.View().Index())
+	f.log.Info("snapshot restored", "applied_before", before, "applied", f.machine.View().Index())
+	f.checkIdentity(f.machine.View())
+	f.changed.Fire()
 	return nil
 }
 
+// AppliedIndex implements raftguard.StateMachine.
+func (f *fsm) AppliedIndex() uint64 { return f.view().Index() }
+
+// Restores implements raftguard.StateMachine.
+func (f *fsm) Restores() (count uint64, isRunning bool) { return f.restores.Load(), f.restoring.Load() }
+
+// CheckSnapshot implements raftguard.StateMachine.
+func (f *fsm) CheckSnapshot(content io.Reader, lastIndex uint64) error {
+	index, theirs, err := store.CheckSnapshot(f.paceFirstSnapshot(f.guard.Raft(), content))
+	own, known := f.view().Identity()
+	switch {
+	case err != nil:
+		return err
+	case index < lastIndex: // it may be ahead, after raft was replaced (guard G8, stuck instance)
+		return fmt.Errorf("the snapshot ends at entry %d, but its message says %d", index, lastIndex)
+	case theirs != nil && (!f.isOwn(*theirs) || known && own != *theirs):
+		return fmt.Errorf("the snapshot is of another shard: %+v", *theirs)
+	}
+	return nil
+}
+
+// checkIdentity fails the node if the shard was made as another one: the first Init in the log
+// decides.
+func (f *fsm) checkIdentity(v *store.View) {
+	id, ok := v.Identity()
+	if !ok || f.isOwn(id) {
+		return
+	}
+	f.life.fail(fmt.Errorf("this shard was made as shard %d of cluster %q, with %d shards and slot function %s, but its node's record says shard %d of cluster %q, %d and %s: the data folder has parts of two clusters; %s",
+		id.Shard, id.Cluster, id.ShardCount, id.SlotFunction, f.cfg.Shard, f.cfg.Cluster, f.cfg.ShardCount, f.cfg.SlotFunction, raftstore.DamageAdvice))
+}
+
+func (f *fsm) isOwn(id store.Identity) bool {
+	return id.Cluster == f.cfg.Cluster && uint32(id.Shard) == f.cfg.Shard && id.ShardCount == f.cfg.ShardCount && id.SlotFunction == f.cfg.SlotFunction
+}
+
+func (f *fsm) view() *store.View { return f.machine.View() }
+
+func (f *fsm) waitView(ctx context.Context, holds func(*store.View) bool) (*store.View, error) {
+	if v := f.view(); holds(v) {
+		return v, nil
+	}
+	for {
+		changed := f.changed.Wait()
+		if v := f.view(); holds(v) {
+			return v, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-f.ctx.Done():
+			return nil, errClosing
+		}
+	}
+}
+
+// sinceApplied is how long ago the last entry was applied.
+func (f *fsm) sinceApplied() time.Duration {
+	return time.Since(f.started) - time.Duration(f.appliedAt.Load())
+}
+
+// noteParts tells the node when the parts have changed since the view that had these.
+func (f *fsm) noteParts(before []*store.SplitSnapshot) {
+	after := f.machine.View().SplitSnapshots()
+	same := len(before) == len(after) && (len(after) == 0 || &before[0] == &after[0])
+	if !same && f.cfg.PartsChanged != nil {
+		f.cfg.PartsChanged()
+	}
+}
+
 type fsmSnapshot struct {
-	c    *Controller
-	view *store.View
+	marks  *snapshotMarks
+	isBusy func() bool
+	view   *store.View
 }
 
 // Persist implements raft.FSMSnapshot.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.view.WriteSnapshot(&pacedWriter{sink, pacer{s.c.fsm.isBusy, time.Now()}}); err != nil {
+	if err := s.view.WriteSnapshot(&pacedWriter{sink, pacer{s.isBusy, time.Now()}}); err != nil {
 		_ = sink.Cancel() // the first error is the one to tell
 		return err
 	}
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	s.c.snapshotAt.Store(int64(time.Since(s.c.started)))
-	s.c.noteSnapshot(s.view.Index())
+	now := time.Now()
+	s.marks.writtenAt.Store(&now)
+	s.marks.note(s.view.Index())
 	return nil
 }
 
 // Release implements raft.FSMSnapshot.
 func (fsmSnapshot) Release() {}
 
-// broadcast wakes all goroutines that wait for a change.
-type broadcast struct {
-	mu      sync.Mutex
-	waiting chan struct{}
+// snapshotMarks is what diskUse and the metrics need to know of stored snapshots.
+type snapshotMarks struct {
+	index     atomic.Uint64             // at which the newest finished one ends
+	writtenAt atomic.Pointer[time.Time] // of the newest one that this replica has taken
+	// a snapshot was stored, or the beginning of the log deleted, since diskUse last freed space;
+	// also true at the start
+	freed atomic.Bool
 }
 
-// wait returns a channel that is closed at the next fire. Call it before looking at the state, then
-// wait.
-func (b *broadcast) wait() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.waiting == nil {
-		b.waiting = make(chan struct{})
-	}
-	return b.waiting
+// note remembers that a snapshot was stored.
+func (m *snapshotMarks) note(index uint64) {
+	m.index.Store(max(m.index.Load(), index)) // raft stores one at a time
+	m.freed.Store(true)
 }
 
-func (b *broadcast) fire() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.waiting != nil {
-		close(b.waiting)
-		b.waiting = nil
+// age is in seconds; -1 without a snapshot.
+func (m *snapshotMarks) age() float64 {
+	if at := m.writtenAt.Load(); at != nil {
+		return time.Since(*at).Seconds()
 	}
+	return -1
 }

@@ -7,8 +7,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
@@ -62,22 +65,9 @@ func fastTuning() Tuning {
 }
 
 func newTestShard(t testing.TB, n int, change func(i int, cfg *Config)) *testShard {
-	s := &testShard{t: t, nodes: make([]*Controller, n), change: change}
-	var listeners []net.Listener
-	for i := range n {
-		l := s.listen("127.0.0.1:0")
-		listeners = append(listeners, l)
-		s.members = append(s.members, wire.Member{ID: fmt.Sprintf("n%d", i), PeerAddress: l.Addr().String()})
-		s.folders = append(s.folders, filepath.Join(memdir.New(t), fmt.Sprintf("n%d", i)))
-	}
-	for i := range n {
-		s.openOn(i, listeners[i])
-	}
-	t.Cleanup(func() {
-		for i := range s.nodes {
-			s.stop(i)
-		}
-	})
+	s := newUnstartedShard(t, n)
+	s.change = change
+	s.startAll()
 	return s
 }
 
@@ -124,6 +114,17 @@ func (s *testShard) openOn(i int, l net.Listener) {
 	s.opened(i, c, port)
 }
 
+// startAll opens all ports first, so that no node finds another one down.
+func (s *testShard) startAll() {
+	var listeners []net.Listener
+	for _, m := range s.members {
+		listeners = append(listeners, s.listen(m.PeerAddress))
+	}
+	for i, l := range listeners {
+		s.openOn(i, l)
+	}
+}
+
 // start opens a stopped node on its old address and folder.
 func (s *testShard) start(i int) { s.openOn(i, s.listen(s.members[i].PeerAddress)) }
 
@@ -161,7 +162,7 @@ func (s *testShard) leader(but ...int) int {
 	found := -1
 	eventually(s.t, "a leader", func() bool {
 		for i, c := range s.nodes {
-			if c != nil && c.Leading() && !contains(but, i) {
+			if c != nil && c.Leading() && !slices.Contains(but, i) {
 				found = i
 				return true
 			}
@@ -169,15 +170,6 @@ func (s *testShard) leader(but ...int) int {
 		return false
 	})
 	return found
-}
-
-func contains(list []int, x int) bool {
-	for _, y := range list {
-		if x == y {
-			return true
-		}
-	}
-	return false
 }
 
 func put(key, value string) store.Command {
@@ -243,4 +235,62 @@ func (s *testShard) allReady() {
 		}
 		return true
 	})
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// within fails the test if f takes longer than limit.
+func within(t *testing.T, limit time.Duration, what string, f func()) {
+	t.Helper()
+	ended := make(chan struct{})
+	go func() { defer close(ended); f() }()
+	select {
+	case <-ended:
+	case <-time.After(limit):
+		t.Fatalf("timed out waiting for %s", what)
+	}
+}
+
+func value(v *store.View, key string) string {
+	row, _ := v.Get([]byte(key))
+	return string(row.Value)
+}
+
+func (c *Controller) raft() *raft.Raft { return c.guard.Raft() }
+
+// newUnopened returns the components of n0 without stores, raft or goroutines.
+func newUnopened(t *testing.T) *Controller {
+	s := testShard{t: t, members: testMembers(1), folders: []string{memdir.New(t)}}
+	return newController(s.config(0).withDefaults(), nil)
+}
+
+// testMembers names n members that nobody listens for.
+func testMembers(n int) []wire.Member {
+	var out []wire.Member
+	for i := range n {
+		out = append(out, wire.Member{ID: "n" + string(rune('0'+i)), PeerAddress: "127.0.0.1:1"})
+	}
+	return out
+}
+
+// newUnstartedShard has folders and addresses for n nodes, and none of them runs.
+func newUnstartedShard(t testing.TB, n int) *testShard {
+	s := &testShard{t: t, nodes: make([]*Controller, n), members: testMembers(n)}
+	for i := range n {
+		l := s.listen("127.0.0.1:0")
+		s.members[i].PeerAddress = l.Addr().String()
+		l.Close()
+		s.folders = append(s.folders, filepath.Join(memdir.New(t), s.members[i].ID))
+	}
+	t.Cleanup(func() {
+		for i := range s.nodes {
+			s.stop(i)
+		}
+	})
+	return s
 }

@@ -8,7 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica/internal/wake"
 )
+
+const idlePeriod = 200 * time.Millisecond // with the default timeouts
 
 // newIdleShard returns a shard with the default timeouts, whose leader n0 has had nothing to do for
 // some seconds.
@@ -41,14 +44,13 @@ func during(d time.Duration) func() bool {
 func TestIdleFollowerGetsOneMessageAtEachBeat(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newIdleShard(t, 3, DefaultTuning().CommitTimeout)
-		period := s.nodes[0].idlePeriod()
 		times := s.contactsWhile(1, during(5*time.Second))
-		if want := int(5 * time.Second / period); len(times) < want {
+		if want := int(5 * time.Second / idlePeriod); len(times) < want {
 			t.Errorf("%d messages in 5 s, want %d", len(times), want)
 		}
 		for _, at := range times {
-			if at.Sub(at.Truncate(period)) > time.Millisecond { // the network takes less
-				t.Fatalf("a message at %v, which is no multiple of %v", at, period)
+			if at.Sub(at.Truncate(idlePeriod)) > time.Millisecond { // the network takes less
+				t.Fatalf("a message at %v, which is no multiple of %v", at, idlePeriod)
 			}
 		}
 	})
@@ -57,7 +59,7 @@ func TestIdleFollowerGetsOneMessageAtEachBeat(t *testing.T) {
 func TestWriteToIdleShardWaitsForNoBeat(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newIdleShard(t, 3, DefaultTuning().CommitTimeout)
-		time.Sleep(untilBeat(s.nodes[0].idlePeriod()) + time.Millisecond)
+		time.Sleep(wake.UntilBeat(idlePeriod) + time.Millisecond)
 		start := time.Now()
 		s.mustPutAt(0, "k", "w")
 		if took := time.Since(start); took > 10*time.Millisecond {

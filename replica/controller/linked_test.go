@@ -3,7 +3,8 @@ package controller
 import (
 	"context"
 	"net"
-	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -25,15 +26,7 @@ type linkedShard struct {
 }
 
 func newLinkedShard(t testing.TB, n int, change func(i int, cfg *Config)) *linkedShard {
-	s := &linkedShard{testShard: &testShard{t: t, nodes: make([]*Controller, n)}}
-	var listeners []net.Listener
-	for i := range n {
-		l := s.listen("127.0.0.1:0")
-		listeners = append(listeners, l)
-		id := "n" + string(rune('0'+i))
-		s.members = append(s.members, wire.Member{ID: id, PeerAddress: l.Addr().String()})
-		s.folders = append(s.folders, filepath.Join(memdir.New(t), id))
-	}
+	s := &linkedShard{testShard: newUnstartedShard(t, n)}
 	for i := range n {
 		s.links = append(s.links, make([]*link, n))
 		for j := range n {
@@ -58,9 +51,7 @@ func newLinkedShard(t testing.TB, n int, change func(i int, cfg *Config)) *linke
 		c.stores.Log.LogStore = gatedLog{c.stores.Log.LogStore, s.logs[i]}
 		c.stores.Votes.StableStore = gatedStable{c.stores.Votes.StableStore, s.votes[i]}
 	}
-	for i := range n {
-		s.openOn(i, listeners[i])
-	}
+	s.startAll()
 	s.prepared = nil
 	t.Cleanup(func() {
 		for i := range s.nodes {
@@ -70,9 +61,6 @@ func newLinkedShard(t testing.TB, n int, change func(i int, cfg *Config)) *linke
 			s.votes[i].release()
 		}
 		s.eachLink((*link).close)
-		for i := range s.nodes {
-			s.stop(i)
-		}
 	})
 	return s
 }
@@ -125,9 +113,7 @@ func (s *testShard) electFirst(i int) {
 	})
 	id := s.members[i].ID
 	other := (i + 1) % len(s.nodes)
-	if err := s.fakePeer(other).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: s.header(other)}, &raft.TimeoutNowResponse{}); err != nil {
-		s.t.Fatal(err)
-	}
+	must(s.t, s.fakePeer(other).TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), &raft.TimeoutNowRequest{RPCHeader: s.header(other)}, &raft.TimeoutNowResponse{}))
 	eventually(s.t, id+" to lead", s.nodes[i].Leading)
 }
 
@@ -158,7 +144,7 @@ func (s *testShard) allSee(key, value string) {
 	}
 }
 
-// patient makes a node that never campaigns by itself and never steps down for want of contact.
+// neverElects makes a node that never campaigns by itself and never steps down for want of contact.
 func neverElects(cfg *Config) {
 	t := &cfg.Tuning
 	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = time.Minute, time.Minute, time.Minute
@@ -195,35 +181,110 @@ func (p fakePeerStream) Dial(address raft.ServerAddress, timeout time.Duration) 
 
 func (p fakePeerStream) Accept() (net.Conn, error) { <-p.closed; return nil, net.ErrClosed }
 func (p fakePeerStream) Close() error              { close(p.closed); return nil }
-func (p fakePeerStream) Addr() net.Addr            { return replicaAddress(p.self.Node) }
+func (p fakePeerStream) Addr() net.Addr            { return &net.UnixAddr{Name: p.self.Node} }
 
 // header is what raft puts at the head of a message from node i.
-func (s *testShard) header(i int) raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.members[i].ID), Addr: []byte(s.members[i].ID)}
+func (s *testShard) header(i int) raft.RPCHeader { return raftguard.Header(s.members[i].ID) }
+
+// heartbeat returns a message that raft's transport would handle as a heartbeat, beside the main
+// loop.
+func (s *testShard) heartbeat(from int, term uint64) *raft.AppendEntriesRequest {
+	return &raft.AppendEntriesRequest{RPCHeader: s.header(from), Term: term}
 }
 
-// testMembers names n members that nobody listens for.
-func testMembers(n int) []wire.Member {
-	var out []wire.Member
-	for i := range n {
-		out = append(out, wire.Member{ID: "n" + string(rune('0'+i)), PeerAddress: "127.0.0.1:1"})
-	}
-	return out
+// knownMembers are those that raft uses at node i.
+func (s *testShard) knownMembers(i int) []raft.Server {
+	return s.nodes[i].raft().GetConfiguration().Configuration().Servers
 }
 
-// newUnstartedShard has folders and addresses for n nodes, and none of them runs.
-func newUnstartedShard(t testing.TB, n int) *testShard {
-	s := &testShard{t: t, nodes: make([]*Controller, n), members: testMembers(n)}
-	for i := range n {
-		l := s.listen("127.0.0.1:0")
-		s.members[i].PeerAddress = l.Addr().String()
-		l.Close()
-		s.folders = append(s.folders, filepath.Join(memdir.New(t), s.members[i].ID))
+// gate makes the writes of a store hang or fail, like a bad disk.
+type gate struct {
+	waiting atomic.Int32 // writes that hang at the moment
+	refused atomic.Int32 // writes that failed
+	mu      struct {
+		sync.Mutex
+		opened chan struct{} // nil: open; else closed when it opens
+		err    error
 	}
-	t.Cleanup(func() {
-		for i := range s.nodes {
-			s.stop(i)
+}
+
+// hold makes writes hang until release.
+func (g *gate) hold() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.mu.opened == nil {
+		g.mu.opened = make(chan struct{})
+	}
+}
+
+func (g *gate) release() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.mu.opened != nil {
+		close(g.mu.opened)
+		g.mu.opened = nil
+	}
+}
+
+// fail makes writes end with err; nil ends that.
+func (g *gate) fail(err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mu.err = err
+}
+
+func (g *gate) pass() error {
+	for {
+		g.mu.Lock()
+		opened, err := g.mu.opened, g.mu.err
+		g.mu.Unlock()
+		if opened == nil {
+			if err != nil {
+				g.refused.Add(1)
+			}
+			return err
 		}
-	})
-	return s
+		g.waiting.Add(1)
+		<-opened
+		g.waiting.Add(-1)
+	}
+}
+
+// gatedLog is a log on a disk that can hang or fail.
+type gatedLog struct {
+	raft.LogStore
+	gate *gate
+}
+
+func (s gatedLog) StoreLogs(logs []*raft.Log) error {
+	if err := s.gate.pass(); err != nil {
+		return err
+	}
+	return s.LogStore.StoreLogs(logs)
+}
+
+// DeleteRange hangs like a write, but does not fail: deleting may work on a full disk.
+func (s gatedLog) DeleteRange(low, high uint64) error {
+	_ = s.gate.pass()
+	return s.LogStore.DeleteRange(low, high)
+}
+
+// gatedStable is a vote and term store on such a disk.
+type gatedStable struct {
+	raft.StableStore
+	gate *gate
+}
+
+func (s gatedStable) Set(key, value []byte) error {
+	if err := s.gate.pass(); err != nil {
+		return err
+	}
+	return s.StableStore.Set(key, value)
+}
+
+func (s gatedStable) SetUint64(key []byte, value uint64) error {
+	if err := s.gate.pass(); err != nil {
+		return err
+	}
+	return s.StableStore.SetUint64(key, value)
 }

@@ -2,8 +2,12 @@ package controller
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/replica/internal/wake"
 )
 
 const (
@@ -21,9 +25,9 @@ type linkProbe struct {
 	timeout time.Duration  // the heartbeat timeout
 }
 
-func newLinkProbe(c *Controller, suspect string) linkProbe {
-	others := slices.DeleteFunc(c.others(), func(p *controlPeer) bool { return p.id == suspect })
-	return linkProbe{c.controlPeer(suspect), others, c.cfg.Tuning.HeartbeatTimeout}
+func (ps *controlPeers) newLinkProbe(suspect string) linkProbe {
+	others := slices.DeleteFunc(ps.others(), func(p *controlPeer) bool { return p.id == suspect })
+	return linkProbe{ps.get(suspect), others, ps.cfg.Tuning.HeartbeatTimeout}
 }
 
 // promptTime is the longest time that a reply takes on a good link.
@@ -36,27 +40,12 @@ func answersAtLeast(least uint64) agreement {
 	return func(_ string, reply controlFrame) bool { return reply.answer >= least }
 }
 
-// askMajority reports whether this replica and the others that agree promptly are a majority of all
-// voters.
-func (p linkProbe) askMajority(ctx context.Context, request controlFrame, agrees agreement) bool {
+// pollMajority reports whether this replica and the others that agree promptly are a majority of
+// all voters.
+func (p linkProbe) pollMajority(ctx context.Context, request controlFrame, agrees agreement) bool {
 	ctx, cancel := context.WithTimeout(ctx, promptTime(p.timeout))
 	defer cancel()
-	answers := make(chan bool, len(p.others))
-	for _, other := range p.others {
-		other.send(request, func(reply controlFrame, ok bool) { answers <- ok && agrees(other.id, reply) })
-	}
-	missing := (len(p.others) + 2) / 2
-	for left := len(p.others); left > 0 && missing > 0; left-- {
-		select {
-		case counts := <-answers:
-			if counts {
-				missing--
-			}
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return missing == 0
+	return poll(ctx, p.others, (len(p.others)+2)/2, request, agrees)
 }
 
 // limit returns the time from which on a probe of the suspect is slow. It reports false if no
@@ -65,7 +54,7 @@ func (p linkProbe) limit(ctx context.Context) (limit time.Duration, ok bool) {
 	var took time.Duration
 	for size := uint64(probeBytes / 8); size <= probeBytes; size *= 2 {
 		start := time.Now()
-		if !p.askMajority(ctx, controlFrame{kind: controlProbe, index: size}, answersAtLeast(0)) {
+		if !p.pollMajority(ctx, controlFrame{kind: controlProbe, index: size}, answersAtLeast(0)) {
 			return 0, false
 		}
 		took = time.Since(start)
@@ -82,7 +71,7 @@ func (p linkProbe) staysSlow(ctx context.Context, limit, period time.Duration) b
 		if _, ok := p.suspect.call(probing, controlFrame{kind: controlProbe, index: probeBytes}); ok && time.Since(start) < limit {
 			return false
 		}
-		sleep(probing, limit-time.Since(start))
+		wake.Sleep(probing, limit-time.Since(start))
 	}
 	return ctx.Err() == nil
 }
@@ -93,12 +82,54 @@ func (p linkProbe) isSlow(ctx context.Context) bool {
 	return ok && p.staysSlow(ctx, limit, limit)
 }
 
-// sleep waits for d. It reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
+// How long a member with a slow link is avoided as a leader. The time doubles when it is found slow
+// again: some links are slow only under the load of a leader.
+const (
+	firstAvoidTime = time.Minute
+	lastAvoidTime  = 16 * time.Minute
+)
+
+// slowMembers are the members whose links this replica has found slow. The zero value has none.
+type slowMembers struct {
+	mu   sync.Mutex
+	byID map[string]avoidance
+}
+
+type avoidance struct {
+	until  time.Time
+	length time.Duration
+}
+
+func (s *slowMembers) add(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byID == nil {
+		s.byID = map[string]avoidance{}
 	}
+	maps.DeleteFunc(s.byID, func(_ string, a avoidance) bool { return time.Since(a.until) > lastAvoidTime })
+	a, now := s.byID[id], time.Now()
+	if !now.Before(a.until) {
+		a.length = min(max(2*a.length, firstAvoidTime), lastAvoidTime)
+	}
+	a.until = now.Add(a.length)
+	s.byID[id] = a
+}
+
+func (s *slowMembers) has(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(s.byID[id].until)
+}
+
+// nodes returns the names of their nodes, sorted.
+func (s *slowMembers) nodes() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, a := range s.byID {
+		if time.Now().Before(a.until) {
+			names = append(names, NodeOf(id))
+		}
+	}
+	slices.Sort(names)
+	return names
 }

@@ -65,7 +65,7 @@ func (s *testShard) damageLog(i int, index uint64, damage logDamage) {
 func (s *testShard) mustEndWithAdvice(i int) {
 	s.t.Helper()
 	c := s.nodes[i]
-	eventually(s.t, "the replica to fail", func() bool { return c.failed() != nil })
+	eventually(s.t, "the replica to fail", func() bool { return c.life.failed() != nil })
 	text := (<-c.Fatal()).Error()
 	if !strings.Contains(text, s.folders[i]) || !strings.Contains(text, raftstore.DamageAdvice) {
 		s.t.Errorf("%q does not name the folder and what to do", text)

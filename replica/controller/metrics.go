@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"time"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -20,14 +20,15 @@ type metrics struct {
 	lateSnapshots   prometheus.Counter
 	restores        prometheus.Counter
 	repairs         prometheus.Counter
+	operations      atomic.Uint64 // reads and writes, for Status
 }
 
-// newMetrics makes the metrics of c. Nobody sees them until register.
-func newMetrics(c *Controller, registerer prometheus.Registerer) *metrics {
+// newMetrics makes the metrics of a replica. Nobody sees them until register.
+func newMetrics(node, shard string, registerer prometheus.Registerer) *metrics {
 	if registerer == nil {
 		registerer = prometheus.NewRegistry()
 	}
-	m := &metrics{registerer: prometheus.WrapRegistererWith(prometheus.Labels{"node": c.cfg.Node, "shard": c.shardText}, registerer)}
+	m := &metrics{registerer: prometheus.WrapRegistererWith(prometheus.Labels{"node": node, "shard": shard}, registerer)}
 	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
 		h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
 		m.add(h)
@@ -46,13 +47,12 @@ func newMetrics(c *Controller, registerer prometheus.Registerer) *metrics {
 	m.lateSnapshots = counter("kvorum_late_snapshots_total", "InstallSnapshot messages refused because this replica was further already.")
 	m.restores = counter("kvorum_snapshot_restores_total", "Snapshots restored into the state machine.")
 	m.repairs = counter("kvorum_raft_repairs_total", "Times the raft instance was replaced to leave a state it does not leave by itself.")
-	m.addGauges(c)
 	return m
 }
 
-func (m *metrics) addGauges(c *Controller) {
+func (c *Controller) addGauges() {
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
-		m.add(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
+		c.metrics.add(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
 	}
 	flag := func(b bool) float64 {
 		if b {
@@ -61,13 +61,13 @@ func (m *metrics) addGauges(c *Controller) {
 		return 0
 	}
 	gauge("kvorum_raft_term", "Raft term.", nil, func() float64 {
-		if r := c.raft(); r != nil {
+		if r := c.guard.Raft(); r != nil {
 			return float64(r.CurrentTerm())
 		}
 		return 0
 	})
 	gauge("kvorum_raft_commit_index", "Newest committed log index that this replica knows of.", nil, func() float64 {
-		if r := c.raft(); r != nil {
+		if r := c.guard.Raft(); r != nil {
 			return float64(r.CommitIndex())
 		}
 		return 0
@@ -82,25 +82,18 @@ func (m *metrics) addGauges(c *Controller) {
 	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "idempotency"}, func() float64 { return float64(c.View().IdempotencyBytes()) })
 	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "log_cache"}, func() float64 { return float64(c.stores.Log.CachedBytes()) })
 	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "restore"}, func() float64 { return float64(c.fsm.machine.Restoring()) })
-	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "writes"}, func() float64 { return float64(c.writes.reserved.Load()) })
+	gauge("kvorum_memory_bytes", "Memory by part.", prometheus.Labels{"part": "writes"}, func() float64 { return float64(c.quota.reserved.Load()) })
 	gauge("kvorum_queue_bytes", "Bytes of writes waiting to be proposed.", nil, func() float64 {
-		_, bytes := c.proposer.queued()
+		_, bytes := c.queue.queued()
 		return float64(bytes)
 	})
 	gauge("kvorum_memory_quota_bytes", "Puts are refused beyond this much memory.", nil, func() float64 { return float64(c.cfg.MemoryQuota) })
 	gauge("kvorum_queue_operations", "Writes waiting to be proposed.", nil, func() float64 {
-		operations, _ := c.proposer.queued()
+		operations, _ := c.queue.queued()
 		return float64(operations)
 	})
-	gauge("kvorum_entries_in_flight", "Log entries proposed and not yet applied.", nil, func() float64 { return float64(c.proposer.inFlight()) })
-	gauge("kvorum_snapshot_age_seconds", "Age of the newest snapshot; -1 without one.", nil, c.snapshotAge)
-}
-
-func (c *Controller) snapshotAge() float64 {
-	if at := c.snapshotAt.Load(); at != 0 {
-		return (time.Since(c.started) - time.Duration(at)).Seconds()
-	}
-	return -1
+	gauge("kvorum_entries_in_flight", "Log entries proposed and not yet applied.", nil, func() float64 { return float64(c.queue.inFlight()) })
+	gauge("kvorum_snapshot_age_seconds", "Age of the newest snapshot; -1 without one.", nil, c.fsm.snapshots.age)
 }
 
 func (m *metrics) observeRound(readers int) { m.readRound.Observe(float64(readers)) }

@@ -4,6 +4,8 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 const (
@@ -56,7 +58,7 @@ func (r *pacedReader) Read(p []byte) (int, error) {
 // isBusy reports whether entries were applied lately. A replica that closes is not busy, so that it
 // does not wait longer for its snapshot.
 func (f *fsm) isBusy() bool {
-	return f.c.ctx.Err() == nil && f.c.sinceApplied() < busyFor
+	return f.ctx.Err() == nil && f.sinceApplied() < busyFor
 }
 
 // Activity tells the replicas of a node whether any of them applies entries. The zero value is
@@ -80,11 +82,11 @@ func (a *Activity) observe() (isBusy func() bool) {
 // paceFirstSnapshot makes reading the first snapshot of a learner pause while other replicas of
 // the node are busy. At full speed the garbage collector cannot keep up, and delays their writes.
 // Other snapshots are read at full speed: a shard or the start of the node may wait for them.
-func (c *Controller) paceFirstSnapshot(content io.Reader) io.Reader {
-	if r := c.raft(); !c.cfg.Joins || r == nil || r.LastIndex() > 0 {
+func (f *fsm) paceFirstSnapshot(r *raft.Raft, content io.Reader) io.Reader {
+	if !f.cfg.Joins || r == nil || r.LastIndex() > 0 {
 		return content
 	}
-	isNodeBusy := c.cfg.Activity.observe()
-	isBusy := func() bool { return c.ctx.Err() == nil && isNodeBusy() }
+	isNodeBusy := f.cfg.Activity.observe()
+	isBusy := func() bool { return f.ctx.Err() == nil && isNodeBusy() }
 	return &pacedReader{content, pacer{isBusy, time.Now()}}
 }

@@ -45,9 +45,7 @@ func newEmptyRaft(t *testing.T) *raft.Raft {
 	config.LocalID, config.LogOutput = "n1", io.Discard
 	_, transport := raft.NewInmemTransport("n1")
 	r, err := raft.NewRaft(config, new(raft.MockFSM), memory, memory, raft.NewInmemSnapshotStore(), transport)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = r.Shutdown().Error() })
 	return r
 }
@@ -56,6 +54,7 @@ func TestOnlyFirstSnapshotOfLearnerPausesForOtherReplicas(t *testing.T) {
 	closed, cancel := context.WithCancel(t.Context())
 	cancel()
 	members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}, {ID: "n2", Address: "n2"}}}
+	var running *raft.Raft
 	const reads, always = 1000, 1000
 	for name, test := range map[string]struct {
 		change     func(c *Controller)
@@ -66,16 +65,15 @@ func TestOnlyFirstSnapshotOfLearnerPausesForOtherReplicas(t *testing.T) {
 		"idle node":      {func(*Controller) {}, 0, 0},
 		"becomes idle":   {func(*Controller) {}, 1, busyFor/(pacedWork+pacedPause) + 1},
 		"first member":   {func(c *Controller) { c.cfg.Joins = false }, always, 0},
-		"node starts":    {func(c *Controller) { c.group.Store(nil) }, always, 0},
-		"has entries":    {func(c *Controller) { _ = c.raft().BootstrapCluster(members).Error() }, always, 0},
+		"node starts":    {func(*Controller) { running = nil }, always, 0},
+		"has entries":    {func(*Controller) { _ = running.BootstrapCluster(members).Error() }, always, 0},
 		"replica closes": {func(c *Controller) { c.ctx = closed }, always, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c := &Controller{ctx: t.Context(), cfg: Config{Joins: true, Activity: new(Activity)}}
-			c.group.Store(new(group))
-			c.group.Load().instance.Store(newEmptyRaft(t))
+			c := newController(Config{Joins: true}.withDefaults(), nil)
+			running = newEmptyRaft(t)
 			test.change(c)
-			start, r := time.Now(), c.paceFirstSnapshot(slowReader{})
+			start, r := time.Now(), c.fsm.paceFirstSnapshot(running, slowReader{})
 			for n := range reads {
 				if n < test.busyReads {
 					c.cfg.Activity.batches.Add(1)

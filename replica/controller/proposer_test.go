@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -35,73 +36,73 @@ func newHeldShard(t *testing.T, change func(cfg *Config)) *linkedShard {
 
 // TestProposerKeepsOrder: writes started one after the other are applied in that order, over many
 // batches in flight.
-func TestProposerKeepsOrder(t *testing.T) { memnet.Test(t, testProposerKeepsOrder) }
-
-func testProposerKeepsOrder(t *testing.T) {
-	s := newTestShard(t, 3, func(_ int, cfg *Config) {
-		neverElects(cfg)
-		cfg.Tuning.BatchOperations = 7
+func TestProposerKeepsOrder(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(_ int, cfg *Config) {
+			neverElects(cfg)
+			cfg.Tuning.BatchOperations = 7
+		})
+		s.electFirst(0)
+		c := s.nodes[0]
+		var writes []*Proposal
+		for n := range 500 {
+			writes = append(writes, c.Start(put("k", fmt.Sprint(n))))
+		}
+		var last store.Revision
+		for n, p := range writes {
+			a, err := p.Wait(context.Background())
+			if err != nil {
+				t.Fatalf("write %d: %v", n, err)
+			}
+			if a.Result.Revision <= last {
+				t.Fatalf("write %d has revision %d, the one before it %d", n, a.Result.Revision, last)
+			}
+			last = a.Result.Revision
+		}
+		if got := value(c.View(), "k"); got != "499" {
+			t.Fatalf("the last write does not stand: %q", got)
+		}
 	})
-	s.electFirst(0)
-	c := s.nodes[0]
-	var writes []*Proposal
-	for n := range 500 {
-		writes = append(writes, c.Start(put("k", fmt.Sprint(n))))
-	}
-	var last store.Revision
-	for n, p := range writes {
-		a, err := p.Wait(context.Background())
-		if err != nil {
-			t.Fatalf("write %d: %v", n, err)
-		}
-		if a.Result.Revision <= last {
-			t.Fatalf("write %d has revision %d, the one before it %d", n, a.Result.Revision, last)
-		}
-		last = a.Result.Revision
-	}
-	if got := value(c.View(), "k"); got != "499" {
-		t.Fatalf("the last write does not stand: %q", got)
-	}
 }
 
 // TestCancelledWriteIsNotApplied: not-applied after a deadline is a proof.
-func TestCancelledWriteIsNotApplied(t *testing.T) { memnet.Test(t, testCancelledWriteIsNotApplied) }
-
-func testCancelledWriteIsNotApplied(t *testing.T) {
-	s := newHeldShard(t, nil)
-	c := s.nodes[0]
-	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
-	defer cancel()
-	_, err := c.Propose(ctx, put("cancelled", "1"))
-	if e, ok := err.(*Error); !ok || e.Outcome() != wire.NotApplied {
-		t.Fatalf("got %v, want not-applied: the write had not been proposed", err)
-	}
-	s.logs[0].release()
-	s.mustPutAt(0, "after", "1") // the queue is in order: by now the cancelled one would be through
-	s.allSee("after", "1")
-	for i := range s.nodes {
-		if value(s.nodes[i].View(), "cancelled") != "" {
-			t.Fatalf("n%d has applied a write that was reported as not applied", i)
+func TestCancelledWriteIsNotApplied(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newHeldShard(t, nil)
+		c := s.nodes[0]
+		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+		defer cancel()
+		_, err := c.Propose(ctx, put("cancelled", "1"))
+		if e, ok := err.(*Error); !ok || e.Outcome() != wire.NotApplied {
+			t.Fatalf("got %v, want not-applied: the write had not been proposed", err)
 		}
-	}
+		s.logs[0].release()
+		s.mustPutAt(0, "after", "1") // the queue is in order: by now the cancelled one would be through
+		s.allSee("after", "1")
+		for i := range s.nodes {
+			if value(s.nodes[i].View(), "cancelled") != "" {
+				t.Fatalf("n%d has applied a write that was reported as not applied", i)
+			}
+		}
+	})
 }
 
 // TestWriteUnderWayIsUnknown: after it was proposed, a write whose time is up may still take
 // effect, and here it does.
-func TestWriteUnderWayIsUnknown(t *testing.T) { memnet.Test(t, testWriteUnderWayIsUnknown) }
-
-func testWriteUnderWayIsUnknown(t *testing.T) {
-	s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.BatchesInFlight = 2 })
-	c := s.nodes[0]
-	p := c.Start(put("under way", "1"))
-	eventually(t, "the write to be proposed", func() bool { return p.state.Load() == proposalProposed })
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := p.Wait(ctx); !errors.Is(err, newError(wire.CodeUnknownOutcome, "")) {
-		t.Fatalf("got %v", err)
-	}
-	s.logs[0].release()
-	s.allSee("under way", "1")
+func TestWriteUnderWayIsUnknown(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.BatchesInFlight = 2 })
+		c := s.nodes[0]
+		p := c.Start(put("under way", "1"))
+		eventually(t, "the write to be proposed", func() bool { return p.state.Load() == proposalProposed })
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		if _, err := p.Wait(ctx); !errors.Is(err, newError(wire.CodeUnknownOutcome, "")) {
+			t.Fatalf("got %v", err)
+		}
+		s.logs[0].release()
+		s.allSee("under way", "1")
+	})
 }
 
 // TestQueueBounds: what does not fit is refused at once, and room comes back.
@@ -136,7 +137,7 @@ func TestQueueBounds(t *testing.T) {
 					t.Fatalf("write %d: %v", n, err)
 				}
 			}
-			if operations, bytes := c.proposer.queued(); operations != 0 || bytes != 0 {
+			if operations, bytes := c.queue.queued(); operations != 0 || bytes != 0 {
 				t.Fatalf("%d operations, %d bytes stay accounted", operations, bytes)
 			}
 			s.mustPutAt(0, "again", "room")
@@ -147,9 +148,8 @@ func TestQueueBounds(t *testing.T) {
 // TestBatchBounds: one entry holds no more than its bounds, except for a single write that is
 // larger.
 func TestBatchBounds(t *testing.T) {
-	tuning := DefaultTuning()
-	tuning.BatchOperations, tuning.BatchBytes = 5, 1000
-	b := newProposer(&Controller{cfg: Config{Tuning: tuning, Turns: new(Turns)}})
+	b := waitingWrites(new(ProposalScheduler), 0)
+	b.cfg.Tuning.BatchOperations, b.cfg.Tuning.BatchBytes = 5, 1000
 	sizes := []int{100, 100, 100, 100, 100, 100, 900, 5000, 10, 990, 1, 1}
 	for _, size := range sizes {
 		b.enqueue(&Proposal{size: size, done: make(chan struct{})})
@@ -178,7 +178,7 @@ func TestBatchBounds(t *testing.T) {
 // TestRaftErrorOutcomes: only what raft says before it queues an entry, or documents as definite,
 // proves that nothing happened (field knowledge: hashicorp/raft#561).
 func TestRaftErrorOutcomes(t *testing.T) {
-	c := &Controller{cfg: Config{Node: "n0"}, shardText: "0"}
+	c := newUnopened(t)
 	for _, row := range []struct {
 		err  error
 		code wire.Code
@@ -190,24 +190,24 @@ func TestRaftErrorOutcomes(t *testing.T) {
 		{raft.ErrAbortedByRestore, wire.CodeUnknownOutcome, wire.Unknown},
 		{raft.ErrLeadershipLost, wire.CodeUnknownOutcome, wire.Unknown},
 		{raft.ErrRaftShutdown, wire.CodeUnknownOutcome, wire.Unknown},
-		{errDeadline, wire.CodeUnknownOutcome, wire.Unknown},
+		{raftguard.ErrDeadline, wire.CodeUnknownOutcome, wire.Unknown},
 		{errors.New("any error of the log"), wire.CodeUnknownOutcome, wire.Unknown},
 	} {
-		if got := c.proposalError(row.err); got.Code != row.code || got.Outcome() != row.want {
+		if got := c.role.proposalError(row.err); got.Code != row.code || got.Outcome() != row.want {
 			t.Errorf("%v: %s (%v), want %s (%v)", row.err, got.Code, got.Outcome(), row.code, row.want)
 		}
 	}
 }
 
 func TestCommitsLeaveRoomForOtherWrites(t *testing.T) {
-	b := newProposer(&Controller{cfg: Config{Tuning: DefaultTuning()}})
+	b := waitingWrites(nil, 0)
 	of := func(kind store.CommandKind, size int) *Proposal {
 		return &Proposal{command: store.Command{Kind: kind}, size: size}
 	}
 	if !b.isUrgent(of(store.CommandCommit, 200)) || b.isUrgent(of(store.CommandCommit, 100_000)) {
 		t.Error("only a small commit comes first")
 	}
-	b.mu.urgent = make([]*Proposal, b.c.cfg.Tuning.BatchOperations)
+	b.mu.urgent = make([]*Proposal, b.cfg.Tuning.BatchOperations)
 	if b.isUrgent(of(store.CommandCommit, 200)) || !b.isUrgent(of(store.CommandFinish, 200)) {
 		t.Error("when many wait, only steps without values come first")
 	}

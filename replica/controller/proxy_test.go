@@ -49,9 +49,7 @@ type flow struct {
 
 func newLink(t testing.TB, target string) *link {
 	listener, err := listenFor(t, "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	l := &link{listener: listener, target: target, dial: dialFor(t)}
 	l.mu.changed, l.mu.conns = make(chan struct{}), map[net.Conn]*flow{}
 	l.pumps.Add(1)

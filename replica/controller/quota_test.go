@@ -16,47 +16,47 @@ import (
 
 // TestMemoryQuota: puts are refused beyond the quota; deletes and reads go on, and deletes make
 // room.
-func TestMemoryQuota(t *testing.T) { memnet.Test(t, testMemoryQuota) }
-
-func testMemoryQuota(t *testing.T) {
-	s := newTestShard(t, 3, func(_ int, cfg *Config) {
-		neverElects(cfg)
-		cfg.MemoryQuota = 1 << 20
-		cfg.Tuning.LogCacheBytes = 64 << 10
+func TestMemoryQuota(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(_ int, cfg *Config) {
+			neverElects(cfg)
+			cfg.MemoryQuota = 1 << 20
+			cfg.Tuning.LogCacheBytes = 64 << 10
+		})
+		s.electFirst(0)
+		c := s.nodes[0]
+		ctx := context.Background()
+		large := strings.Repeat("x", 32<<10)
+		stored := 0
+		var err error
+		for ; stored < 100; stored++ {
+			if _, err = c.Propose(ctx, put(fmt.Sprint("k", stored), large)); err != nil {
+				break
+			}
+		}
+		if !errors.Is(err, newError(wire.CodeMemoryQuota, "")) || err.(*Error).Outcome() != wire.NotApplied {
+			t.Fatalf("after %d puts: %v", stored, err)
+		}
+		if stored < 20 || c.MemoryUsed() > c.cfg.MemoryQuota+uint64(len(large))*2 {
+			t.Fatalf("%d puts fitted, %d bytes used of %d", stored, c.MemoryUsed(), c.cfg.MemoryQuota)
+		}
+		view, _, err := c.Read(ctx, ReadOptions{})
+		if err != nil || value(view, "k0") != large {
+			t.Fatalf("reads must go on: %v", err)
+		}
+		for n := range stored / 2 {
+			command := store.Command{Kind: store.CommandDelete, Key: []byte(fmt.Sprint("k", n))}
+			if n%2 == 0 {
+				command = store.Command{Kind: store.CommandTransact, Key: command.Key, Transaction: &store.Transaction{Then: []store.Command{command}}}
+			}
+			if _, err := c.Propose(ctx, command); err != nil {
+				t.Fatalf("deletes must go on: %v", err)
+			}
+		}
+		if _, err := c.Propose(ctx, put("again", large)); err != nil {
+			t.Fatalf("deletes made room: %v", err)
+		}
 	})
-	s.electFirst(0)
-	c := s.nodes[0]
-	ctx := context.Background()
-	large := strings.Repeat("x", 32<<10)
-	stored := 0
-	var err error
-	for ; stored < 100; stored++ {
-		if _, err = c.Propose(ctx, put(fmt.Sprint("k", stored), large)); err != nil {
-			break
-		}
-	}
-	if !errors.Is(err, newError(wire.CodeMemoryQuota, "")) || err.(*Error).Outcome() != wire.NotApplied {
-		t.Fatalf("after %d puts: %v", stored, err)
-	}
-	if stored < 20 || c.MemoryUsed() > c.cfg.MemoryQuota+uint64(len(large))*2 {
-		t.Fatalf("%d puts fitted, %d bytes used of %d", stored, c.MemoryUsed(), c.cfg.MemoryQuota)
-	}
-	view, _, err := c.Read(ctx, ReadOptions{})
-	if err != nil || value(view, "k0") != large {
-		t.Fatalf("reads must go on: %v", err)
-	}
-	for n := range stored / 2 {
-		command := store.Command{Kind: store.CommandDelete, Key: []byte(fmt.Sprint("k", n))}
-		if n%2 == 0 {
-			command = store.Command{Kind: store.CommandTransact, Key: command.Key, Transaction: &store.Transaction{Then: []store.Command{command}}}
-		}
-		if _, err := c.Propose(ctx, command); err != nil {
-			t.Fatalf("deletes must go on: %v", err)
-		}
-	}
-	if _, err := c.Propose(ctx, put("again", large)); err != nil {
-		t.Fatalf("deletes made room: %v", err)
-	}
 }
 
 // TestOnlyDataUsesUpTheQuota: neither idempotency keys nor the log cache can take the room of data.
@@ -121,7 +121,7 @@ func TestQuotaHoldsInBursts(t *testing.T) {
 					t.Fatalf("%d bytes are used of %d after %d writes", used, quota, n+1)
 				}
 			}
-			if held := c.memoryHeld(); held > quota/2 {
+			if held := c.quota.held(); held > quota/2 {
 				t.Fatalf("the log took %d bytes: the burst was not under way as a whole", held)
 			}
 			s.logs[0].release()
@@ -137,39 +137,39 @@ func TestQuotaHoldsInBursts(t *testing.T) {
 			if used := c.MemoryUsed(); stored == 0 || stored == len(burst) || used > quota {
 				t.Errorf("%d of %d stored, %d bytes used of %d", stored, len(burst), used, quota)
 			}
-			eventually(t, "all reservations to be given back", func() bool { return c.writes.reserved.Load() == 0 })
-			t.Logf("%d of %d stored, %d bytes held of %d", stored, len(burst), c.memoryHeld(), quota)
+			eventually(t, "all reservations to be given back", func() bool { return c.quota.reserved.Load() == 0 })
+			t.Logf("%d of %d stored, %d bytes held of %d", stored, len(burst), c.quota.held(), quota)
 		})
 	}
 }
 
 // TestReservationsAreReleased: by each way in which a write can end.
-func TestReservationsAreReleased(t *testing.T) { memnet.Test(t, testReservationsAreReleased) }
-
-func testReservationsAreReleased(t *testing.T) {
-	s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.QueueOperations = 2 })
-	c := s.nodes[0]
-	ctx, cancel := context.WithCancel(context.Background())
-	cancelled := []*Proposal{c.Start(put("a", "1")), c.Start(store.Command{Kind: store.CommandDelete, Key: []byte("b"), IdempotencyKey: "i"})}
-	before := c.writes.reserved.Load()
-	if _, err := c.Start(put("c", "1")).Wait(context.Background()); !errors.Is(err, newError(wire.CodeOverloaded, "")) {
-		t.Fatal(err)
-	}
-	if c.writes.reserved.Load() != before || before == 0 {
-		t.Errorf("reserved %d, after a refusal by the queue %d", before, c.writes.reserved.Load())
-	}
-	cancel()
-	for _, p := range cancelled {
-		if _, err := p.Wait(ctx); !errors.Is(err, newError(wire.CodeOverloaded, "")) {
+func TestReservationsAreReleased(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.QueueOperations = 2 })
+		c := s.nodes[0]
+		ctx, cancel := context.WithCancel(context.Background())
+		cancelled := []*Proposal{c.Start(put("a", "1")), c.Start(store.Command{Kind: store.CommandDelete, Key: []byte("b"), IdempotencyKey: "i"})}
+		before := c.quota.reserved.Load()
+		if _, err := c.Start(put("c", "1")).Wait(context.Background()); !errors.Is(err, newError(wire.CodeOverloaded, "")) {
 			t.Fatal(err)
 		}
-	}
-	first := put("first", "takes the window")
-	if got, want := c.writes.reserved.Load(), footprint(&first, first.EncodedSize()); got != want {
-		t.Errorf("reserved %d when only the write in flight is left, want %d", got, want)
-	}
-	s.logs[0].release()
-	eventually(t, "the write in flight to give its room back", func() bool { return c.writes.reserved.Load() == 0 })
+		if c.quota.reserved.Load() != before || before == 0 {
+			t.Errorf("reserved %d, after a refusal by the queue %d", before, c.quota.reserved.Load())
+		}
+		cancel()
+		for _, p := range cancelled {
+			if _, err := p.Wait(ctx); !errors.Is(err, newError(wire.CodeOverloaded, "")) {
+				t.Fatal(err)
+			}
+		}
+		first := put("first", "takes the window")
+		if got, want := c.quota.reserved.Load(), footprint(&first, first.EncodedSize()); got != want {
+			t.Errorf("reserved %d when only the write in flight is left, want %d", got, want)
+		}
+		s.logs[0].release()
+		eventually(t, "the write in flight to give its room back", func() bool { return c.quota.reserved.Load() == 0 })
+	})
 }
 
 // TestFullQuotaAllowsRenewalsAndRepetitions: otherwise all locks would be lost, and a write that

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -114,60 +115,87 @@ func (b *readRounds) closeOpenRound() *sharedRound {
 	return r
 }
 
-// leaderRound is ReadIndex on the leader (Ongaro's dissertation 6.4; argument in ARCHITECTURE.md).
-// It replaces raft's VerifyLeader (guard G2), which takes acknowledgements that were sent before
-// the read, and counts non-voters.
-func (c *Controller) leaderRound(ctx context.Context) (readPoint, *Error) {
-	r := c.raft()
+// readIndex finds out which index a linearizable read must wait for.
+type readIndex struct {
+	*env
+	role                       *role
+	fsm                        *fsm
+	peers                      *controlPeers
+	commits                    *commitPoints
+	leaderReads, followerReads *readRounds
+}
+
+// await joins a ReadIndex round, on the leader its own, on a follower one that asks the leader.
+// It waits until end at most; the zero time: until ctx ends.
+func (ri *readIndex) await(ctx context.Context, end time.Time) (readPoint, *Error) {
+	rounds := ri.followerReads
+	if r := ri.guard.Raft(); r != nil && r.State() == raft.Leader {
+		rounds = ri.leaderReads
+		// The usual read needs no timer: the present round and the next take at most two confirm
+		// timeouts. A read whose client is gone stays that long.
+		if _, limited := ctx.Deadline(); !limited && !end.IsZero() && time.Until(end) >= 2*ri.cfg.Tuning.ConfirmTimeout {
+			return rounds.waitUntimed()
+		}
+	}
+	ctx, cancel := until(ctx, end)
+	defer cancel()
+	return rounds.wait(ctx)
+}
+
+// leaderRound is ReadIndex on the leader (Ongaro's dissertation 6.4; argument in ../README.md).
+// It replaces raft's VerifyLeader (guard G2, stale leader check), which takes acknowledgements that
+// were sent before the read, and counts non-voters.
+func (ri *readIndex) leaderRound(ctx context.Context) (readPoint, *Error) {
+	r := ri.guard.Raft()
 	if r == nil {
-		return readPoint{}, newError(wire.CodeNotReady, c.notStartedDetail())
+		return readPoint{}, newError(wire.CodeNotReady, ri.cfg.notStartedDetail())
 	}
 	started := time.Now()
 	term := r.CurrentTerm()
 	if r.State() != raft.Leader {
-		return readPoint{}, c.misdirected()
+		return readPoint{}, ri.role.misdirected()
 	}
-	if c.readyTerm.Load() != term {
-		return readPoint{}, newError(wire.CodeNoLeader, "node "+c.cfg.Node+" has just been elected and has not applied an entry of its term yet: try again")
+	if ri.role.readyTerm.Load() != term {
+		return readPoint{}, newError(wire.CodeNoLeader, "node "+ri.cfg.Node+" has just been elected and has not applied an entry of its term yet: try again")
 	}
 	index := r.CommitIndex()
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
 		// the index may be of the next leader, and its entry of another term
-		return readPoint{}, c.misdirected()
+		return readPoint{}, ri.role.misdirected()
 	}
-	if err := c.confirmTerm(ctx, r, term); err != nil {
+	if err := ri.confirmTerm(ctx, r, term); err != nil {
 		return readPoint{}, err
 	}
 	return readPoint{term: term, index: index, started: started}, nil
 }
 
 // followerRound asks the leader for a read point.
-func (c *Controller) followerRound(ctx context.Context) (readPoint, *Error) {
+func (ri *readIndex) followerRound(ctx context.Context) (readPoint, *Error) {
 	started := time.Now()
-	r := c.raft()
+	r := ri.guard.Raft()
 	if r == nil {
-		return readPoint{}, newError(wire.CodeNotReady, c.notStartedDetail())
+		return readPoint{}, newError(wire.CodeNotReady, ri.cfg.notStartedDetail())
 	}
-	id := followedLeader(r)
+	id := raftguard.Leader(r)
 	leader := string(id)
 	if leader == "" {
-		return readPoint{}, newError(wire.CodeNoLeader, "shard "+c.shardText+" has no leader at the moment: try again")
+		return readPoint{}, newError(wire.CodeNoLeader, "shard "+ri.shardText+" has no leader at the moment: try again")
 	}
-	if leader == c.cfg.ID {
-		return c.leaderReads.wait(ctx)
+	if leader == ri.cfg.ID {
+		return ri.leaderReads.wait(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.Tuning.ConfirmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ri.cfg.Tuning.ConfirmTimeout)
 	defer cancel()
-	reply, ok := c.controlPeer(leader).call(ctx, controlFrame{kind: controlReadIndex})
+	reply, ok := ri.peers.get(leader).call(ctx, controlFrame{kind: controlReadIndex})
 	if ok && reply.answer == controlNoFollower {
-		return readPoint{}, newError(wire.CodeNotReady, "node "+c.cfg.Node+" gets no entries of shard "+c.shardText+" from its last leader: ask another node")
+		return readPoint{}, newError(wire.CodeNotReady, "node "+ri.cfg.Node+" gets no entries of shard "+ri.shardText+" from its last leader: ask another node")
 	}
 	if !ok || reply.answer != controlYes {
-		return readPoint{}, newError(wire.CodeNoLeader, "the leader of shard "+c.shardText+" ("+leader+") did not confirm the read: try again")
+		return readPoint{}, newError(wire.CodeNoLeader, "the leader of shard "+ri.shardText+" ("+leader+") did not confirm the read: try again")
 	}
 	point := readPoint{term: reply.term, index: reply.index, started: started}
-	if c.View().Index() < point.index {
-		c.commits.learn(commitPoint{leader: leader, term: point.term, index: point.index})
+	if ri.fsm.view().Index() < point.index {
+		ri.commits.learn(commitPoint{leader: leader, term: point.term, index: point.index})
 	}
 	return point, nil
 }

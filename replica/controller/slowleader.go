@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
 // What a replica knows of the link of a term's leader: the answers to controlLeaderLink.
@@ -37,11 +40,13 @@ var errSlowLink = errors.New("the link of the sender is very slow: another membe
 // slowLeaderCheck makes the followers elect another leader if theirs is behind a very slow link.
 // SLOWLINKS.md has the rules.
 type slowLeaderCheck struct {
-	c        *Controller
-	timeout  time.Duration // the heartbeat timeout
-	avoided  slowMembers
-	commits  commitDelay
-	received atomic.Uint64 // bytes of raft's requests
+	*env
+	role      *role
+	peers     *controlPeers
+	elections *elections
+	timeout   time.Duration // the heartbeat timeout
+	avoided   slowMembers
+	commits   commitDelay
 
 	suspected, slow, refused timedTerm
 	replaced                 atomic.Value // id of the last leader that was refused
@@ -94,7 +99,7 @@ func (d *commitDelay) sample(r *raft.Raft) time.Duration {
 // answer replies to controlLeaderLink. A leader suspects its own link if entries wait: on some slow
 // links small messages still pass at once.
 func (s *slowLeaderCheck) answer(f controlFrame) controlFrame {
-	out, r := controlFrame{kind: controlLeaderLink | controlReply, id: f.id}, s.c.raft()
+	out, r := controlFrame{kind: controlLeaderLink | controlReply, id: f.id}, s.guard.Raft()
 	if r == nil {
 		return out
 	}
@@ -116,19 +121,19 @@ func (s *slowLeaderCheck) answer(f controlFrame) controlFrame {
 func (s *slowLeaderCheck) run() {
 	var leader string
 	var term uint64
-	for sleep(s.c.ctx, untilBeat(s.timeout*2/5)) {
-		r, all := s.c.raft(), voters(s.c.servers())
-		if r == nil || len(all) < 3 || !slices.Contains(all, s.c.cfg.ID) {
+	for wake.Sleep(s.ctx, wake.UntilBeat(s.timeout*2/5)) {
+		r, all := s.guard.Raft(), raftguard.Voters(s.role.servers())
+		if r == nil || len(all) < 3 || !slices.Contains(all, s.cfg.ID) {
 			continue
 		}
 		// A follower that has missed some heartbeats names no leader, but the others may need it.
-		if now, named := r.CurrentTerm(), string(followedLeader(r)); named != "" || now != term {
+		if now, named := r.CurrentTerm(), string(raftguard.Leader(r)); named != "" || now != term {
 			term, leader = now, named
 		}
-		if leader == s.c.cfg.ID {
+		if leader == s.cfg.ID {
 			s.uselessUntil = time.Time{} // the followers judge whether that has helped
 		}
-		if leader == "" || leader == s.c.cfg.ID || s.refused.is(term) {
+		if leader == "" || leader == s.cfg.ID || s.refused.is(term) {
 			continue
 		}
 		if s.isPrompt(leader, term) {
@@ -145,32 +150,32 @@ func (s *slowLeaderCheck) run() {
 }
 
 func (s *slowLeaderCheck) isPrompt(leader string, term uint64) bool {
-	ctx, cancel := context.WithTimeout(s.c.ctx, promptTime(s.timeout))
+	ctx, cancel := context.WithTimeout(s.ctx, promptTime(s.timeout))
 	defer cancel()
-	reply, ok := s.c.controlPeer(leader).call(ctx, controlFrame{kind: controlLeaderLink, term: term})
+	reply, ok := s.peers.get(leader).call(ctx, controlFrame{kind: controlLeaderLink, term: term})
 	return ok && reply.answer == linkGood
 }
 
 // examine measures the link of a suspected leader, and refuses it if a majority finds it slow.
 func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
-	probe := newLinkProbe(s.c, leader)
+	probe := s.peers.newLinkProbe(leader)
 	s.suspected.set(term, findingTimeouts*s.timeout)
 	if !s.awaitMajority(probe, term, answersAtLeast(linkSuspected), s.timeout/2) {
 		return
 	}
-	limit, ok := probe.limit(s.c.ctx)
+	limit, ok := probe.limit(s.ctx)
 	if !ok {
 		s.pause = min(2*s.pause+promptTime(s.timeout), allSlowTimeouts*s.timeout)
-		sleep(s.c.ctx, s.pause)
+		wake.Sleep(s.ctx, s.pause)
 		return
 	}
-	start, before := time.Now(), s.received.Load()
-	if !probe.staysSlow(s.c.ctx, limit, s.timeout*3/2) {
+	start, before := time.Now(), s.guard.Traffic.ReceivedBytes.Load()
+	if !probe.staysSlow(s.ctx, limit, s.timeout*3/2) {
 		return
 	}
-	isBusy := float64(s.received.Load()-before) > busyLinkRate*time.Since(start).Seconds()
+	isBusy := float64(s.guard.Traffic.ReceivedBytes.Load()-before) > busyLinkRate*time.Since(start).Seconds()
 	isAlive := r.LastContact().After(start)
-	if isBusy || r.CurrentTerm() != term || !s.c.isFitToLead(r) {
+	if isBusy || r.CurrentTerm() != term || !s.role.isFitToLead(r) {
 		return
 	}
 	s.slow.set(term, findingTimeouts*s.timeout)
@@ -178,7 +183,7 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 		return
 	}
 	if isAlive { // a node that has only restarted may lead again
-		s.c.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", NodeOf(leader), "term", term)
+		s.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", NodeOf(leader), "term", term)
 		s.avoided.add(leader)
 		s.uselessUntil = time.Now().Add(uselessTimeouts * s.timeout)
 	}
@@ -188,7 +193,7 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 // replace refuses the leader, and calls an election if this replica can win it. If none does,
 // raft's own timeout follows.
 func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
-	leader, self := probe.suspect.id, s.c.cfg.ID
+	leader, self := probe.suspect.id, s.cfg.ID
 	s.replaced.Store(leader)
 	s.refused.set(term, refusalTimeouts*s.timeout)
 	wouldVote := func(id string, reply controlFrame) bool {
@@ -197,21 +202,19 @@ func (s *slowLeaderCheck) replace(r *raft.Raft, probe linkProbe, term uint64) {
 	if !s.awaitMajority(probe, term, wouldVote, s.timeout/2) {
 		return
 	}
-	if g := s.c.group.Load(); g != nil && g.raft().CurrentTerm() == term {
-		// A candidate whose pre-votes were refused would wait for its timeout. This heartbeat makes
-		// it a follower again.
-		g.transport.giveToMainLoop((&commitPoint{leader: leader, term: term}).message())
-		g.transport.awaitMainLoop()
-		s.c.callElection(s.c.ctx, g)
+	if instance := s.guard.Instance(); instance != nil && instance.Raft().CurrentTerm() == term {
+		// A candidate whose pre-votes were refused would wait for its timeout.
+		instance.EndCandidacy(leader, term)
+		s.elections.call(s.ctx, instance)
 	}
 }
 
 // awaitMajority asks the others for their findings until a majority agrees, or the time is over.
 func (s *slowLeaderCheck) awaitMajority(probe linkProbe, term uint64, agrees agreement, within time.Duration) bool {
-	ctx, cancel := context.WithTimeout(s.c.ctx, within)
+	ctx, cancel := context.WithTimeout(s.ctx, within)
 	defer cancel()
-	for !probe.askMajority(ctx, controlFrame{kind: controlLeaderLink, term: term}, agrees) {
-		if !sleep(ctx, s.timeout/10) {
+	for !probe.pollMajority(ctx, controlFrame{kind: controlLeaderLink, term: term}, agrees) {
+		if !wake.Sleep(ctx, s.timeout/10) {
 			return false
 		}
 	}

@@ -1,88 +1,95 @@
 package controller
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // TestSnapshotRestartAndCatchUp: a node restarts from a snapshot, and one that fell behind the log
 // gets one.
-func TestSnapshotRestartAndCatchUp(t *testing.T) { memnet.Test(t, testSnapshotRestartAndCatchUp) }
-
-func testSnapshotRestartAndCatchUp(t *testing.T) {
-	s := newTestShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.TrailingLogs = 2 })
-	s.lead(0)
-	s.mustPut("early", "1")
-	s.allSee("early", "1")
-	s.stop(2)
-	for n := range 40 {
-		s.mustPut(fmt.Sprint("k", n), "v")
-	}
-	s.allSee("k39", "v")
-	for i := range 2 {
-		at, err := s.nodes[i].Snapshot(context.Background())
-		must(t, err)
-		time.Sleep(time.Millisecond)                            // raft names snapshots by index and time
-		again, err := s.nodes[i].Snapshot(context.Background()) // perhaps nothing new
-		must(t, err)
-		if at == 0 || again < at || s.nodes[i].Status().SnapshotIndex < at {
-			t.Fatalf("n%d: snapshots at %d and %d, status says %d", i, at, again, s.nodes[i].Status().SnapshotIndex)
+func TestSnapshotRestartAndCatchUp(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.TrailingLogs = 2 })
+		s.lead(0)
+		s.mustPut("early", "1")
+		s.allSee("early", "1")
+		s.stop(2)
+		for n := range 40 {
+			s.mustPut(fmt.Sprint("k", n), "v")
 		}
-	}
-	s.start(2)
-	s.allSee("k39", "v")
-	if s.nodes[2].restores.Load() == 0 {
-		t.Fatal("n2 caught up without a snapshot: nothing to see")
-	}
-	// now n2's log begins anew behind the snapshot: no damage
-	s.mustPut("behind", "v")
-	s.allSee("behind", "v")
-	for i := range s.nodes {
-		s.stop(i)
-	}
-	for i := range s.nodes {
-		s.start(i)
-	}
-	s.mustPut("after", "2")
-	s.allSee("after", "2")
-	digest := s.nodes[0].View().Digest()
-	for i := range s.nodes {
-		if value(s.nodes[i].View(), "early") != "1" || value(s.nodes[i].View(), "k39") != "v" {
-			t.Fatalf("n%d lost data", i)
+		s.allSee("k39", "v")
+		for i := range 2 {
+			at, err := s.nodes[i].Snapshot(context.Background())
+			must(t, err)
+			time.Sleep(time.Millisecond)                            // raft names snapshots by index and time
+			again, err := s.nodes[i].Snapshot(context.Background()) // perhaps nothing new
+			must(t, err)
+			if at == 0 || again < at || s.nodes[i].Status().SnapshotIndex < at {
+				t.Fatalf("n%d: snapshots at %d and %d, status says %d", i, at, again, s.nodes[i].Status().SnapshotIndex)
+			}
 		}
-		eventually(t, "equal digests", func() bool { return s.nodes[i].View().Digest() == digest })
-	}
+		s.start(2)
+		s.allSee("k39", "v")
+		if s.nodes[2].fsm.restores.Load() == 0 {
+			t.Fatal("n2 caught up without a snapshot: nothing to see")
+		}
+		// now n2's log begins anew behind the snapshot: no damage
+		s.mustPut("behind", "v")
+		s.allSee("behind", "v")
+		for i := range s.nodes {
+			s.stop(i)
+		}
+		for i := range s.nodes {
+			s.start(i)
+		}
+		s.mustPut("after", "2")
+		s.allSee("after", "2")
+		digest := s.nodes[0].View().Digest()
+		for i := range s.nodes {
+			if value(s.nodes[i].View(), "early") != "1" || value(s.nodes[i].View(), "k39") != "v" {
+				t.Fatalf("n%d lost data", i)
+			}
+			eventually(t, "equal digests", func() bool { return s.nodes[i].View().Digest() == digest })
+		}
+	})
 }
 
 // TestSnapshotIfLarge: the log is bounded in bytes, whatever its number of entries, and so is what
 // trails a snapshot.
-func TestSnapshotIfLarge(t *testing.T) { memnet.Test(t, testSnapshotIfLarge) }
-
-func testSnapshotIfLarge(t *testing.T) {
-	s := newTestShard(t, 3, func(_ int, cfg *Config) {
-		cfg.Tuning.SnapshotBytes, cfg.Tuning.TrailingBytes = 256<<10, 64<<10
-	})
-	s.leader()
-	for n := range 40 {
-		s.mustPut(fmt.Sprint("k", n%4), strings.Repeat("x", 16<<10))
-	}
-	for i, c := range s.nodes {
-		eventually(t, fmt.Sprintf("n%d to take a snapshot", i), func() bool { return c.Status().SnapshotIndex > 0 })
-		eventually(t, fmt.Sprintf("n%d to drop old entries", i), func() bool {
-			first, err := c.stores.Log.FirstIndex()
-			return err == nil && first > 1
+func TestSnapshotIfLarge(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(_ int, cfg *Config) {
+			cfg.Tuning.SnapshotBytes, cfg.Tuning.TrailingBytes = 256<<10, 64<<10
 		})
-	}
-	if _, err := s.get(0, "k0", wire.Linearizable); err != nil {
-		t.Fatal(err)
-	}
+		s.leader()
+		for n := range 40 {
+			s.mustPut(fmt.Sprint("k", n%4), strings.Repeat("x", 16<<10))
+		}
+		for i, c := range s.nodes {
+			eventually(t, fmt.Sprintf("n%d to take a snapshot", i), func() bool { return c.Status().SnapshotIndex > 0 })
+			eventually(t, fmt.Sprintf("n%d to drop old entries", i), func() bool {
+				first, err := c.stores.Log.FirstIndex()
+				return err == nil && first > 1
+			})
+		}
+		if _, err := s.get(0, "k0", wire.Linearizable); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // TestTuningDefaults: the struct tags, which the program's flags come from, and DefaultTuning say
@@ -106,5 +113,105 @@ func TestTuningDefaults(t *testing.T) {
 	}
 	if err := (Tuning{}).Validate(); err == nil {
 		t.Error("a zero Tuning is accepted")
+	}
+}
+
+func TestDamagedSnapshotIsNotRestored(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, nil)
+		s.mustPut("k", "the value")
+		c := s.nodes[s.leader()]
+		_, err := c.Snapshot(t.Context())
+		must(t, err)
+		list, err := c.stores.Snapshots.List()
+		must(t, err)
+		path := filepath.Join(s.folders[0], "snapshots", list[0].ID, "state.bin")
+		content, err := os.ReadFile(path)
+		must(t, err)
+		must(t, os.WriteFile(path, bytes.Replace(content, []byte("the value"), []byte("the valud"), 1), 0o600))
+
+		_, state, err := c.stores.Snapshots.OpenForRestore(list[0].ID)
+		must(t, err)
+		if err := c.fsm.Restore(state); !errors.Is(err, store.ErrSnapshot) {
+			t.Errorf("restored by a starting raft: %v", err)
+		}
+	})
+}
+
+// heldDeletion is a log whose deletions hang at a gate.
+type heldDeletion struct {
+	raft.LogStore
+	gate *gate
+}
+
+func (l heldDeletion) DeleteRange(low, high uint64) error { return gatedLog(l).DeleteRange(low, high) }
+
+func TestStatusShowsSnapshotWhileItIsSent(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(i int, cfg *Config) {
+			cfg.Tuning.TrailingLogs = 1
+			if i > 0 {
+				neverElects(cfg)
+			}
+		})
+		s.lead(0)
+		s.mustPut("early", "1")
+		s.allSee("early", "1")
+		s.stop(2)
+		for n := range 20 {
+			s.mustPut(fmt.Sprint("k", n), "v")
+		}
+		leader := s.nodes[0]
+		_, err := leader.Snapshot(t.Context())
+		must(t, err)
+		// The follower cannot finish the snapshot, as its disk hangs when it shortens its log.
+		disk := &gate{}
+		t.Cleanup(disk.release)
+		s.prepared = func(_ int, c *Controller) { c.stores.Log.LogStore = heldDeletion{c.stores.Log.LogStore, disk} }
+		disk.hold()
+		s.start(2)
+		eventually(t, "all bytes of a snapshot to be sent", func() bool {
+			sent := leader.Status().SnapshotTransfers
+			return len(sent) == 1 && sent[0].To == "n2" && sent[0].Bytes > 0 && sent[0].SentBytes == sent[0].Bytes
+		})
+		disk.release()
+		eventually(t, "the transfer to end", func() bool { return len(leader.Status().SnapshotTransfers) == 0 })
+	})
+}
+
+// TestLargeEntriesReachAFollower that lacks more of them than fit into a message.
+func TestLargeEntriesReachAFollower(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
+			neverElects(cfg)
+			cfg.Tuning.DiskStallTimeout = time.Minute // a slow disk must not depose n0
+		})
+		s.electFirst(0)
+		s.allReady()
+		s.mustPutAt(0, "k", "before")
+		s.allSee("k", "before")
+		s.links[0][2].hold(forward)
+		value := strings.Repeat("v", 700<<10) // a third of a message
+		for i := range 10 {
+			s.mustPutAt(0, "k", fmt.Sprint(i, value))
+		}
+		s.links[0][2].release(forward)
+		s.allSee("k", fmt.Sprint(9, value))
+	})
+}
+
+func TestMemorySetsCacheAndMessageSize(t *testing.T) {
+	for _, c := range []struct {
+		bytes, cache uint64
+		entries      int
+	}{{28 << 20, 7 << 20, 7}, {1 << 30, 32 << 20, 64}, {1 << 20, 256 << 10, 4}} {
+		if got := DefaultTuning().WithMemory(c.bytes); got.LogCacheBytes != c.cache || got.MaxAppendEntries != c.entries || got.Validate() != nil {
+			t.Errorf("%d bytes: cache %d, entries %d, %v", c.bytes, got.LogCacheBytes, got.MaxAppendEntries, got.Validate())
+		}
+	}
+	given := DefaultTuning()
+	given.LogCacheBytes, given.MaxAppendEntries = 1, 2
+	if got := given.WithMemory(1 << 30); got != given {
+		t.Errorf("what was given is changed: %+v", got)
 	}
 }

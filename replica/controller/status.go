@@ -1,6 +1,10 @@
 package controller
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -8,6 +12,9 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
 )
+
+// ID is this replica's id in Raft.
+func (c *Controller) ID() string { return c.cfg.ID }
 
 // Node is this node's id.
 func (c *Controller) Node() string { return c.cfg.Node }
@@ -20,14 +27,10 @@ func (c *Controller) Shard() uint32 { return c.cfg.Shard }
 func (c *Controller) HasSnapshot() bool { return c.stores.Snapshots.Durable() }
 
 // HasCaughtUp reports whether the replica has once applied everything since it was opened.
-func (c *Controller) HasCaughtUp() bool { return c.caughtUp.Load() }
+func (c *Controller) HasCaughtUp() bool { return c.life.caughtUp.Load() }
 
 // FromPart reports whether the replica was opened with a part, see Config.Part.
 func (c *Controller) FromPart() bool { return c.fromPart }
-
-// Handover is how long the slots of a shard that was made by a split took no writes, if this
-// replica was its first leader; 0 otherwise.
-func (c *Controller) Handover() time.Duration { return time.Duration(c.handover.Load()) }
 
 // CheckFiles returns an error if files of the replica were deleted or replaced since it was opened.
 func (c *Controller) CheckFiles() error { return c.stores.CheckInPlace() }
@@ -39,21 +42,21 @@ const NotCaughtUp = "has not caught up since its start"
 // leader is no reason: an election would empty the pool of every load balancer.
 func (c *Controller) NotReady() []string {
 	var reasons []string
-	if err := c.failed(); err != nil {
+	if err := c.life.failed(); err != nil {
 		reasons = append(reasons, "failed: "+err.Error())
 	}
 	switch {
-	case c.group.Load() == nil && c.caughtUp.Load():
+	case c.guard.Instance() == nil && c.life.caughtUp.Load():
 		reasons = append(reasons, "its raft instance is being replaced")
-	case c.group.Load() == nil:
-		reasons = append(reasons, c.notStartedDetail())
-	case !c.caughtUp.Load():
+	case c.guard.Instance() == nil:
+		reasons = append(reasons, c.cfg.notStartedDetail())
+	case !c.life.caughtUp.Load():
 		reasons = append(reasons, NotCaughtUp)
 	}
 	if s := c.disk.State(); s != raftstore.DiskOK {
 		reasons = append(reasons, "disk "+s.String())
 	}
-	if c.draining.Load() {
+	if c.life.draining.Load() {
 		reasons = append(reasons, "draining")
 	}
 	return reasons
@@ -68,13 +71,13 @@ func (c *Controller) Status() wire.NodeStatus {
 		AppliedIndex: v.Index(), Epoch: uint64(v.Epoch()), Keys: v.Keys(), Bytes: v.DataBytes(), Quota: c.cfg.MemoryQuota, Digest: v.Digest().String(),
 		Ready: len(reasons) == 0, NotReady: reasons, Disk: c.disk.State().String(), Started: c.started, Members: c.Members(),
 	}
-	s.Operations, s.HandoverSeconds = c.operations.Load(), c.Handover().Seconds()
+	s.Operations, s.HandoverSeconds = c.metrics.operations.Load(), time.Duration(c.leadership.handover.Load()).Seconds()
 	s.ReplicaID, s.Configuration = c.cfg.ID, wire.ShardMembers(v.Configuration())
-	s.SnapshotTransfers = c.sentSnapshots.progress()
+	s.SnapshotTransfers = c.guard.Traffic.SentSnapshots.Progress()
 	s.SlowLinks = c.slowLeader.avoided.nodes()
 	slot, keys := v.LargestSlot()
 	s.LargestSlot, s.LargestSlotKeys = int(slot), uint64(keys)
-	if r := c.raft(); r != nil {
+	if r := c.guard.Raft(); r != nil {
 		s.Role = roleName(r.State())
 		s.Leader = c.Leader()
 		s.Term, s.CommitIndex, s.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
@@ -94,4 +97,35 @@ func roleName(s raft.RaftState) string {
 	default:
 		return "stopped"
 	}
+}
+
+// WatchHistoryBytes is how many bytes of changes the views keep.
+func (c *Controller) WatchHistoryBytes() uint64 { return c.cfg.Tuning.WatchHistoryBytes }
+
+// MemoryUsed is what the quota is compared with, in bytes: data, a snapshot that is being restored,
+// and what writes under way may add. Idempotency rows and the log cache do not count. They have
+// limits of their own, and deleting keys does not make them smaller: if they could fill the quota,
+// no put would ever be accepted again.
+func (c *Controller) MemoryUsed() uint64 {
+	return c.quota.reserved.Load() + c.quota.held()
+}
+
+// ShardID identifies this shard among all that were ever made, also under the same names: it is a
+// hash of the disk ids of its first members. "" until all of them are known.
+func (c *Controller) ShardID() string {
+	id := c.dialer.folder.Identity()
+	disks := make([]string, 0, len(c.cfg.Members))
+	for _, m := range c.cfg.Members {
+		disk := id.Peers[m.ID]
+		if m.ID == c.cfg.Node {
+			disk = id.Disk
+		}
+		if disk == "" {
+			return ""
+		}
+		disks = append(disks, m.ID+"="+disk)
+	}
+	slices.Sort(disks)
+	sum := sha256.Sum256([]byte(strings.Join(disks, ",")))
+	return hex.EncodeToString(sum[:8])
 }

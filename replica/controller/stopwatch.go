@@ -67,21 +67,3 @@ func (l timedLog) StoreLogs(entries []*raft.Log) error {
 	}
 	return l.LogStore.StoreLogs(entries)
 }
-
-// appendEntry encodes an entry with the present time. If raft gives it a later term than the
-// stopwatch's, the state machine does not count its elapsed time.
-func (c *Controller) appendEntry(dst []byte, e store.Entry) []byte {
-	e.Time, e.Stopwatch = WallClock(), c.stopwatch.stamp(ledTerm(c.raft()))
-	return store.AppendEntry(dst, e)
-}
-
-// ledTerm returns the term in which r, which may be nil, leads; 0 if it does not.
-func ledTerm(r *raft.Raft) uint64 {
-	if r == nil {
-		return 0
-	}
-	if term := r.CurrentTerm(); r.State() == raft.Leader && r.CurrentTerm() == term {
-		return term
-	}
-	return 0
-}

@@ -11,29 +11,29 @@ import (
 
 // TestElapsedTimeIsMeasured: the machine's time goes on with the writes of each leader, over
 // restarts, and never ahead of the time that has passed.
-func TestElapsedTimeIsMeasured(t *testing.T) { memnet.Test(t, testElapsedTimeIsMeasured) }
-
-func testElapsedTimeIsMeasured(t *testing.T) {
-	began := time.Now()
-	s := newTestShard(t, 1, nil)
-	last := uint64(0)
-	for range 3 {
-		s.leader()
-		c := s.nodes[0]
-		eventually(t, "time to go on", func() bool {
-			s.mustPut("k", "v")
-			return c.View().Elapsed() > last+50
-		})
-		last = c.View().Elapsed()
-		if passed := uint64(time.Since(began).Milliseconds()); last > passed {
-			t.Fatalf("%d ms were counted, %d have passed", last, passed)
+func TestElapsedTimeIsMeasured(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		began := time.Now()
+		s := newTestShard(t, 1, nil)
+		last := uint64(0)
+		for range 3 {
+			s.leader()
+			c := s.nodes[0]
+			eventually(t, "time to go on", func() bool {
+				s.mustPut("k", "v")
+				return c.View().Elapsed() > last+50
+			})
+			last = c.View().Elapsed()
+			if passed := uint64(time.Since(began).Milliseconds()); last > passed {
+				t.Fatalf("%d ms were counted, %d have passed", last, passed)
+			}
+			s.stop(0)
+			s.start(0)
+			if e, err := store.DecodeEntry(s.nodes[0].proposer.appendEntry(nil, store.Entry{})); err != nil || e.Stopwatch.Elapsed > uint64(time.Since(began).Milliseconds()) {
+				t.Fatalf("%+v, %v", e, err)
+			}
 		}
-		s.stop(0)
-		s.start(0)
-		if e, err := store.DecodeEntry(s.nodes[0].appendEntry(nil, store.Entry{})); err != nil || e.Stopwatch.Elapsed > uint64(time.Since(began).Milliseconds()) {
-			t.Fatalf("%+v, %v", e, err)
-		}
-	}
+	})
 }
 
 func TestMostOfALongOutageDoesNotCount(t *testing.T) {
@@ -49,12 +49,10 @@ func TestStopwatchIgnoresWallClock(t *testing.T) {
 	for _, set := range []time.Duration{time.Hour, -time.Hour} {
 		const before = time.Minute // the stopwatch was started a minute ago
 		began := time.Now()
-		c := new(Controller)
-		c.stopwatch.term, c.stopwatch.started = 3, asIfSetSince(t, began.Add(-before), set)
-		e, err := store.DecodeEntry(c.appendEntry(nil, store.Entry{}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := newUnopened(t)
+		c.fsm.stopwatch.term, c.fsm.stopwatch.started = 3, asIfSetSince(t, began.Add(-before), set)
+		e, err := store.DecodeEntry(c.proposer.appendEntry(nil, store.Entry{}))
+		must(t, err)
 		least, most := before.Milliseconds(), (before + time.Since(began)).Milliseconds()
 		if shown := int64(e.Stopwatch.Elapsed); e.Stopwatch.Term != 3 || shown < least || shown > most {
 			t.Errorf("wall clock set by %v: %+v, want %d to %d ms", set, e.Stopwatch, least, most)

@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // folderIdentity is the identity that the data folder must have.
@@ -60,7 +65,7 @@ func Prepare(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	err = startBehindFirstState(stores.Votes)
+	err = raftguard.StartBehindFirstState(stores.Votes)
 	if err == nil {
 		err = folder.SetFormed()
 	}
@@ -71,40 +76,31 @@ func Prepare(cfg Config) error {
 func (c *Controller) openStorage() (err error) {
 	t := &c.cfg.Tuning
 	const walLimit = raftstore.MaxWALEntryBytes - spareMessageBytes
-	if c.folder.Identity().LogStore == raftstore.LogStoreWAL && c.cfg.MaxValueBytes+int64(t.BatchBytes) > walLimit {
+	if c.dialer.folder.Identity().LogStore == raftstore.LogStoreWAL && c.cfg.MaxValueBytes+int64(t.BatchBytes) > walLimit {
 		return fmt.Errorf("data folder %s has the log store wal: lower --max-value-bytes and --batch-bytes to %d MiB together", c.cfg.DataDir, walLimit>>20)
 	}
-	c.unobserve = c.disk.Observe(c.diskFailed)
-	c.stores, err = raftstore.Open(c.folder, raftstore.Options{
-		Disk: c.disk, Closed: c.closed, CacheBytes: c.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
-		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.Part), Logger: newRaftLogger(c.log).Named("snapshot"),
+	c.unobserve = c.disk.Observe(c.health.diskFailed)
+	c.stores, err = raftstore.Open(c.dialer.folder, raftstore.Options{
+		Disk: c.disk, Closed: c.ctx.Done(), CacheBytes: c.cfg.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
+		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.Part), Logger: raftguard.NewLogger(c.log).Named("snapshot"),
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()
-			c.idleEnded.fire()
+			c.guard.Traffic.LogWritten()
 		},
-		OnDelete: func() { c.use.freed.Store(true) },
+		OnDelete: func() { c.fsm.snapshots.freed.Store(true) },
 	})
 	if err != nil {
 		c.unobserve()
 		return err
 	}
 	// Not when raft starts: there an error ends the node, and here the caller can try again.
-	if err := c.folder.SetFormed(); err != nil {
+	if err := c.dialer.folder.SetFormed(); err != nil {
 		c.unobserve()
 		return errors.Join(err, c.stores.Close(c.ctx))
 	}
-	c.use.snapshot.Store(c.stores.SnapshotIndex)
-	c.use.freed.Store(true)
+	c.fsm.snapshots.note(c.stores.SnapshotIndex)
 	return nil
-}
-
-// diskFailed is called when a write of any replica fails on a disk that was ok before.
-func (c *Controller) diskFailed(err error) {
-	c.log.Error("the disk refused a write: this replica gives up leadership and takes no writes until the disk has room", "error", err)
-	// before raft hears of the error and steps down: only a leader can do this
-	c.sendTimeoutNow()
-	c.mustCheckMapping.Store(true)
 }
 
 // makePrivate removes the permissions of other users. If that fails the node still starts: a
@@ -115,4 +111,39 @@ func (c *Controller) makePrivate() {
 		c.log.Warn("other users may have access to the data folder, and its permissions could not be changed: make this process's user the owner of the folder and of all files in it",
 			"data", c.cfg.DataDir, "error", err)
 	}
+}
+
+// firstState is a part as the log of the new shard needs it; nil without a part.
+func firstState(part *store.SplitSnapshot) *raftstore.FirstState {
+	if part == nil {
+		return nil
+	}
+	var members []wire.Member
+	for _, id := range part.Members {
+		members = append(members, wire.Member{ID: id})
+	}
+	machine := store.NewFromSplitSnapshot(part) // takes no copy of the rows
+	return &raftstore.FirstState{
+		Index: machine.View().Index(), Term: machine.View().Term(), Configuration: raft.Configuration{Servers: initialServers(members)},
+		Open: func() (io.ReadCloser, int64, error) { return openView(machine.View()) },
+	}
+}
+
+// openView gives a view as it is in a snapshot, and its size in bytes, without a copy of it: it is
+// encoded twice.
+func openView(view *store.View) (io.ReadCloser, int64, error) {
+	var size countingWriter
+	if err := view.WriteSnapshot(&size); err != nil {
+		return nil, 0, err
+	}
+	state, writer := io.Pipe()
+	go func() { _ = writer.CloseWithError(view.WriteSnapshot(writer)) }() // ends at the latest when state is closed
+	return state, int64(size), nil
+}
+
+type countingWriter int64
+
+func (c *countingWriter) Write(p []byte) (int, error) {
+	*c += countingWriter(len(p))
+	return len(p), nil
 }

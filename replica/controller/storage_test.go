@@ -1,18 +1,24 @@
 package controller
 
 import (
+	"context"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -30,9 +36,7 @@ func (s *testShard) folder(i int) *raftstore.Folder {
 	s.t.Helper()
 	cfg := s.config(i)
 	folder, err := raftstore.OpenFolder(cfg.DataDir, cfg.folderIdentity())
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	must(s.t, err)
 	return folder
 }
 
@@ -41,9 +45,7 @@ func (s *testShard) openStopped(i int) *raftstore.Store {
 	s.t.Helper()
 	disk := raftstore.NewDisk(s.folders[i], 0, time.Hour)
 	store, err := raftstore.Open(s.folder(i), raftstore.Options{Disk: disk, SnapshotRetain: 1, Logger: hclog.NewNullLogger()})
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	must(s.t, err)
 	return store
 }
 
@@ -81,48 +83,188 @@ func (s *testShard) content(i int) map[string]string {
 		files[path] = string(content)
 		return err
 	})
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	must(s.t, err)
 	return files
 }
 
 // TestNodeRefusesDamagedFolder: a node does not start on a damaged log, leaves the folder as it is,
 // and starts once the log is whole again.
-func TestNodeRefusesDamagedFolder(t *testing.T) { memnet.Test(t, testNodeRefusesDamagedFolder) }
-
-func testNodeRefusesDamagedFolder(t *testing.T) {
-	s := newTestShard(t, 1, nil)
-	s.leader()
-	s.mustPut("k", "v")
-	s.stop(0)
-	path := filepath.Join(s.folders[0], "raft.db")
-	whole, err := os.ReadFile(path)
-	must(t, err)
-	must(t, os.WriteFile(path, whole[:len(whole)/2], 0o600))
-	s.mustRefuse(0, "truncated", raftstore.DamageAdvice)
-	must(t, os.WriteFile(path, whole, 0o600))
-	s.start(0)
-	s.leader()
-	if got := s.mustPut("k", "w"); got.Result.Revision != 2 {
-		t.Errorf("the next write of the key has revision %d, want 2", got.Result.Revision)
-	}
+func TestNodeRefusesDamagedFolder(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, nil)
+		s.leader()
+		s.mustPut("k", "v")
+		s.stop(0)
+		path := filepath.Join(s.folders[0], "raft.db")
+		whole, err := os.ReadFile(path)
+		must(t, err)
+		must(t, os.WriteFile(path, whole[:len(whole)/2], 0o600))
+		s.mustRefuse(0, "truncated", raftstore.DamageAdvice)
+		must(t, os.WriteFile(path, whole, 0o600))
+		s.start(0)
+		s.leader()
+		if got := s.mustPut("k", "w"); got.Result.Revision != 2 {
+			t.Errorf("the next write of the key has revision %d, want 2", got.Result.Revision)
+		}
+	})
 }
 
 // TestCrashDuringBootstrapIsRepaired: after a crash between the first term and the first entry, the
 // node still writes the initial members.
 func TestCrashDuringBootstrapIsRepaired(t *testing.T) {
-	memnet.Test(t, testCrashDuringBootstrapIsRepaired)
+	memnet.Test(t, func(t *testing.T) {
+		s := newUnstartedShard(t, 1)
+		folder := s.folder(0)
+		stored := s.openStopped(0)
+		must(t, stored.Votes.SetUint64(keyTerm, 1))
+		must(t, stored.Close(t.Context()))
+		must(t, folder.SetFormed())
+		s.start(0)
+		s.leader()
+		s.mustPut("k", "v")
+	})
 }
 
-func testCrashDuringBootstrapIsRepaired(t *testing.T) {
-	s := newUnstartedShard(t, 1)
-	folder := s.folder(0)
-	stored := s.openStopped(0)
-	must(t, stored.Votes.SetUint64(keyTerm, 1))
-	must(t, stored.Close(t.Context()))
-	must(t, folder.SetFormed())
+func TestLogStoreFlagChoosesTheStoreOfNewFolders(t *testing.T) {
+	cfg := Config{Tuning: DefaultTuning()}
+	if got := cfg.folderIdentity().LogStore; got != "" {
+		t.Errorf("the default is %q", got)
+	}
+	cfg.Tuning.LogStore = "wal"
+	if got := cfg.folderIdentity().LogStore; got != raftstore.LogStoreWAL {
+		t.Errorf("wal gives %q", got)
+	}
+	cfg.Tuning.LogStore = "WAL"
+	if cfg.Tuning.Validate() == nil {
+		t.Error("an unknown store is accepted")
+	}
+}
+
+// TestValuesTooLargeForWALAreRefused: it is the store of the folder that counts, not the flag.
+func TestValuesTooLargeForWALAreRefused(t *testing.T) {
+	folder, err := raftstore.OpenFolder(memdir.New(t), raftstore.Identity{LogStore: raftstore.LogStoreWAL})
+	must(t, err)
+	c := newController(Config{Tuning: DefaultTuning(), MaxValueBytes: 48 << 20}.withDefaults(), folder)
+	if err := c.openStorage(); err == nil || !strings.Contains(err.Error(), "--max-value-bytes") {
+		t.Error(err)
+	}
+}
+
+// othersMay lists what in the folder, and whether the folder itself, gives any permission to the
+// group or to other users.
+func othersMay(t *testing.T, folder string) (open []string) {
+	t.Helper()
+	must(t, filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.Type()&fs.ModeSymlink != 0 {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil && info.Mode()&0o077 != 0 {
+			open = append(open, info.Mode().String()+" "+path)
+		}
+		return err
+	}))
+	return open
+}
+
+// openToOthers gives everybody access to the folder and all in it, as earlier versions and a folder
+// made by mkdir did.
+func openToOthers(t *testing.T, folder string) {
+	t.Helper()
+	must(t, filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() {
+			return os.Chmod(path, 0o777)
+		}
+		return os.Chmod(path, 0o666)
+	}))
+}
+
+// TestFolderIsPrivate: whatever the modes were before, and whatever is written later, only the
+// owner has access.
+func TestFolderIsPrivate(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newUnstartedShard(t, 1)
+		folder := s.folders[0]
+		must(t, os.MkdirAll(folder, 0o755))
+		must(t, os.Chmod(folder, 0o755))
+		snapshot := func() {
+			c := s.nodes[s.leader()]
+			s.mustPut("k", "secret")
+			if _, err := c.Snapshot(context.Background()); err != nil {
+				t.Fatal(err)
+			}
+			if open := othersMay(t, folder); len(open) > 0 {
+				t.Errorf("others may use %q", open)
+			}
+		}
+		s.start(0)
+		snapshot()
+		s.stop(0)
+		openToOthers(t, folder)
+		s.start(0)
+		snapshot()
+	})
+}
+
+// partOf is what a shard with these voters hands to a new shard 1.
+func partOf(t *testing.T, voters ...string) *store.SplitSnapshot {
+	t.Helper()
+	m := store.New()
+	m.Configure(1, 1, voters, nil)
+	for i, c := range []store.Command{
+		{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}},
+		put("a", "1"),
+		{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: store.SlotsOf('a'), Epoch: 2}},
+	} {
+		if _, err := m.Apply(uint64(2+i), 1, store.AppendEntry(nil, store.Entry{Commands: []store.Command{c}})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return m.View().SplitSnapshots()[0]
+}
+
+// A shard that was split off works while one of its nodes is down, also if nobody has met that
+// node's replica yet.
+func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
+	part := partOf(t, "n0", "n1~a", "n2~b")
+	s := &testShard{t: t, nodes: make([]*Controller, 3), change: func(i int, cfg *Config) {
+		cfg.Shard, cfg.Node, cfg.ID, cfg.Part, cfg.Disks = 1, NodeOf(part.Members[i]), part.Members[i], part, map[string]string{"n0": "d0", "n1": "d1", "n2": "d2"}
+	}}
+	for i, id := range part.Members {
+		l := s.listen("127.0.0.1:0")
+		s.members = append(s.members, wire.Member{ID: id, PeerAddress: l.Addr().String()})
+		s.folders = append(s.folders, filepath.Join(memdir.New(t), NodeOf(id)))
+		must(t, l.Close())
+		t.Cleanup(func() { s.stop(i) })
+	}
 	s.start(0)
-	s.leader()
-	s.mustPut("k", "v")
+	s.start(1)
+	leader := s.nodes[s.leader()]
+	if row, found := leader.View().Get([]byte("a")); !found || string(row.Value) != "1" {
+		t.Errorf("the row of the old shard: %q, %t", row.Value, found)
+	}
+}
+
+func TestFirstStateIsFreedAfterTheFirstSnapshot(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 1, func(_ int, cfg *Config) {
+			cfg.Shard, cfg.Part, cfg.Tuning.WatchHistoryBytes = 1, partOf(t, "n0"), 1
+		})
+		c := s.nodes[s.leader()]
+		first := func() weak.Pointer[byte] {
+			row, _ := c.View().Get([]byte("a"))
+			return weak.Make(&row.Value[0])
+		}()
+		for i := range 300 { // more than the history of changes keeps
+			s.mustPut("a", fmt.Sprint(i))
+		}
+		_, err := c.Snapshot(t.Context())
+		must(t, err)
+		if runtime.GC(); first.Value() != nil {
+			t.Error("a row that was overwritten is still in memory")
+		}
+	})
 }

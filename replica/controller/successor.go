@@ -2,17 +2,19 @@ package controller
 
 import (
 	"context"
+	"fmt"
+	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/replica/raftguard"
+	"github.com/kvorum/kvorum/wire"
 )
 
-// A leader whose disk fails or stalls sends no more messages (guard G7), and the others would elect
-// a new leader after --heartbeat-timeout. To save that time, it first tells the best of them to
-// start an election now, by raft's TimeoutNow message. It can't use raft's own leadership transfer:
-// that needs raft's main loop, which waits for the disk, and first replicates entries.
+// A leader whose disk fails or stalls sends no more messages (guard G7, failed disk), and the
+// others would elect a new leader after --heartbeat-timeout. To save that time, it first tells the
+// best of them to start an election now, by raft's TimeoutNow message. It can't use raft's own
+// leadership transfer: that needs raft's main loop, which waits for the disk, and first replicates
+// entries.
 //
 // The message can't harm the data, since the others still compare logs before they vote. But it
 // could depose a healthy leader, or make leaders follow each other quickly while all disks are
@@ -25,81 +27,103 @@ import (
 //     the entry that was slow, and would depose the leader without winning the election;
 //   - only a voter of the same term gets it, and nobody if some voter is in a later term: the
 //     sender may have been paused, and not know of a later leader;
-//   - a node that follows a leader, or leads, ignores it from others (rejectTimeoutNow).
+//   - a node that follows a leader, or leads, ignores it from others (see raftguard).
 //
 // If the message is lost, or the election fails, the others time out as usual.
+
+// successors chooses the next leader, and calls it when the disk of this one fails.
+type successors struct {
+	*env
+	role    *role
+	peers   *controlPeers
+	avoided *slowMembers
+	// the newest term in which this node, as its leader, told another one to take over
+	timeoutNowTerm atomic.Uint64
+}
 
 // sendTimeoutNow tells another voter to take over, if this node leads. It returns at once; the work
 // goes on in a goroutine for at most HeartbeatTimeout/4 and two RPCTimeouts, and Close does not
 // wait for it.
-func (c *Controller) sendTimeoutNow() { c.sendTimeoutNowIf(func() bool { return true }) }
+func (s *successors) sendTimeoutNow() { s.sendTimeoutNowIf(func() bool { return true }) }
 
 // sendTimeoutNowIf is sendTimeoutNow, but asks isNeeded when the successor is chosen.
-func (c *Controller) sendTimeoutNowIf(isNeeded func() bool) {
-	g := c.group.Load()
-	if g == nil {
+func (s *successors) sendTimeoutNowIf(isNeeded func() bool) {
+	instance := s.guard.Instance()
+	if instance == nil {
 		return
 	}
-	r, term := g.raft(), c.readyTerm.Load()
-	if r == nil || !c.Leading() {
+	term := s.role.readyTerm.Load()
+	if !s.role.leading() {
 		return
 	}
-	for last := c.timeoutNowTerm.Load(); ; last = c.timeoutNowTerm.Load() {
+	for last := s.timeoutNowTerm.Load(); ; last = s.timeoutNowTerm.Load() {
 		if last >= term {
 			return
 		}
-		if c.timeoutNowTerm.CompareAndSwap(last, term) {
+		if s.timeoutNowTerm.CompareAndSwap(last, term) {
 			break
 		}
 	}
-	go c.tellBestSuccessor(g, r, term, isNeeded)
+	go s.tellBest(instance, term, isNeeded)
 }
 
-func (c *Controller) isDiskSlowOrFull() bool {
-	return c.disk.Slow() || c.disk.State() == raftstore.DiskFull
-}
-
-func (c *Controller) tellBestSuccessor(g *group, r *raft.Raft, term uint64, isNeeded func() bool) {
+func (s *successors) tellBest(instance *raftguard.Instance, term uint64, isNeeded func() bool) {
 	start := time.Now()
 	// after that the first follower times out by itself
-	soon := c.cfg.Tuning.HeartbeatTimeout / staggerDivisor
-	ctx, cancel := context.WithTimeout(c.ctx, soon)
+	soon := s.cfg.Tuning.HeartbeatTimeout / staggerDivisor
+	ctx, cancel := context.WithTimeout(s.ctx, soon)
 	defer cancel()
-	to, err := c.bestSuccessor(ctx, r, term)
+	to, err := s.best(ctx, term)
 	if !isNeeded() {
-		c.timeoutNowTerm.CompareAndSwap(term, term-1) // the next slow write may need it
-		c.log.Info("a log write was slow, but has ended: this node goes on leading", "term", term)
+		s.timeoutNowTerm.CompareAndSwap(term, term-1) // the next slow write may need it
+		s.log.Info("a log write was slow, but has ended: this node goes on leading", "term", term)
 		return
 	}
 	if err == nil {
-		self := raft.ServerID(c.cfg.ID)
-		request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: g.transport.EncodePeer(self, g.transport.LocalAddr()),
-		}}
-		err = retryQuickFailure(soon, func() error {
-			return g.transport.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &request, &raft.TimeoutNowResponse{})
-		})
+		err = instance.SendTimeoutNow(to)
 	}
 	if err != nil {
-		c.log.Warn("this leader's disk is not ok, and no other node could be told to take over: they elect a new leader after --heartbeat-timeout", "term", term, "error", err)
+		s.log.Warn("this leader's disk is not ok, and no other node could be told to take over: they elect a new leader after --heartbeat-timeout", "term", term, "error", err)
 		return
 	}
-	c.log.Info("this leader's disk is not ok: another node was told to take over", "term", term, "to", to, "took", time.Since(start))
+	s.log.Info("this leader's disk is not ok: another node was told to take over", "term", term, "to", to, "took", time.Since(start))
 }
 
-// rejectTimeoutNow answers a TimeoutNow with an error if its sender is not the leader that this
-// node follows, or if this node leads. Raft would obey anybody, and a late message would depose the
-// new leader.
-func (t *raftTransport) rejectTimeoutNow(rpc raft.RPC) bool {
-	request, ok := rpc.Command.(*raft.TimeoutNowRequest)
-	if !ok {
-		return false
+// best asks all voters and returns the one with the longest log among those that could
+// lead and are in this term. It decides by the answers that arrive within ConfirmTimeout. If a
+// voter is in a later term it returns an error: this leader is deposed.
+func (s *successors) best(ctx context.Context, term uint64) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tuning.ConfirmTimeout)
+	defer cancel()
+	type answer struct {
+		id    string
+		reply controlFrame
+		ok    bool
 	}
-	leader := followedLeader(t.g.raft())
-	if leader == "" || leader == raft.ServerID(request.ID) {
-		return false
+	others := s.peers.others()
+	answers := make(chan answer, len(others))
+	for _, p := range others {
+		p.send(controlFrame{kind: controlStatus}, func(reply controlFrame, ok bool) { answers <- answer{p.id, reply, ok} })
 	}
-	t.g.c.log.Info("ignored a request to start an election: it is not from the leader", "by", string(request.ID), "leader", string(leader))
-	rpc.Respond(nil, errNotLeader)
-	return true
+	best, longest := "", uint64(0) // the replica with the longest log, and its last index
+	for range others {
+		select {
+		case a := <-answers:
+			if a.ok && a.reply.term > term {
+				return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is of a later term of shard %s: look at cluster status", NodeOf(a.id), s.shardText))
+			}
+			couldLead := a.ok && a.reply.answer == controlYes && a.reply.term == term
+			if s.avoided.has(a.id) {
+				a.reply.index = 0 // the last choice
+			}
+			if couldLead && (best == "" || a.reply.index > longest) {
+				best, longest = a.id, a.reply.index
+			}
+		case <-ctx.Done():
+		}
+	}
+	if best == "" {
+		return "", newError(wire.CodeConflict, "no other voter of shard "+s.shardText+" is up and fit to lead")
+	}
+	return best, nil
 }

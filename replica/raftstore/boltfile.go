@@ -34,7 +34,8 @@ func removeUnfinishedLogFile(path string) error {
 
 // checkLogFile checks the bbolt file before bbolt maps it into memory: on a truncated file the
 // process would be ended by a signal. A new file is durable before the shard is formed. If it is
-// missing later, acknowledged entries and votes are lost with it, as on a wiped disk (guard G11).
+// missing later, acknowledged entries and votes are lost with it, as on a wiped disk (guard G11,
+// wiped disk).
 func checkLogFile(path string, formed bool) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -115,7 +115,7 @@ func (d *Folder) Identity() Identity {
 
 // Learn stores the disk id of a peer, durably, the first time that the peer is met. Later it
 // reports whether the peer still has that disk. If not, the disk was wiped or swapped, and the peer
-// must not take part in the shard (guard G11).
+// must not take part in the shard (guard G11, wiped disk).
 func (d *Folder) Learn(node, disk string) (isSame bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -20,7 +20,7 @@ type Identity struct {
 	Node         string `json:"node"`
 	ShardCount   uint32 `json:"shard_count"`
 	SlotFunction string `json:"slot_function"`
-	// random, made with the folder: a wiped disk gets another one (guard G11)
+	// random, made with the folder: a wiped disk gets another one (guard G11, wiped disk)
 	Disk string `json:"disk"`
 	// disk ids of the shard's other members, by their ids in Raft
 	Peers map[string]string `json:"peers"`

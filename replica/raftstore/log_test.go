@@ -263,7 +263,7 @@ func TestGapWithoutASnapshotIsRefused(t *testing.T) {
 	})
 }
 
-func TestGapOfAnOlderProgramIsDeleted(t *testing.T) {
+func TestGapBeforeASnapshotIsDamage(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
 		f := newUsedFolderWith(t, logStore)
 		s := f.mustOpen()
@@ -274,12 +274,6 @@ func TestGapOfAnOlderProgramIsDeleted(t *testing.T) {
 			must(t, s.Log.LogStore.StoreLog(seal(&raft.Log{Index: index, Term: 2})))
 		}
 		must(t, s.Close(t.Context()))
-
-		log := f.mustOpen().Log
-		for index := uint64(1); index <= 52; index++ {
-			if err := log.GetLog(index, new(raft.Log)); (err == nil) != (index > 50) {
-				t.Errorf("entry %d: %v", index, err)
-			}
-		}
+		f.mustRefuse("entry 31 is damaged", DamageAdvice)
 	})
 }

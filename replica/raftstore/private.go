@@ -11,8 +11,8 @@ import (
 const notForOthers = 0o077
 
 // MakePrivate removes all permissions of the group and of other users from the folder and
-// everything in it. A folder that was made by mkdir, a container engine or an early version of
-// kvorum has some. Symbolic links are not followed, so nothing outside the folder changes. It goes
+// everything in it. A folder that was made by mkdir or a container engine
+// has some. Symbolic links are not followed, so nothing outside the folder changes. It goes
 // on after an error; the returned error names all files that others may still use.
 func MakePrivate(folder string) error {
 	root, err := os.OpenRoot(folder)

@@ -74,8 +74,7 @@ func TestFlippedBitInSnapshotDescriptionIsFound(t *testing.T) {
 	}
 }
 
-// TestSnapshotWithoutChecksumIsAccepted: folders of a kvorum that wrote no checksums are taken as
-// they are.
+// TestSnapshotWithoutChecksumIsAccepted: raft removes the files of an old snapshot in any order.
 func TestSnapshotWithoutChecksumIsAccepted(t *testing.T) {
 	folder := memdir.New(t)
 	store, err := raft.NewFileSnapshotStore(folder, 2, io.Discard)

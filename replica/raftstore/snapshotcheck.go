@@ -139,8 +139,8 @@ func metaSum(m *raft.SnapshotMeta) []byte {
 	return fmt.Appendf(nil, "%x\n", sum.Sum(nil))
 }
 
-// checkMetaSum compares a description with its checksum. Snapshots of early versions of kvorum have
-// none.
+// checkMetaSum compares a description with its checksum. A snapshot that is being removed may
+// have none any more.
 func checkMetaSum(folder string, m *raft.SnapshotMeta) error {
 	stored, err := os.ReadFile(filepath.Join(folder, metaSumFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,13 +11,14 @@ import (
 
 // Votes stores Raft's term and vote. It has two guards.
 //
-// G3: raft stores a vote in two writes, first its term, then the candidate. After a crash between
-// them the restarted node would give the old candidate its vote in the new term, without comparing
-// logs (hashicorp/raft#661). Votes keeps the term of the vote in memory until the candidate comes.
-// Then it writes both, with the node's own term, as one record with a checksum.
+// G3, torn vote: raft stores a vote in two writes, first its term, then the candidate. After a
+// crash between them the restarted node would give the old candidate its vote in the new term,
+// without comparing logs (hashicorp/raft#661). Votes keeps the term of the vote in memory until the
+// candidate comes. Then it writes both, with the node's own term, as one record with a checksum.
 //
-// G7: it never returns a write error, since raft would panic. The caller, raft's main loop, waits
-// until the disk takes the write. If the node closes before that, the calling goroutine ends.
+// G7, failed disk: it never returns a write error, since raft would panic. The caller, raft's main
+// loop, waits until the disk takes the write. If the node closes before that, the calling goroutine
+// ends.
 type Votes struct {
 	raft.StableStore // raft-boltdb
 	// runs write until it succeeds; returns an error only when the node is closing

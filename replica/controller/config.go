@@ -1,0 +1,156 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"sort"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/replica/raftguard"
+	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Config describes one replica. All fields are needed but ClusterID, ID, Joins, Locate, Disks,
+// Part, PartSince, PartsChanged, Logger, Registerer, MemoryQuota, MemoryElsewhere, Replicas,
+// Scheduler and Activity.
+type Config struct {
+	Cluster   string
+	ClusterID string // see peer.Identity
+	Shard     uint32
+	Node      string
+	// ID is the replica's id in Raft, see NewReplicaID; default: Node.
+	ID           string
+	ShardCount   uint32
+	SlotFunction store.SlotFunction
+	// bound of the shard's idempotency rows; the value of the first Init counts
+	IdempotencyBytes uint64
+	MaxValueBytes    int64         // messages of other members may be longer by this much
+	Members          []wire.Member // initial members of this shard, this node included
+	// Joins: the shard exists, and its leader will add this replica. Members are those at present.
+	Joins bool
+	// Locate, unless nil, gives the present addresses of a node.
+	Locate func(node string) (wire.Member, bool)
+	// Disks are the disk ids of nodes, by name: of this one, and of those that have a first replica
+	// of the shard. All members must know them before the first vote, so that one that comes back
+	// with another disk is refused (guard G11, wiped disk).
+	Disks map[string]string
+	// Part is the first state of a shard that was made by a split. It is needed while the replica
+	// has no snapshot of its own; nil otherwise.
+	Part *store.SplitSnapshot
+	// PartSince is when the other shard gave up the slots in Part, as far as this node knows.
+	PartSince time.Time
+	// PartsChanged, unless nil, is called when the shard has handed over slots or released a part:
+	// see store.View.Parts. It must not block.
+	PartsChanged func()
+	DataDir      string
+	Disk         *raftstore.Disk // that of DataDir, shared by all replicas of the node
+	MemoryQuota  uint64          // bytes, see MemoryUsed; puts beyond it get memory-quota; 0 = none
+	// MemoryElsewhere is what the other replicas of the node use of the same quota; nil: there are
+	// none.
+	MemoryElsewhere func() uint64
+	// Replicas returns how many replicas the node has open. They share the memory of the log cache.
+	// nil: this is the only one.
+	Replicas func() int
+	// Scheduler and Activity are shared by the replicas of the node; nil: this is the only one.
+	Scheduler  *ProposalScheduler
+	Activity   *Activity
+	Tuning     Tuning
+	Security   *peer.Security // of connections to other nodes
+	Dial       peer.DialFunc  // opens them; default: network.Dial
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+func (cfg *Config) validate() error {
+	var errs []error
+	if cfg.Cluster == "" || cfg.Node == "" || cfg.DataDir == "" || cfg.Disk == nil {
+		errs = append(errs, errors.New("cluster, node, data and disk must be given"))
+	}
+	if cfg.ShardCount < 1 || cfg.ShardCount > store.SlotCount {
+		errs = append(errs, fmt.Errorf("shard-count %d is not between 1 and %d", cfg.ShardCount, store.SlotCount))
+	}
+	if _, err := store.ParseSlotFunction(cfg.SlotFunction.String()); err != nil {
+		errs = append(errs, err)
+	}
+	seen := map[string]bool{}
+	for _, m := range cfg.Members {
+		if seen[m.ID] {
+			errs = append(errs, fmt.Errorf("member %q is named twice", m.ID))
+		}
+		seen[m.ID] = true
+	}
+	if !seen[cfg.ID] && !cfg.Joins {
+		errs = append(errs, fmt.Errorf("members must name this node, %q", cfg.Node))
+	}
+	return errors.Join(append(errs, cfg.Tuning.Validate())...)
+}
+
+// withDefaults fills in the optional fields, and sorts a copy of the members.
+func (cfg Config) withDefaults() Config {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if cfg.MemoryQuota == 0 {
+		cfg.MemoryQuota = 1 << 62
+	}
+	if cfg.Scheduler == nil {
+		cfg.Scheduler = new(ProposalScheduler)
+	}
+	if cfg.Activity == nil {
+		cfg.Activity = new(Activity)
+	}
+	if cfg.Replicas == nil {
+		cfg.Replicas = func() int { return 1 }
+	}
+	if cfg.MemoryElsewhere == nil {
+		cfg.MemoryElsewhere = func() uint64 { return 0 }
+	}
+	cfg.Tuning = cfg.Tuning.WithMemory(1 << 30)
+	cfg.Members = append([]wire.Member(nil), cfg.Members...)
+	sort.Slice(cfg.Members, func(i, j int) bool { return cfg.Members[i].ID < cfg.Members[j].ID })
+	return cfg
+}
+
+// pollInterval is how often the loops poll what raft does not announce.
+func (cfg *Config) pollInterval() time.Duration {
+	return min(max(cfg.Tuning.HeartbeatTimeout/5, 10*time.Millisecond), 200*time.Millisecond)
+}
+
+// notStartedDetail says why there is no Raft instance yet.
+func (cfg *Config) notStartedDetail() string {
+	return "node " + cfg.Node + " is starting: try again"
+}
+
+// logCacheBytes is this replica's part of the log cache of its node.
+func (cfg *Config) logCacheBytes() uint64 {
+	return cfg.Tuning.LogCacheBytes / uint64(max(cfg.Replicas(), 1))
+}
+
+// spareMessageBytes is what a message may have besides one full log entry. A transaction needs
+// 4 MiB, and the sender may have other limits than this node.
+const spareMessageBytes = 16 << 20
+
+func (c *Controller) newRaftConfig() raftguard.Config {
+	t := c.cfg.Tuning
+	config := raft.DefaultConfig()
+	config.LocalID = raft.ServerID(c.cfg.ID)
+	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = t.HeartbeatTimeout+timeoutNudge, t.ElectionTimeout+timeoutNudge, t.LeaderLeaseTimeout
+	config.CommitTimeout = t.CommitTimeout
+	config.MaxAppendEntries = t.MaxAppendEntries
+	config.BatchApplyCh = true
+	config.SnapshotInterval, config.SnapshotThreshold, config.TrailingLogs = t.SnapshotInterval, t.SnapshotThreshold, t.TrailingLogs
+	return raftguard.Config{
+		Raft: *config, FSM: c.fsm, Members: initialServers(c.cfg.Members), Joins: c.cfg.Joins, HasFirstState: c.fromPart,
+		DataDir: c.cfg.DataDir, Stores: c.stores, Log: timedLog{c.stores.Log, &c.fsm.stopwatch}, Disk: c.disk, DiskStallTimeout: t.DiskStallTimeout,
+		Dial: c.dialer.dialRaft, Refuse: c.slowLeader.refuse, RPCTimeout: t.RPCTimeout, RetryWindow: t.HeartbeatTimeout / staggerDivisor,
+		MaxRPCsInFlight: t.MaxRPCsInFlight, MaxMessageBytes: spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,
+		Fail: c.life.fail, Logger: c.log, LateSnapshots: c.metrics.lateSnapshots, Repairs: c.metrics.repairs,
+	}
+}

@@ -1,0 +1,97 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+
+	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// dialer makes and admits the connections between this replica and the other members.
+type dialer struct {
+	*env
+	role          *role
+	folder        *raftstore.Folder
+	diskRefusedBy atomic.Pointer[string] // the last member that has refused this node for its disk
+}
+
+// identity is what this replica says of itself in handshakes.
+func (d *dialer) identity() peer.Identity {
+	return peer.Identity{Cluster: d.cfg.Cluster, Shard: d.cfg.Shard, Node: d.cfg.ID, Disk: d.folder.Identity().Disk, ClusterID: d.cfg.ClusterID}
+}
+
+func (d *dialer) locate(id string) wire.Member {
+	node := NodeOf(id)
+	if d.cfg.Locate != nil {
+		if m, known := d.cfg.Locate(node); known {
+			return m
+		}
+	}
+	for _, m := range d.cfg.Members {
+		if NodeOf(m.ID) == node {
+			m.ID = node
+			return m
+		}
+	}
+	return wire.Member{ID: node}
+}
+
+func (d *dialer) dialRaft(ctx context.Context, id string) (net.Conn, error) {
+	return d.dial(ctx, peer.Raft, id)
+}
+
+// dial connects to a member of this shard, and stores its disk id when it is met first. It
+// fails if the member has another disk than before.
+func (d *dialer) dial(ctx context.Context, kind peer.Kind, id string) (net.Conn, error) {
+	m := d.locate(id)
+	if m.PeerAddress == "" {
+		return nil, fmt.Errorf("the address of node %s is not known", m.ID)
+	}
+	conn, them, err := d.cfg.Security.Dial(ctx, d.identity(), kind, peer.Target{Address: m.PeerAddress, Shard: d.cfg.Shard, Node: id, Dial: d.cfg.Dial})
+	if err != nil {
+		var refusal *peer.Refusal
+		if errors.As(err, &refusal) && refusal.Reason == peer.DiskChanged {
+			d.noteDiskRefusal(id, refusal)
+		}
+		return nil, err
+	}
+	if err := d.meetIdentity(them); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
+}
+
+// noteDiskRefusal is called when a member says that this node has another disk than before. One
+// member may be faulty, so the node fails only when a second one says so, or there is no second.
+// Until then the guard holds by the refusal itself.
+func (d *dialer) noteDiskRefusal(id string, refusal *peer.Refusal) {
+	first := d.diskRefusedBy.Swap(&id)
+	if first != nil && *first != id || len(d.role.servers()) <= 2 {
+		d.life.fail(fmt.Errorf("member %s refuses this node: %s", id, refusal.Detail))
+	} else if first == nil {
+		d.log.Error("a member refuses this node: the node ends if a second one does", "member", id, "reason", refusal.Detail)
+	}
+}
+
+// admit decides about incoming connections of other replicas. It stores the disk id of one that is
+// met for the first time. Whether it belongs to the shard raft decides: this replica may not know
+// the newest configuration yet.
+func (d *dialer) admit(_ peer.Kind, from peer.Identity) error { return d.meetIdentity(from) }
+
+// meetIdentity stores the disk id of a node that is met for the first time. Later it refuses the
+// node if it has another disk (guard G11, wiped disk).
+func (d *dialer) meetIdentity(them peer.Identity) error {
+	same, err := d.folder.Learn(them.Node, them.Disk)
+	if err != nil {
+		return fmt.Errorf("disk id of %s could not be stored: %w", them.Node, err)
+	}
+	if !same {
+		return &peer.Refusal{Reason: peer.DiskChanged, Detail: fmt.Sprintf("node %s is known with another data folder: its disk was wiped or swapped, and with it the promises it gave; bring the old folder back, or start the node with an empty one: it gets new replicas", them.Node)}
+	}
+	return nil
+}

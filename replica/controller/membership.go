@@ -1,0 +1,132 @@
+package controller
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// A replica's id in Raft is never used again in its shard: a replica that has lost its disk has
+// forgotten what it promised, and must not be taken for the old one. The first replicas have the
+// name of their node as id, later ones have a random part behind it.
+
+const idSeparator = "~"
+
+// NewReplicaID returns an id for a new replica on a node.
+func NewReplicaID(node string) string {
+	var random [6]byte
+	_, _ = rand.Read(random[:]) // never fails
+	return node + idSeparator + hex.EncodeToString(random[:])
+}
+
+// NodeOf is the node of a replica.
+func NodeOf(id string) string {
+	node, _, _ := strings.Cut(id, idSeparator)
+	return node
+}
+
+// MemberChange says how the members of a shard change.
+type MemberChange int
+
+const (
+	AddLearner    MemberChange = 1 // the replica gets the log, and does not vote
+	PromoteMember MemberChange = 2 // a learner votes from now on
+	RemoveMember  MemberChange = 3
+)
+
+// membership changes the members of the shard, one at a time.
+type membership struct {
+	*env
+	role     *role
+	fsm      *fsm
+	proposer *proposer
+	changing sync.Mutex // held while a member or a split is proposed
+}
+
+func (m *membership) change(ctx context.Context, change MemberChange, id string, configuration uint64) error {
+	r := m.guard.Raft()
+	if r == nil || !m.role.leading() {
+		return m.role.misdirected()
+	}
+	if configuration == 0 { // raft would not compare it
+		return newError(wire.CodeConflict, "the change of a member must name the configuration that it was planned on")
+	}
+	timeout := m.cfg.Tuning.ProposalTimeout
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	if err := m.checkChangeWithLog(ctx, change, id); err != nil || m.isDone(change, id) {
+		return err
+	}
+	var future raft.IndexFuture
+	switch change {
+	case AddLearner:
+		future = r.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), configuration, timeout)
+	case PromoteMember:
+		future = r.AddVoter(raft.ServerID(id), raft.ServerAddress(id), configuration, timeout)
+	default:
+		future = r.RemoveServer(raft.ServerID(id), configuration, timeout)
+	}
+	err := m.guard.Await(future, timeout)
+	switch {
+	case err == nil:
+		m.log.Info("the members of the shard changed", "change", int(change), "member", id)
+		return nil
+	case errors.Is(err, raft.ErrNotLeader):
+		return m.role.misdirected()
+	case strings.Contains(err.Error(), "configuration changed since"): // raft has no name for this error
+		return newError(wire.CodeConflict, "the members of shard "+m.shardText+" have changed since this was planned")
+	}
+	return newError(wire.CodeUnknownOutcome, fmt.Sprintf("member %s of shard %s may or may not have changed: %v", id, m.shardText, err))
+}
+
+// isDone reports whether a change was made and committed already.
+func (m *membership) isDone(change MemberChange, id string) bool {
+	committed := m.fsm.view().Configuration()
+	switch change {
+	case AddLearner:
+		return slices.Contains(committed.Learners, id) || slices.Contains(committed.Voters, id)
+	case PromoteMember:
+		return slices.Contains(committed.Voters, id)
+	}
+	return !slices.Contains(committed.Learners, id) && !slices.Contains(committed.Voters, id)
+}
+
+// checkChangeWithLog checks a removal again when the log is applied, as the log may have a split.
+// That takes a log entry. So the first check comes before it: a removal that has to wait is asked
+// for several times a second.
+func (m *membership) checkChangeWithLog(ctx context.Context, change MemberChange, id string) error {
+	if err := m.checkChange(change, id); err != nil || change != RemoveMember {
+		return err
+	}
+	// Not raft's Barrier: the state machine never gets its entry, so reads would wait for it until
+	// the next write.
+	if err := m.proposer.writeTick(ctx); err != nil {
+		return newError(wire.CodeConflict, fmt.Sprintf("shard %s has not applied its log yet: %v", m.shardText, err))
+	}
+	return m.checkChange(change, id)
+}
+
+// checkChange refuses changes that could cost data.
+func (m *membership) checkChange(change MemberChange, id string) error {
+	switch {
+	case change == RemoveMember && id == m.cfg.ID:
+		// Without a committed entry for it, only this replica would have the newest log, and it
+		// could not be elected any more.
+		return newError(wire.CodeConflict, "this replica leads shard "+m.shardText+": hand over the leadership first")
+	case change == RemoveMember && len(m.fsm.view().SplitSnapshots()) > 0:
+		// A restarted replica of the new shard needs the part of its neighbour.
+		return newError(wire.CodeConflict, "shard "+m.shardText+" has just split: its replicas stay until the new shard has snapshots")
+	case change == PromoteMember && !slices.Contains(m.fsm.view().Configuration().Learners, id) && !m.isDone(change, id):
+		return newError(wire.CodeConflict, id+" is no learner of shard "+m.shardText)
+	}
+	return nil
+}

@@ -1,0 +1,108 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Propose carries out one command. A command that would change nothing, for example because its
+// condition does not hold, gets no log entry; otherwise a client could fill the disks with them. It
+// is answered by a linearizable read instead: the reason was true at some moment between call and
+// return, and that is the place of the command in the order of operations.
+func (c *Controller) Propose(ctx context.Context, command store.Command) (Applied, error) {
+	if command.Kind == store.CommandSplit { // see ChangeMember
+		c.membership.changing.Lock()
+		defer c.membership.changing.Unlock()
+	}
+	// These must not wait: their transaction may hold keys in other shards.
+	failsAtLocks := command.Kind == store.CommandPrepare || command.Kind == store.CommandCommit
+	mayBeRepeated := failsAtLocks && command.IdempotencyKey != "" && c.View().Remembers(&command)
+	if failsAtLocks && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() { // another node may know better
+		return Applied{Result: store.Result{Code: store.Locked}, Node: c.cfg.Node}, nil
+	}
+	for {
+		applied, err := c.proposeOnce(ctx, command)
+		if err != nil || applied.Result.Code != store.Locked || failsAtLocks {
+			return applied, err
+		}
+		// a transaction holds the key for a moment
+		if _, err := c.WaitView(ctx, func(v *store.View) bool { return !v.Blocks(&command) }); err != nil {
+			return Applied{}, newError(wire.CodeLocked, "a transaction held the key all the time, and nothing was written: try again")
+		}
+	}
+}
+
+func (c *Controller) proposeOnce(ctx context.Context, command store.Command) (Applied, error) {
+	if !c.IsNoOp(&command) {
+		return c.Start(command).Wait(ctx)
+	}
+	view, receipt, err := c.Read(ctx, ReadOptions{Consistency: wire.Linearizable})
+	if err != nil {
+		return Applied{}, notDecided(ctx, err)
+	}
+	if result, noEffect := c.DryRun(view, &command); noEffect {
+		return Applied{Result: result, Index: receipt.Index, Term: receipt.Term, Node: c.cfg.Node}, nil
+	}
+	return c.Start(command).Wait(ctx) // another write came first
+}
+
+// IsNoOp reports whether the command would change nothing as far as this node knows, and this
+// node is the leader, which can confirm it. For a put without a condition it costs nothing, for
+// other writes a look at their key.
+func (c *Controller) IsNoOp(command *store.Command) bool {
+	_, noEffect := c.DryRun(c.View(), command)
+	return noEffect && c.Leading() && !c.life.closing.Load()
+}
+
+// DryRun reports whether the command would change nothing in view, and the result that it would
+// have. It is store.View.DryRun with one more case: it refuses a write with a new idempotency key
+// if the slot had no room for such keys within the last second. The view does not know that, and
+// the state machine frees room only as time passes, which it learns from writes in the log.
+func (c *Controller) DryRun(view *store.View, command *store.Command) (result store.Result, noEffect bool) {
+	result, noEffect = view.DryRun(command)
+	if noEffect && view.ShowsDueRow(WallClock(), command.Key) {
+		return store.Result{}, false // its entry removes the row first
+	}
+	if noEffect || command.IdempotencyKey == "" {
+		return result, noEffect
+	}
+	slot := view.Slot(command.Key)
+	if !c.proposer.idempotencyFull.isRecent(slot, command.Share(), time.Since(c.started)) || view.Remembers(command) {
+		return store.Result{}, false
+	}
+	return store.Result{Code: store.IdempotencyFull, Slot: slot, Epoch: view.Epoch()}, true
+}
+
+// idempotencyFull is when the state machine last had no room for idempotency rows, by slot and
+// share, in nanoseconds since the start; 0 = never.
+type idempotencyFull [store.SlotCount][store.Shares]atomic.Int64
+
+// idempotencyFullFor is how long that counts: then a write goes to the log again, and finds out.
+const idempotencyFullFor = time.Second
+
+func (n *idempotencyFull) of(slot store.Slot, share store.Share) *atomic.Int64 {
+	return &n[slot][share]
+}
+
+func (n *idempotencyFull) isRecent(slot store.Slot, share store.Share, now time.Duration) bool {
+	at := n.of(slot, share).Load()
+	return at != 0 && now-time.Duration(at) < idempotencyFullFor
+}
+
+// notDecided is the error of a write that was not proposed, because no majority confirmed in time
+// whether it has an effect.
+func notDecided(ctx context.Context, err error) error {
+	var failure *Error
+	if !errors.As(err, &failure) || failure.Code != wire.CodeReadTimeout {
+		return err
+	}
+	if ctx.Err() != nil {
+		return newError(wire.CodeOverloaded, "the request's time was up before the write was proposed: try again, or give it more time")
+	}
+	return newError(wire.CodeNoLeader, "no majority confirmed in time whether this write has an effect: nothing was written, try again")
+}

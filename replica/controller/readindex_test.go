@@ -1,0 +1,213 @@
+package controller
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// TestReadRoundStartsAfterItsReaders: whoever arrives while a round is under way must get a
+// later one. The rounds here read a clock at their begin, so a reader that shared a round begun
+// before it came would see an older time.
+func TestReadRoundStartsAfterItsReaders(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		limit := rapid.IntRange(1, 3).Draw(t, "limit")
+		readers := rapid.IntRange(2, 40).Draw(t, "readers")
+		var clock, running, most atomic.Int64
+		step := make(chan struct{})
+		b := &readRounds{limit: limit, ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
+			now := running.Add(1)
+			defer running.Add(-1)
+			for old := most.Load(); now > old && !most.CompareAndSwap(old, now); old = most.Load() {
+			}
+			at := clock.Add(1)
+			<-step
+			return readPoint{index: uint64(at)}, nil
+		}}
+		read := b.waitUntimed
+		if rapid.Bool().Draw(t, "wait") {
+			read = func() (readPoint, *Error) { return b.wait(context.Background()) }
+		}
+		stop := make(chan struct{})
+		var stepper sync.WaitGroup
+		stepper.Go(func() {
+			for {
+				select {
+				case step <- struct{}{}:
+				case <-stop:
+					return
+				}
+			}
+		})
+		var all sync.WaitGroup
+		var early atomic.Int64
+		for range readers {
+			all.Go(func() {
+				arrived := clock.Add(1)
+				point, err := read()
+				if err != nil || int64(point.index) < arrived {
+					early.Add(1)
+				}
+			})
+		}
+		all.Wait()
+		close(stop)
+		stepper.Wait()
+		if early.Load() > 0 {
+			t.Fatalf("%d readers got a round that began before they came", early.Load())
+		}
+		if most.Load() > int64(limit) {
+			t.Fatalf("%d rounds at once, limit %d", most.Load(), limit)
+		}
+	})
+}
+
+// TestReadRoundsAreClosedWhileTheyRun: with all rounds that may run under way, the next reader
+// joins none of them and starts none: it gets the round after.
+func TestReadRoundsAreClosedWhileTheyRun(t *testing.T) {
+	for limit := 1; limit <= 3; limit++ {
+		var rounds uint64
+		started, release := make(chan uint64), make(chan struct{})
+		b := &readRounds{limit: limit, ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
+			n := atomic.AddUint64(&rounds, 1)
+			started <- n
+			<-release
+			return readPoint{index: n}, nil
+		}}
+		early := make(chan readPoint, limit)
+		for range limit {
+			go func() { point, _ := b.waitUntimed(); early <- point }()
+			<-started
+		}
+		late := make(chan readPoint, 1)
+		go func() { point, _ := b.waitUntimed(); late <- point }()
+		eventually(t, "the late reader to join", func() bool {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			return b.mu.open != nil && b.mu.open.readers > 0
+		})
+		b.mu.Lock()
+		running := b.mu.running
+		b.mu.Unlock()
+		if running != limit {
+			t.Errorf("%d rounds at once, limit %d", running, limit)
+		}
+		release <- struct{}{}
+		if point := <-early; point.index > uint64(limit) {
+			t.Errorf("an early reader got round %d", point.index)
+		}
+		<-started
+		for range limit {
+			release <- struct{}{}
+		}
+		if point := <-late; point.index != uint64(limit)+1 {
+			t.Errorf("limit %d: the late reader got round %d, which began before it came", limit, point.index)
+		}
+	}
+}
+
+// TestReadRoundWaitEndsWithContext: a reader's own time counts, whatever the round does.
+func TestReadRoundWaitEndsWithContext(t *testing.T) {
+	never := make(chan struct{})
+	b := &readRounds{limit: 1, ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
+		<-never
+		return readPoint{}, nil
+	}}
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	if _, err := b.wait(ctx); err == nil {
+		t.Fatal("answered without a round")
+	}
+	close(never)
+}
+
+// TestRoundsAskOthersForSlowVoters: a round asks one of two followers first. When that one is
+// silent the other must be asked within the same round, and the next rounds turn to the other at
+// once.
+func TestRoundsAskOthersForSlowVoters(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
+		s.electFirst(0)
+		s.mustPut("x", "1")
+		for _, silent := range []int{1, 2} {
+			s.links[0][silent].hold(back)
+			other := s.nodes[0].peers.get(s.members[3-silent].ID)
+			eventually(t, other.id+" to be asked first", func() bool {
+				if got, err := s.get(0, "x", wire.Linearizable); err != nil || got != "1" {
+					t.Fatalf("with n%d silent: %q, %v", silent, got, err)
+				}
+				return s.nodes[0].peers.get(s.members[silent].ID).slow.Load() && !other.slow.Load()
+			})
+			time.Sleep(promptReply) // so that the held answers are late
+			s.links[0][silent].release(back)
+		}
+		s.links[0][1].hold(back)
+		s.links[0][2].hold(back)
+		if got, err := s.get(0, "x", wire.Linearizable); err == nil {
+			t.Errorf("read %q, and no follower has confirmed it", got)
+		}
+	})
+}
+
+func TestPromptVotersAreAskedFirst(t *testing.T) {
+	for _, c := range []struct {
+		slow   []bool
+		needed int
+		ask    int
+		first  int // index of the voter that must be asked first; -1: any
+	}{
+		{[]bool{false, false}, 1, 1, -1},
+		{[]bool{true, false}, 1, 1, 1},
+		{[]bool{false, true}, 1, 1, 0},
+		{[]bool{true, true}, 1, 2, -1},
+		{[]bool{true, true, true, false}, 2, 4, 3},
+		{[]bool{true, false, true, false}, 2, 2, 1},
+	} {
+		var voters []*controlPeer
+		for _, slow := range c.slow {
+			p := &controlPeer{}
+			p.slow.Store(slow)
+			voters = append(voters, p)
+		}
+		order := append([]*controlPeer(nil), voters...)
+		if ask := movePromptFirst(order, c.needed); ask != c.ask {
+			t.Errorf("%v, %d needed: asks %d, want %d", c.slow, c.needed, ask, c.ask)
+		}
+		if c.first >= 0 && order[0] != voters[c.first] {
+			t.Errorf("%v: voter %d is not the first", c.slow, c.first)
+		}
+		seen := map[*controlPeer]bool{}
+		for _, p := range order {
+			seen[p] = true
+		}
+		if len(seen) != len(voters) {
+			t.Errorf("%v: a voter was lost", c.slow)
+		}
+	}
+}
+
+// TestDeposedLeaderConfirmsNothing: a round goes on after its leader has got a later term. The
+// leader must not count itself, or use the members of that term.
+func TestDeposedLeaderConfirmsNothing(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
+		s.electFirst(0)
+		s.mustPut("x", "1")
+		s.allSee("x", "1")
+		c := s.nodes[0]
+		term := c.raft().CurrentTerm()
+		s.stop(1)
+		must(t, s.fakePeer(1).AppendEntries("n0", "n0", s.heartbeat(1, term+1), new(raft.AppendEntriesResponse)))
+		if err := c.readIndex.confirmTerm(t.Context(), c.raft(), term); err == nil {
+			t.Error("the old term was confirmed")
+		}
+	})
+}

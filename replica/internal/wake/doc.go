@@ -1,0 +1,2 @@
+// Package wake has the ways in which the goroutines of a replica wait and wake each other.
+package wake

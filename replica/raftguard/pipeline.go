@@ -1,0 +1,122 @@
+package raftguard
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// pipeline is raft's pipeline of replication messages to one follower, with three guards:
+//
+//   - G7, failed disk: while the disk is not ok no message goes out.
+//   - G12, blocked pipeline: a refused or failed message ends the pipeline. Raft stops reading
+//     answers at the first that is not a success, while its sender may go on. The sender then waits
+//     for ever, and the follower gets nothing more from this leader. A follower whose disk is full
+//     for a moment is enough. When the pipeline is closed, raft goes on message by message.
+//   - G14, slow catch-up: a follower that has fallen far behind gets its entries outside the
+//     pipeline. In the pipeline raft sends one message for each new entry or commit timeout,
+//     however many are missing; so where little is written the follower stays behind. Message by
+//     message, raft goes on until nothing is missing, and then opens a pipeline again.
+type pipeline struct {
+	raft.AppendPipeline
+	t       *transport
+	to      raft.ServerID
+	answers chan raft.AppendFuture
+	once    sync.Once
+	closed  chan struct{}
+	ended   chan struct{} // closed when relay has ended
+}
+
+// newPipeline starts one goroutine. Owner: raft's replicate, which ends it by Close.
+func newPipeline(t *transport, to raft.ServerID, inner raft.AppendPipeline) *pipeline {
+	p := &pipeline{AppendPipeline: inner, t: t, to: to, answers: make(chan raft.AppendFuture), closed: make(chan struct{}), ended: make(chan struct{})}
+	go p.relay()
+	return p
+}
+
+// AppendEntries implements raft.AppendPipeline.
+func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if err := cmp.Or(p.t.checkDisk(), p.t.checkOldEntries(args)); err != nil {
+		return nil, err
+	}
+	shorten(args)
+	if missing := missingAfter(args); missing > mostMessagesBehind*uint64(len(args.Entries)) {
+		return nil, fmt.Errorf("%s has fallen %d committed entries behind: raft brings it up outside the pipeline", p.to, missing)
+	}
+	if p.isIdle(args) {
+		return nil, p.repeatWhileIdle(args) // raft does not use the future
+	}
+	return p.AppendPipeline.AppendEntries(args, resp)
+}
+
+// messageBytes is the most data in one replication message, in bytes; a larger entry is sent alone.
+// Raft counts entries only, and 64 of the largest need more memory than a small node has, at both
+// ends.
+const messageBytes = 2 << 20
+
+// shorten removes entries from a message that has too much data. Raft looks at the message after it
+// was sent, and continues after its last entry.
+func shorten(args *raft.AppendEntriesRequest) {
+	size := 0
+	for i, l := range args.Entries {
+		size += len(l.Data)
+		if size > messageBytes && i > 0 {
+			clear(args.Entries[i:])
+			args.Entries = args.Entries[:i]
+			return
+		}
+	}
+}
+
+// mostMessagesBehind is how many messages like the present one a follower in a pipeline may lack.
+const mostMessagesBehind = 4
+
+// missingAfter is how many committed entries the follower will lack after this message.
+func missingAfter(args *raft.AppendEntriesRequest) uint64 {
+	if len(args.Entries) == 0 {
+		return 0
+	}
+	if last := args.Entries[len(args.Entries)-1].Index; args.LeaderCommitIndex > last {
+		return args.LeaderCommitIndex - last
+	}
+	return 0
+}
+
+// Consumer implements raft.AppendPipeline.
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+
+// Close implements raft.AppendPipeline.
+func (p *pipeline) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	return p.AppendPipeline.Close()
+}
+
+// relay gives answers to raft, and ends the pipeline after the first at which raft stops reading.
+func (p *pipeline) relay() {
+	defer close(p.ended)
+	inner := p.AppendPipeline.Consumer()
+	for {
+		var answer raft.AppendFuture
+		select {
+		case answer = <-inner:
+		case <-p.closed:
+			return
+		}
+		last := answer.Error() != nil || !answer.Response().Success || answer.Response().Term > answer.Request().Term
+		if !last {
+			p.t.contacts.answered(p.to, answer.Request(), answer.Start())
+		}
+		select {
+		case p.answers <- answer:
+		case <-p.closed:
+			return
+		}
+		if last {
+			// frees the sender; raft closes it again, which does nothing
+			_ = p.AppendPipeline.Close()
+			return
+		}
+	}
+}

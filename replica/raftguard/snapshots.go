@@ -1,0 +1,139 @@
+package raftguard
+
+import (
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// answerLateSnapshot answers a snapshot as installed if this replica has all of its entries (guard
+// G5, late snapshot; rule 6 in figure 13 of the Raft paper). Raft would install it. That rolls the
+// state machine back, and makes raft forget the changes of members that follow in the log. A leader
+// of an earlier term is told the newer one.
+func (t *transport) answerLateSnapshot(rpc raft.RPC) bool {
+	request, ok := rpc.Command.(*raft.InstallSnapshotRequest)
+	if !ok {
+		return false
+	}
+	t.awaitMainLoop() // it may be storing these entries
+	r := t.raft.Load()
+	late, err := t.hasEntriesOf(r, request)
+	if err != nil {
+		answerUnread(rpc, nil, err)
+		return true
+	}
+	if !late {
+		return false
+	}
+	term := r.CurrentTerm()
+	answerUnread(rpc, &raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term, Success: request.Term >= term}, nil)
+	t.cfg.LateSnapshots.Inc()
+	t.cfg.Logger.Info("refused a late snapshot", "snapshot_index", request.LastLogIndex, "commit_index", r.CommitIndex())
+	return true
+}
+
+// hasEntriesOf reports whether the snapshot's last entry is committed here, or in the log.
+func (t *transport) hasEntriesOf(r *raft.Raft, snapshot *raft.InstallSnapshotRequest) (bool, error) {
+	// After a restart raft's commit index is 0 for a while.
+	if have := max(r.CommitIndex(), t.cfg.FSM.AppliedIndex()); have != 0 && snapshot.LastLogIndex <= have {
+		return true, nil
+	}
+	var entry raft.Log
+	switch err := t.log.GetLog(snapshot.LastLogIndex, &entry); err {
+	case nil:
+		return entry.Term == snapshot.LastLogTerm, nil
+	case raft.ErrLogNotFound:
+		return false, nil
+	default:
+		return false, err
+	}
+}
+
+// withSnapshotCheck makes reading the snapshot of a message fail if it could not be restored. Raft
+// stores a snapshot before it restores it, and the replica would never start again with it.
+//
+// Reading also fails at a candidate (guard G22, stale quorum). Raft's main loop is the reader, so
+// the role cannot change between this check and the end of the installation.
+func (t *transport) withSnapshotCheck(rpc raft.RPC) raft.RPC {
+	if request, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+		rpc.Reader = &checkedReader{from: rpc.Reader, check: func(r io.Reader) error {
+			if t.raft.Load().State() == raft.Candidate {
+				return errCandidate
+			}
+			return t.cfg.FSM.CheckSnapshot(r, request.LastLogIndex)
+		}}
+	}
+	return rpc
+}
+
+// checkedReader passes on what check reads, and ends with its error. The first Read starts a
+// goroutine, which ends when everything was read. Raft reads a snapshot to its end or not at all.
+type checkedReader struct {
+	from   io.Reader
+	check  func(io.Reader) error
+	passed *io.PipeReader
+}
+
+// Read implements io.Reader.
+func (r *checkedReader) Read(b []byte) (int, error) {
+	if r.passed == nil {
+		var w *io.PipeWriter
+		r.passed, w = io.Pipe()
+		go func() {
+			err := r.check(io.TeeReader(r.from, w))
+			_, _ = io.Copy(io.Discard, r.from) // raft would take the rest for the next message
+			w.CloseWithError(err)
+		}()
+	}
+	return r.passed.Read(b)
+}
+
+// SentSnapshots are the snapshots that this replica is sending. Raft does not tell their progress.
+type SentSnapshots struct {
+	mu  sync.Mutex
+	all []*sentSnapshot // oldest first
+}
+
+// sentSnapshot counts the bytes that the transport reads from a snapshot.
+type sentSnapshot struct {
+	content io.Reader
+	to      string
+	size    int64
+	sent    atomic.Int64
+}
+
+// Read implements io.Reader.
+func (s *sentSnapshot) Read(b []byte) (int, error) {
+	n, err := s.content.Read(b)
+	s.sent.Add(int64(n))
+	return n, err
+}
+
+// track lists a snapshot for the replica to while send runs. send must read the reader it gets.
+func (s *SentSnapshots) track(to string, size int64, content io.Reader, send func(io.Reader) error) error {
+	one := &sentSnapshot{content: content, to: to, size: size}
+	s.mu.Lock()
+	s.all = append(s.all, one)
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.all = slices.DeleteFunc(s.all, func(other *sentSnapshot) bool { return other == one })
+	}()
+	return send(one)
+}
+
+// Progress lists the snapshots, oldest first.
+func (s *SentSnapshots) Progress() (all []wire.SnapshotTransfer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, one := range s.all {
+		all = append(all, wire.SnapshotTransfer{To: one.to, SentBytes: one.sent.Load(), Bytes: one.size})
+	}
+	return all
+}
