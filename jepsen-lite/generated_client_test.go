@@ -133,7 +133,7 @@ func checkAgainstOpenAPI(t *testing.T, seen []string) {
 	for path, item := range spec.Paths.Map() {
 		for method, operation := range item.Operations() {
 			for status := range operation.Responses.Map() {
-				if status == "401" { // see node.TestRightsOfEachCall
+				if status == "401" { // see node.TestPermissionsOfEachCall
 					continue
 				}
 				of++

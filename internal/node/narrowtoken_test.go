@@ -19,7 +19,7 @@ import (
 // FuzzNarrowToken sends requests with a token that may write app: and read conf:. It must see and
 // change nothing else.
 func FuzzNarrowToken(f *testing.F) {
-	for _, call := range rightsTable {
+	for _, call := range permissionsTable {
 		f.Add(call.method, call.path, "Idempotency-Key: a", call.body)
 	}
 	for _, key := range []string{"app:1", "conf:1", "app"} {

@@ -61,7 +61,7 @@ func FuzzStranger(f *testing.F) {
 const peerHello = "kvrm\x01\x01\x00\x10\x02\x01c\x00\x00\x00\x00\x01x\x00\x00\x00\x00\x00\x00\x00"
 
 func addStrangerSeeds(f *testing.F) {
-	for _, call := range rightsTable {
+	for _, call := range permissionsTable {
 		request, err := http.NewRequest(call.method, "http://localhost"+call.path, strings.NewReader(call.body))
 		var text bytes.Buffer
 		if err != nil || request.Write(&text) != nil {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -20,20 +21,20 @@ import (
 
 // needs are what a call may need, and what the callers of the test have.
 const (
-	nothing     = "nothing"
-	someToken   = "any token"
-	someRight   = "any right"
-	readOwn     = "read app:"
-	writeOwn    = "write app:"
-	readAll     = "read all"
-	writeAll    = "write all"
-	everything  = "admin"
-	callTimeout = 10 * time.Second
+	nothing        = "nothing"
+	someToken      = "any token"
+	somePermission = "any permission"
+	readOwn        = "read app:"
+	writeOwn       = "write app:"
+	readAll        = "read all"
+	writeAll       = "write all"
+	everything     = "admin"
+	callTimeout    = 10 * time.Second
 )
 
-// rightsTable says what each call needs. Each path and method of the API's description must be in
+// permissionsTable says what each call needs. Each path and method of the API's description must be in
 // it.
-var rightsTable = []struct{ method, path, body, needs string }{
+var permissionsTable = []struct{ method, path, body, needs string }{
 	{"GET", "/v1/kv/app:1", "", readOwn},
 	{"GET", "/v1/kv/app", "", readAll},
 	{"HEAD", "/v1/kv/app:1", "", readOwn},
@@ -59,15 +60,15 @@ var rightsTable = []struct{ method, path, body, needs string }{
 	{"POST", "/v1/batch", `{"op":"get","key":"app:1"}`, readOwn},
 	{"POST", "/v1/batch", `{"op":"put","key":"other","value":"1"}`, writeAll},
 	{"POST", "/v1/batch", `{"op":"restore","key":"app:1","value":"1","revision":1,"slot_revision":1}`, everything},
-	{"GET", "/v1/operations/x", "", someRight},
-	{"HEAD", "/v1/operations/x", "", someRight},
+	{"GET", "/v1/operations/x", "", somePermission},
+	{"HEAD", "/v1/operations/x", "", somePermission},
 	{"GET", "/v1/backup", "", readAll},
 	{"HEAD", "/v1/backup", "", readAll},
 	{"POST", "/v1/restore", "{}", everything},
 	{"GET", "/v1/cluster", "", everything},
 	{"HEAD", "/v1/cluster", "", everything},
-	{"GET", "/v1/cluster/table", "", someRight},
-	{"HEAD", "/v1/cluster/table", "", someRight},
+	{"GET", "/v1/cluster/table", "", somePermission},
+	{"HEAD", "/v1/cluster/table", "", somePermission},
 	{"GET", "/v1/cluster/findings", "", everything},
 	{"HEAD", "/v1/cluster/findings", "", everything},
 	{"GET", "/v1/cluster/plan", "", everything},
@@ -102,16 +103,16 @@ var rightsTable = []struct{ method, path, body, needs string }{
 	{"HEAD", "/metrics", "", everything},
 }
 
-// TestRightsOfEachCall sends each call with each kind of token.
-func TestRightsOfEachCall(t *testing.T) {
+// TestPermissionsOfEachCall sends each call with each kind of token.
+func TestPermissionsOfEachCall(t *testing.T) {
 	c := newSecuredCluster(t, 1, Security{Secrets: []access.Secret{access.NewSecret()}, PublicHealth: true})
 	callers := map[string][]string{ // what the holder of each token has
 		"":     {nothing},
-		"ro":   {nothing, someToken, someRight, readOwn},
-		"rw":   {nothing, someToken, someRight, readOwn, writeOwn},
-		"roa":  {nothing, someToken, someRight, readOwn, readAll},
-		"rwa":  {nothing, someToken, someRight, readOwn, writeOwn, readAll, writeAll},
-		"root": {nothing, someToken, someRight, readOwn, writeOwn, readAll, writeAll, everything},
+		"ro":   {nothing, someToken, somePermission, readOwn},
+		"rw":   {nothing, someToken, somePermission, readOwn, writeOwn},
+		"roa":  {nothing, someToken, somePermission, readOwn, readAll},
+		"rwa":  {nothing, someToken, somePermission, readOwn, writeOwn, readAll, writeAll},
+		"root": {nothing, someToken, somePermission, readOwn, writeOwn, readAll, writeAll, everything},
 	}
 	tokens := map[string]string{}
 	for name, rights := range map[string]wire.Rights{
@@ -123,7 +124,7 @@ func TestRightsOfEachCall(t *testing.T) {
 		}
 		tokens[name] = created.Secret
 	}
-	for _, call := range rightsTable {
+	for _, call := range permissionsTable {
 		for name, has := range callers {
 			status, body := c.call(call.method, call.path, call.body, tokens[name])
 			refused := status == http.StatusUnauthorized || strings.Contains(body, `"not-allowed"`) || call.method == http.MethodHead && status == http.StatusForbidden
@@ -159,8 +160,8 @@ func (c *growingCluster) call(method, path, body, token string) (int, string) {
 	return response.StatusCode, string(text[:n])
 }
 
-// TestRightsTableHasAllCalls compares the table with the API's description.
-func TestRightsTableHasAllCalls(t *testing.T) {
+// TestPermissionsTableHasAllCalls compares the table with the API's description.
+func TestPermissionsTableHasAllCalls(t *testing.T) {
 	var api struct {
 		Paths map[string]map[string]any
 	}
@@ -172,10 +173,10 @@ func TestRightsTableHasAllCalls(t *testing.T) {
 			if methods[method] == nil {
 				continue
 			}
-			if !slices.ContainsFunc(rightsTable, func(call struct{ method, path, body, needs string }) bool {
+			if !slices.ContainsFunc(permissionsTable, func(call struct{ method, path, body, needs string }) bool {
 				return strings.EqualFold(call.method, method) && matches(path, call.path)
 			}) {
-				t.Errorf("%s %s is not in the table of rights", strings.ToUpper(method), path)
+				t.Errorf("%s %s is not in the table of permissions", strings.ToUpper(method), path)
 			}
 		}
 	}
@@ -235,4 +236,95 @@ func (b *syncBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
+}
+
+// TestTokenRevokedBeforeTheEndOfTheBodyIsRefused: a client could otherwise keep a request waiting,
+// and create a new token with it after its own was revoked.
+func TestTokenRevokedBeforeTheEndOfTheBodyIsRefused(t *testing.T) {
+	c := newSecuredCluster(t, 1, withSecrets(access.NewSecret()))
+	root, err := c.client.CreateToken(t.Context(), "root", wire.Rights{Admin: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var serving sync.WaitGroup
+	waiting := map[*io.PipeWriter]*httptest.ResponseRecorder{}
+	names := map[*io.PipeWriter]string{}
+	for _, call := range permissionsTable {
+		if call.body == "" {
+			continue
+		}
+		body, send := io.Pipe()
+		request, reply := httptest.NewRequest(call.method, "http://localhost"+call.path, body), httptest.NewRecorder()
+		request.Header.Set("Authorization", "Bearer "+root.Secret)
+		serving.Go(func() {
+			c.nodes["n1"].stack.API.ServeHTTP(reply, request)
+			body.Close()
+		})
+		if _, err := io.WriteString(send, call.body); err == nil { // else it was answered without its body
+			waiting[send], names[send] = reply, call.method+" "+call.path
+		}
+	}
+	if _, err := c.client.RevokeToken(t.Context(), "root"); err != nil || len(waiting) < 10 {
+		t.Errorf("%d calls wait: %v", len(waiting), err)
+	}
+	for send := range waiting {
+		send.Close()
+	}
+	serving.Wait()
+	for send, reply := range waiting {
+		if reply.Code != http.StatusUnauthorized {
+			t.Errorf("%s: %d %s", names[send], reply.Code, reply.Body)
+		}
+	}
+}
+
+// TestPermissionsWithoutValidToken sends each call of the table without a token, for other settings of
+// --anonymous and --public than TestPermissionsOfEachCall has, and with tokens that are not valid.
+func TestPermissionsWithoutValidToken(t *testing.T) {
+	for name, test := range map[string]struct {
+		security Security
+		has      []string
+		public   []string // paths
+	}{
+		"none":    {Security{}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in"}},
+		"metrics": {Security{PublicMetrics: true}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in", "/metrics"}},
+		"read":    {Security{Anonymous: wire.Rights{Read: []string{""}}}, []string{nothing, somePermission, readOwn, readAll}, nil},
+		"write":   {Security{Anonymous: wire.Rights{Write: []string{""}}}, []string{nothing, somePermission, readOwn, readAll, writeOwn, writeAll}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test.security.Secrets = []access.Secret{access.NewSecret()}
+			c := newSecuredCluster(t, 1, test.security)
+			invalid := invalidTokens(c)
+			for _, call := range permissionsTable {
+				status, body := c.call(call.method, call.path, call.body, "")
+				refused := status == http.StatusUnauthorized || strings.Contains(body, `"`+string(wire.CodeUnauthorized)+`"`)
+				if refused == (slices.Contains(test.has, call.needs) || call.needs != someToken && slices.Contains(test.public, call.path)) {
+					t.Errorf("%+v without a token: %d %.300s", call, status, body)
+				}
+				for kind, token := range invalid {
+					if status, body := c.call(call.method, call.path, call.body, token); status != http.StatusUnauthorized {
+						t.Errorf("%+v with a %s token: %d %.300s", call, kind, status, body)
+					}
+				}
+			}
+		})
+	}
+}
+
+func invalidTokens(c *growingCluster) map[string]string {
+	tokens := map[string]string{"foreign": access.NewSecret().AdminToken()}
+	for _, name := range []string{"guessed", "revoked"} {
+		created, err := c.client.CreateToken(c.t.Context(), name, wire.Rights{Admin: true})
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		eventuallyStatus(c, http.StatusOK, "GET", "/v1/tokens", "", created.Secret)
+		tokens[name] = created.Secret
+	}
+	if _, err := c.client.RevokeToken(c.t.Context(), "revoked"); err != nil {
+		c.t.Fatal(err)
+	}
+	tokens["guessed"] += "x"
+	return tokens
 }
