@@ -12,7 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/patch"
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
-	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 	"github.com/kvorum/kvorum/sim/mutants"
 )
 
@@ -82,12 +82,9 @@ func buildWithBug(t *testing.T, name string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var modules []cluster.Changed
-		for _, p := range ready.Patches {
-			modules = append(modules, cluster.Changed{Module: p.Module, Files: p.Replace})
-		}
-		program, err := cluster.BuildBroken(t.Context(), t.TempDir(), ready.Overlay, modules...)
-		if err != nil {
+		program := filepath.Join(t.TempDir(), "kvorum")
+		sources := wasm.Config{Root: root, Work: t.TempDir(), Patches: ready.Patches, Overlay: ready.Overlay}
+		if err := wasm.Native(t.Context(), sources, root, nil, "build", "-o", program, "./cmd/kvorum"); err != nil {
 			t.Fatal(err)
 		}
 		return program

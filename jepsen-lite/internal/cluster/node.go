@@ -29,11 +29,10 @@ type Node struct {
 	token         string // for administration; "": none is needed
 	usesTLS       bool
 
-	mu         sync.Mutex
-	running    *process // nil: not started, or ended by a method of Node
-	paused     bool
-	logStart   int          // where the log of the running process begins
-	sigbusEnds []logSection // of processes that EndedByReadError has reported
+	mu       sync.Mutex
+	running  *process // nil: not started, or ended by a method of Node
+	paused   bool
+	logStart int // where the log of the running process begins
 }
 
 // process is one start of a node. A single goroutine waits for the process and then closes ended.

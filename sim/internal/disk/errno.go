@@ -5,7 +5,6 @@ type Errno uint32
 
 // The error numbers that the simulator returns.
 const (
-	EACCES    Errno = 2
 	EAGAIN    Errno = 6
 	EBADF     Errno = 8
 	EEXIST    Errno = 20

@@ -11,18 +11,12 @@ import (
 
 // crash stops nodes now and returns a function that starts them again.
 func (inj *injection) crash(nodes []*cluster.Node, power bool, plan disk.Plan) (end func()) {
-	for _, n := range nodes {
-		inj.Supervisor.KeepDown(n)
+	return inj.keepDown(nodes, func(n *cluster.Node) {
 		if n.Up {
 			inj.Supervisor.CountLoss(inj.Supervisor.Crash(n, power, plan))
 			inj.countEffect()
 		}
-	}
-	return func() {
-		for _, n := range nodes {
-			inj.Supervisor.AllowStart(n)
-		}
-	}
+	})
 }
 
 // The modes of crashes: only the process ends, or the power fails.
@@ -91,17 +85,11 @@ func crashFaults() map[string]class {
 				return schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Between(200*time.Millisecond, 8*time.Second)}
 			},
 			inject: func(inj *injection) func() {
-				for _, n := range inj.nodes {
-					inj.Supervisor.KeepDown(n)
+				return inj.keepDown(inj.nodes, func(n *cluster.Node) {
 					if !n.IsOn {
 						inj.countEffect()
 					}
-				}
-				return func() {
-					for _, n := range inj.nodes {
-						inj.Supervisor.AllowStart(n)
-					}
-				}
+				})
 			},
 		},
 		"crash-loop": {

@@ -144,35 +144,17 @@ func ring(inj *injection) func() {
 			return min(distance, n-distance) > n/4
 		})
 	}
-	apart := func() func() {
+	return inj.renew(func() time.Duration { return time.Duration(200+inj.draw.IntN(2000)) * time.Millisecond }, func() func() {
 		return inj.cutByPlace(func(a, b, _ int) bool { return min(a, b) == 0 && max(a, b) == 1 })
-	}
-	end := apart()
-	stop := inj.Timeline.Repeat(func() time.Duration { return time.Duration(200+inj.draw.IntN(2000)) * time.Millisecond }, func() {
-		end()
-		end = apart()
 	})
-	return func() {
-		stop()
-		end()
-	}
 }
 
 func flapping(inj *injection) func() {
-	covers := inj.amongNodes(crossing(hostsOf(inj.nodes), inj.fault.Mode))
-	end := inj.cut(covers)
-	stop := inj.Timeline.Repeat(func() time.Duration { return seconds(inj.fault.Amount * (0.5 + inj.draw.Float64())) }, func() {
-		if end != nil {
-			end()
-			end = nil
-			return
+	isCut := false
+	return inj.renew(func() time.Duration { return seconds(inj.fault.Amount * (0.5 + inj.draw.Float64())) }, func() func() {
+		if isCut = !isCut; !isCut {
+			return nil
 		}
-		end = inj.cut(covers)
+		return inj.isolate(inj.nodes, inj.fault.Mode)
 	})
-	return func() {
-		stop()
-		if end != nil {
-			end()
-		}
-	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -136,4 +137,30 @@ func label(f *schedule.Fault, nodes []*cluster.Node) string {
 		words = append(words, n.Name)
 	}
 	return strings.Join(words, " ")
+}
+
+// renew begins a fault, and after each pause ends it and begins it again. begin may return nil.
+func (inj *injection) renew(pause func() time.Duration, begin func() (end func())) (end func()) {
+	current := begin()
+	endCurrent := func() {
+		if current != nil {
+			current()
+		}
+	}
+	stop := inj.Timeline.Repeat(pause, func() {
+		endCurrent()
+		current = begin()
+	})
+	return allOf([]func(){stop, endCurrent})
+}
+
+// keepDown calls do for each node, which cannot start again before end is called.
+func (inj *injection) keepDown(nodes []*cluster.Node, do func(*cluster.Node)) (end func()) {
+	var ends []func()
+	for _, n := range nodes {
+		inj.Supervisor.KeepDown(n)
+		do(n)
+		ends = append(ends, func() { inj.Supervisor.AllowStart(n) })
+	}
+	return allOf(ends)
 }

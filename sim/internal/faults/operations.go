@@ -47,25 +47,12 @@ func operations() map[string]class {
 			},
 			inject: func(inj *injection) func() {
 				each, next := time.Duration(inj.fault.For)/time.Duration(max(1, len(inj.nodes))), 0
-				var end func()
-				one := func() {
-					if end != nil {
-						end()
-						end = nil
+				return inj.renew(func() time.Duration { return each }, func() func() {
+					if next++; next > len(inj.nodes) {
+						return nil
 					}
-					if next < len(inj.nodes) {
-						end = inj.stopNodes(inj.nodes[next : next+1])
-						next++
-					}
-				}
-				one()
-				stop := inj.Timeline.Repeat(func() time.Duration { return each }, one)
-				return func() {
-					stop()
-					if end != nil {
-						end()
-					}
-				}
+					return inj.stopNodes(inj.nodes[next-1 : next])
+				})
 			},
 		},
 	}
@@ -73,18 +60,12 @@ func operations() map[string]class {
 
 // stopNodes sends SIGTERM to nodes. They start again when they have stopped and the fault is over.
 func (inj *injection) stopNodes(nodes []*cluster.Node) (end func()) {
-	for _, n := range nodes {
-		inj.Supervisor.KeepDown(n)
+	return inj.keepDown(nodes, func(n *cluster.Node) {
 		if n.Up && !n.StopRequested {
 			inj.Supervisor.Stop(n)
 			inj.countEffect()
 		}
-	}
-	return func() {
-		for _, n := range nodes {
-			inj.Supervisor.AllowStart(n)
-		}
-	}
+	})
 }
 
 // adminAction runs a client machine that sends one command to one of the nodes. With counts, its

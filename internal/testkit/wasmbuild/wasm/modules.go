@@ -20,8 +20,6 @@ type module struct {
 	Path    string
 	Version string
 	Dir     string
-	Replace *module
-	Error   *struct{ Err string }
 }
 
 // find asks the go command for the modules of patches, downloading what is missing, and checks
@@ -104,9 +102,6 @@ func copyAndPatch(parent string, found map[string]module, patches []Patch) error
 			return fmt.Errorf("copy %s: %w", path, err)
 		}
 	}
-	if err := makeWritable(temporary); err != nil {
-		return err
-	}
 	for _, p := range patches {
 		if err := p.replace(folderOf(temporary, p.Module)); err != nil {
 			return err
@@ -122,19 +117,6 @@ func copyAndPatch(parent string, found map[string]module, patches []Patch) error
 		return err
 	}
 	return nil // made by us, or by another build at the same time: the same content
-}
-
-// makeWritable: the module cache is read-only, and folders must be writable to be removed.
-func makeWritable(folder string) error {
-	return filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if d.IsDir() {
-			return os.Chmod(path, 0o755)
-		}
-		return os.Chmod(path, 0o644)
-	})
 }
 
 // hash names anything that JSON can write; maps are written in order of their keys.
