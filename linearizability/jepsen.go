@@ -2,6 +2,7 @@ package linearizability
 
 import (
 	"io"
+	"strings"
 
 	"github.com/kvorum/kvorum/linearizability/internal/format"
 )
@@ -60,4 +61,98 @@ func (j *jepsen) event(e format.JepsenEvent) error {
 		return j.invoke(e.Process, e.Members)
 	}
 	return j.complete(e.Process, e.Type, e.Members)
+}
+
+// nemesis turns the operations of Jepsen's nemesis into annotations. The history has each operation
+// twice, when it starts and when it is done. Some operations start a fault that another one ends,
+// such as :start-partition and :stop-partition.
+type nemesis struct {
+	annotations []Annotation
+	running     string         // the :f that is not done yet, "" if none
+	current     int            // its annotation
+	lasting     map[string]int // faults that have not ended -> annotation
+}
+
+// faultOf names the fault that an operation starts or ends, or both.
+func faultOf(f string) (fault string, starts, ends bool) {
+	f = strings.TrimPrefix(f, ":")
+	if fault, ok := strings.CutPrefix(f, "start-"); ok {
+		return fault, true, false
+	}
+	if fault, ok := strings.CutPrefix(f, "stop-"); ok {
+		return fault, false, true
+	}
+	switch f {
+	case "kill", "pause":
+		return f, true, false
+	case "resume":
+		return "pause", false, true
+	case "start": // of an unnamed fault; after a kill, of the nodes
+		return "", true, true
+	case "stop":
+		return "", false, true
+	}
+	return f, false, false
+}
+
+// event adds one map of the history.
+func (n *nemesis) event(m format.EDNMap, now int64) {
+	f := format.EDNText(m.Get(":f"))
+	if n.running == f {
+		n.done(f, m.Get(":value"), now)
+		return
+	}
+	n.running = f
+	fault, starts, ends := faultOf(f)
+	if f == ":start" {
+		if _, killed := n.lasting["kill"]; killed {
+			fault, starts = "kill", false
+		}
+	}
+	if i, lasting := n.lasting[fault]; lasting && (starts || ends) {
+		n.annotations[i].End = now
+		delete(n.lasting, fault)
+		if !starts {
+			n.current = i // it lasts until this operation is done
+			return
+		}
+	}
+	n.current = len(n.annotations)
+	n.annotations = append(n.annotations, Annotation{Kind: "fault", Text: f + valueText(m.Get(":value")), Node: ":nemesis", Start: now})
+	if starts {
+		if n.lasting == nil {
+			n.lasting = map[string]int{}
+		}
+		n.lasting[fault] = n.current
+	}
+}
+
+// done ends the running operation and adds its result to the annotation.
+func (n *nemesis) done(f string, value any, now int64) {
+	n.running = ""
+	a := &n.annotations[n.current]
+	a.End = now
+	if text := valueText(value); strings.HasPrefix(a.Text, f) && !strings.HasSuffix(a.Text, text) {
+		a.Text += text
+	}
+}
+
+// end ends the faults that no operation ended: they lasted until now. A kill or pause that nothing
+// ends keeps the time at which it was done.
+func (n *nemesis) end(now int64) {
+	for fault, i := range n.lasting {
+		if fault != "kill" && fault != "pause" {
+			n.annotations[i].End = now
+		}
+	}
+}
+
+// maxShownNemesis limits the text of one value, bytes.
+const maxShownNemesis = 200
+
+func valueText(v any) string {
+	if v == nil {
+		return ""
+	}
+	return " " + format.Clip(format.EDNText(v), maxShownNemesis)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"io"
 	"net"
@@ -81,4 +82,50 @@ func (s *mapServer) store(key string, value []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values[key] = value
+}
+
+// serveLogByHTTP answers puts like kvorum, when their bodies are committed. It keeps no values.
+func serveLogByHTTP(listener net.Listener, waiting chan<- *record) error {
+	commit := func(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
+		if body, ok = readBody(w, r); !ok {
+			return nil, false
+		}
+		if err := submit(waiting, body); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return nil, false
+		}
+		w.Header().Set("Kvorum-Outcome", "applied")
+		return body, true
+	}
+	router := mux.NewRouter()
+	router.HandleFunc("/v1/kv/{key}", func(w http.ResponseWriter, r *http.Request) { commit(w, r) }).Methods(http.MethodPut)
+	router.HandleFunc("/v1/batch", func(w http.ResponseWriter, r *http.Request) {
+		if body, ok := commit(w, r); ok {
+			_, _ = io.WriteString(w, strings.Repeat(`{"outcome":"applied"}`+"\n", bytes.Count(body, []byte("\n"))))
+		}
+	}).Methods(http.MethodPost)
+	return serveIgnoringResets(listener, router)
+}
+
+// serveIgnoringResets is http.Serve, but never waits for a client to disconnect. kvorum waits only
+// during the first request of a connection, so it does a little more work.
+func serveIgnoringResets(l net.Listener, h http.Handler) error {
+	return http.Serve(resetIgnoringListener{l}, h)
+}
+
+type resetIgnoringListener struct{ net.Listener }
+
+func (l resetIgnoringListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return resetIgnoringConn{c}, err
+}
+
+type resetIgnoringConn struct{ net.Conn }
+
+// Read returns at once if net/http waits for a disconnect: only then does it ask for one byte.
+func (c resetIgnoringConn) Read(p []byte) (int, error) {
+	if len(p) == 1 {
+		return 0, nil
+	}
+	return c.Conn.Read(p)
 }

@@ -3,6 +3,7 @@ package transactions
 import (
 	"cmp"
 	"slices"
+	"sort"
 )
 
 // findOrder looks for an order of all transactions that explains what each of them read. It is
@@ -224,4 +225,74 @@ func (s *schedule) takeBack() (others []int32) {
 		s.now[made.key] = s.now[made.key][:len(s.now[made.key])-1]
 	}
 	return last.others
+}
+
+// maxDeletes limits how many transactions of unknown outcome are tried in one place.
+const maxDeletes = 32
+
+// forAbsentReads prefers what helps transactions that found a key absent, if it is not known after
+// which deletion. all are those that can come next.
+//
+// Transactions of unknown outcome that delete a key come first. Those that write an absent key come
+// last, while somebody who has been called still has to find it absent.
+func (s *schedule) forAbsentReads(all []int32, limit int64) []int32 {
+	needed := map[int32]bool{}
+	for t := s.called.first(); t >= 0 && s.c.history[t].Call <= limit; t = s.called.after(t) {
+		for _, k := range s.unsure[t] {
+			needed[k] = s.isAbsent(k)
+		}
+	}
+	var first, last []int32
+	called := sort.Search(len(s.deletes), func(i int) bool { return s.c.history[s.deletes[i]].Call > limit })
+	for _, t := range s.deletes[max(0, called-maxDeletes):called] {
+		if !s.used[t] && s.fits(t) {
+			first = append(first, t)
+		}
+	}
+	for _, t := range all {
+		if slices.ContainsFunc(s.c.wrote[t], func(made state) bool { return needed[made.key] }) {
+			last = append(last, t)
+		} else {
+			first = append(first, t)
+		}
+	}
+	return append(first, last...)
+}
+
+// isAbsent reports whether a read of a key would find it absent now.
+func (s *schedule) isAbsent(k int32) bool {
+	v := s.version(k)
+	return v == 0 || s.c.isDelete(s.c.keys[k], v)
+}
+
+// list is a linked list of transactions. What was removed can be restored, the latest one first.
+type list struct{ next, previous []int32 } // the last element stands for the ends of the list
+
+func newList(n int, order []int32) list {
+	l := list{make([]int32, n+1), make([]int32, n+1)}
+	last := int32(n)
+	for _, t := range order {
+		l.next[last], l.previous[t] = t, last
+		last = t
+	}
+	l.next[last], l.previous[n] = int32(n), last
+	return l
+}
+
+// after gives the transaction after t, -1 if there is none.
+func (l list) after(t int32) int32 {
+	if next := l.next[t]; int(next) < len(l.next)-1 {
+		return next
+	}
+	return -1
+}
+
+func (l list) first() int32 { return l.after(int32(len(l.next) - 1)) }
+
+func (l list) remove(t int32) {
+	l.next[l.previous[t]], l.previous[l.next[t]] = l.next[t], l.previous[t]
+}
+
+func (l list) restore(t int32) {
+	l.next[l.previous[t]], l.previous[l.next[t]] = t, t
 }

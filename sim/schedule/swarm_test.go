@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/workload"
 )
 
 // someFault uses all methods of Drawer.
@@ -115,6 +117,30 @@ func TestMajorityHasNoRepeats(t *testing.T) {
 		}
 		if whole < 30 || some < 30 || whole+some != 100 {
 			t.Errorf("of %d nodes: %d whole shards, %d majorities", all, whole, some)
+		}
+	}
+}
+
+// TestEachFeatureIsInTheFirstSeeds: a search of five CPU minutes has about 100 seeds.
+func TestEachFeatureIsInTheFirstSeeds(t *testing.T) {
+	seeds := map[string]int{}
+	for seed := range uint64(100) {
+		for _, name := range Draw(seed, Defaults{}, someFault).Workload.Features {
+			seeds[name]++
+		}
+	}
+	for _, f := range workload.Features() {
+		if n := seeds[f.Name]; n == 0 || n > 50 {
+			t.Errorf("%s is in %d of 100 seeds", f.Name, n)
+		}
+	}
+}
+
+func TestGivenFeaturesAreInEverySeed(t *testing.T) {
+	want := []string{"locks", "restore"}
+	for seed := range uint64(20) {
+		if got := Draw(seed, Defaults{Features: want}, someFault).Workload.Features; !slices.Equal(got, want) {
+			t.Errorf("seed %d has %q, want %q", seed, got, want)
 		}
 	}
 }

@@ -2,14 +2,18 @@ package workload
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -94,4 +98,48 @@ func (p *application) requestAt(endpoint, token string, r httpRequest) httpReply
 		p.Broken(HTTPReply.errorf("%s got %s with the headers %v", r, reply, reply.header))
 	}
 	return reply
+}
+
+// Credentials are for a cluster with a secret, as in client.Config. They may be empty.
+type Credentials struct {
+	Token string
+	TLS   *tls.Config
+}
+
+// losingReplies gives the programs clients that lose some replies and do not retry. Otherwise a
+// call ends as unknown only in an outage, which locks and leases do not survive.
+func losingReplies(programs ...program) (changed []program) {
+	for _, run := range programs {
+		changed = append(changed, func(p *application) {
+			var connections atomic.Uint64
+			seed, lossy := p.random.Uint64(), *p
+			lossy.client = p.newClient(p.number, func(c *client.Config) {
+				c.Retry.MaxAttempts = 1
+				c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+					conn, err := p.dial(ctx, address)
+					if err != nil {
+						return nil, err
+					}
+					return &breakingConn{conn, 2 + rand.New(rand.NewPCG(seed, connections.Add(1))).IntN(24)}, nil
+				}
+			})
+			defer lossy.client.Close()
+			run(&lossy)
+		})
+	}
+	return changed
+}
+
+// breakingConn fails after some reads, when the next data have arrived. It allows one reader.
+type breakingConn struct {
+	net.Conn
+	readsLeft int
+}
+
+func (c *breakingConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.readsLeft--; c.readsLeft < 0 {
+		return 0, net.ErrClosed
+	}
+	return n, err
 }

@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -51,4 +54,45 @@ func NetTools(ctx context.Context, checkout string) error {
 		return fmt.Errorf("make nettools: %w: %s", err, strings.TrimSpace(string(out)))
 	}
 	return dockernet.Try(ctx)
+}
+
+// Image returns the name of the deployment's image of kvorum. Each deployment has its own, so that
+// a test never replaces the image of a user.
+func (c *Compose) Image() string { return "kvorum/kvorum:" + c.Project }
+
+// BuildImages makes all images as a user does. The Dockerfile compiles kvorum, which takes minutes.
+func (c *Compose) BuildImages(ctx context.Context) error {
+	if _, err := c.run(ctx, c.env, "make", "--no-print-directory", "images"); err != nil {
+		return err
+	}
+	_, err := c.Do(ctx, "build", "--force-rm", c.Nodes()[0])
+	return err
+}
+
+// BuildImagesFrom makes the images that Up needs, in seconds. It runs only the last stage of the
+// Dockerfile, with a static program for Linux: see BuildStatic.
+func (c *Compose) BuildImagesFrom(ctx context.Context, program string) error {
+	if _, err := c.run(ctx, c.env, "make", "--no-print-directory", "images", "IMAGES=haproxy"); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "kvorum-image-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	dockerfile, err := os.ReadFile(filepath.Join(c.folder, "Dockerfile"))
+	if err != nil {
+		return err
+	}
+	lastStage := dockerfile[bytes.LastIndex(dockerfile, []byte("\nFROM "))+1:]
+	err = os.WriteFile(filepath.Join(dir, "Dockerfile"), append([]byte("FROM scratch AS build\nCOPY out /out\n"), lastStage...), 0o644)
+	for _, name := range []string{"data", "secret", "haproxy"} {
+		err = errors.Join(err, os.MkdirAll(filepath.Join(dir, "out", name), 0o755))
+	}
+	copied := filepath.Join(dir, "out", "kvorum")
+	if err := errors.Join(err, copyFile(copied, program), os.Chmod(copied, 0o755)); err != nil {
+		return err
+	}
+	_, err = c.Docker(ctx, "build", "--force-rm", "-t", c.Image(), dir)
+	return err
 }

@@ -3,6 +3,7 @@ package trial
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -174,4 +175,75 @@ func (c *clients) draw(first string, episode, shard, n, slots int) (keys []strin
 		keys = append(keys, fmt.Sprintf("%c%04d-%d:%c", first[i%len(first)], episode, i, ends[i%len(ends)]))
 	}
 	return keys
+}
+
+// The clients' history does not show well how long a shard accepted no writes, because clients wait
+// and back off. So probes write to each shard at a fixed interval, both directly and through
+// HAProxy if it is used.
+const (
+	probeEvery = 50 * time.Millisecond
+	// A put that takes longer counts as an outage. A longer timeout would also keep its outcome
+	// unknown and its client busy for longer.
+	probeLimit = time.Second
+	// There are enough clients that each is free again before its next turn, even if its previous
+	// put timed out.
+	probeClients = int(probeLimit*3/2) / int(probeEvery)
+)
+
+// newProbes returns the probes of one episode, and adds their keys and clients to c.
+func (c *clients) newProbes(number int) (all []workload.AvailabilityProbe) {
+	ways := c.ways()
+	for shard := range c.config.Shards {
+		for _, way := range slices.Sorted(maps.Keys(ways)) {
+			probe := workload.AvailabilityProbe{
+				Credentials: c.credentials, First: c.next, Endpoints: ways[way], Every: probeEvery, Limit: probeLimit,
+				Keys: c.draw(map[string]string{ThroughNodes: "n", ThroughHAProxy: "h"}[way], number, shard, probeClients, 26/c.config.Shards),
+			}
+			for range probeClients {
+				c.probes[c.next] = way
+				c.next++
+			}
+			c.probeKeys = append(c.probeKeys, probe.Keys...)
+			all = append(all, probe)
+		}
+	}
+	return all
+}
+
+// A long trial has many keys. They are read in groups, each with its own time limit, so that their
+// number cannot look like a cluster that does not answer.
+const (
+	keysOfGroup  = 100
+	finalReaders = 16
+)
+
+// readAll reads every key at every endpoint, and returns the first failure. The many keys of the
+// probes are read only once: the states of all replicas are compared anyway.
+func (c *clients) readAll(ctx context.Context, endpoints []string) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var reading sync.WaitGroup
+	busy := make(chan struct{}, finalReaders)
+	read := func(endpoint string, keys []string) {
+		for group := range slices.Chunk(keys, keysOfGroup) {
+			if ctx.Err() != nil {
+				return
+			}
+			config := workload.Config{Credentials: c.credentials, Seed: c.config.Seed, First: c.next, Endpoints: []string{endpoint}, Keys: group}
+			c.next++
+			busy <- struct{}{}
+			reading.Go(func() {
+				defer func() { <-busy }()
+				if err := c.config.limits.awaitRecovery(ctx, func(ctx context.Context) error { return workload.ReadAll(ctx, config, c.rec) }); err != nil {
+					fail(fmt.Errorf("client %d, %d keys from %q: %w", config.First, len(group), group[0], err))
+				}
+			})
+		}
+	}
+	for _, endpoint := range endpoints {
+		read(endpoint, c.keys())
+	}
+	read(endpoints[0], c.probeKeys)
+	reading.Wait()
+	return context.Cause(ctx)
 }

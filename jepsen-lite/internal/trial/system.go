@@ -1,10 +1,16 @@
 package trial
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"time"
 
+	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
+	lin "github.com/kvorum/kvorum/linearizability"
 )
 
 // Targets: how the cluster runs.
@@ -55,4 +61,67 @@ func newSystem(ctx context.Context, c Config) (system, error) {
 		return newContainers(ctx, c)
 	}
 	return newProcesses(ctx, c)
+}
+
+// leaders returns the changes of leaders, as the receipts of writes show them. A write is executed
+// by the leader of its term, so the first acknowledged write of a term identifies the leader. A
+// leader that executed no write is not in the list.
+func leaders(operations []lin.Operation) []lin.Annotation {
+	type term struct {
+		shard uint32
+		term  uint64
+	}
+	first := map[term]*lin.Operation{}
+	for i := range operations {
+		o := &operations[i]
+		if o.Receipt == nil || !acknowledgedWrite(o) {
+			continue
+		}
+		t := term{o.Receipt.Shard, o.Receipt.Term}
+		if known := first[t]; known == nil || o.Return < known.Return {
+			first[t] = o
+		}
+	}
+	var changes []lin.Annotation
+	for t, o := range first {
+		changes = append(changes, lin.Annotation{Kind: "leader", Text: fmt.Sprintf("%s in term %d", o.Node, t.term), Node: fmt.Sprintf("shard %d", t.shard), Start: o.Return})
+	}
+	slices.SortFunc(changes, func(a, b lin.Annotation) int {
+		return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.Node, b.Node))
+	})
+	return changes
+}
+
+// reloadTimeout is the time after which a reload without effect is requested again. HAProxy's
+// master starts itself again (exec) after its first worker runs, and loses a signal that arrives at
+// that moment.
+const reloadTimeout = 10 * time.Second
+
+// reloaded requests a new worker from HAProxy's master until a new one serves. The proof is the
+// process id of the worker that replies.
+func reloaded(ctx context.Context, ask func(context.Context) error, worker func(context.Context) (string, error)) (string, error) {
+	before, err := worker(ctx)
+	if err != nil {
+		return "", err
+	}
+	for {
+		if err := ask(ctx); err != nil {
+			return "", err
+		}
+		limited, cancel := context.WithTimeout(ctx, reloadTimeout)
+		after := ""
+		err := cluster.WaitFor(limited, "HAProxy's new worker", func(ctx context.Context) (err error) {
+			if after, err = worker(ctx); err != nil || after == before {
+				err = errors.Join(errors.New("worker "+after), err)
+			}
+			return err
+		})
+		cancel()
+		if err == nil {
+			return fmt.Sprintf("HAProxy's worker is process %s, was %s", after, before), nil
+		}
+		if ctx.Err() != nil {
+			return "", err
+		}
+	}
 }

@@ -1,14 +1,17 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
+	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim"
 	"github.com/kvorum/kvorum/sim/internal/build"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
@@ -141,3 +144,137 @@ func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 
 // Root is the folder of the Go module that contains the current folder.
 func Root() (string, error) { return testrun.Root() }
+
+// Task is one run and the files to write about it. It is plain data, so that another process can do
+// it.
+type Task struct {
+	Schedule      *schedule.Schedule
+	Until         string   // see cluster.Options
+	Without, Find []string // see cluster.Options
+	Env           []string // NAME=value, for the simulated programs and a patched simulator
+
+	Viewer string // file for the trace viewer; "": none
+	Folder string // directory for all files of the run; "": none
+	Patch  *Patch // to name in these files
+
+	// Only for a patched lab:
+	CPULimit     time.Duration // then the run ends as undecided; 0: no limit
+	FirstFailure bool          // of a failed run, only the first failure is needed
+
+	// Progress, if set, gets the simulated time about once in each simulated second.
+	Progress func(time.Duration) `json:"-"`
+}
+
+// Outcome is the result of a Task. From a patched lab, Result has only its fields with JSON names.
+type Outcome struct {
+	Result   *sim.Result
+	Counters vm.Counters
+	CPU      time.Duration // measured only by a patched lab
+	// Crash says how a patched simulator has ended before the end of the task; "": it has not. The
+	// verdict is then undecided, unless an oracle had failed before.
+	Crash string
+}
+
+// Do does a task. It returns an error only if a file cannot be written. There always is a result.
+func (l *Lab) Do(ctx context.Context, t Task) (Outcome, error) {
+	if l.worker == nil {
+		return l.doHere(ctx, t, nil)
+	}
+	outcome, err := l.worker.do(ctx, t)
+	l.count(outcome.Counters)
+	return outcome, err
+}
+
+// result does a task that writes no file.
+func (l *Lab) result(ctx context.Context, t Task) *sim.Result {
+	outcome, _ := l.Do(ctx, t)
+	return outcome.Result
+}
+
+func (l *Lab) doHere(ctx context.Context, t Task, failed func(cluster.Failure)) (outcome Outcome, err error) {
+	options := cluster.Options{Until: t.Until, Without: t.Without, Find: t.Find, Progress: t.Progress, Failed: failed}
+	var folder *Folder
+	if t.Folder != "" {
+		if folder, err = NewFolder(t.Folder, t.Schedule); err != nil {
+			return Outcome{Result: emptyResult(t.Schedule)}, err
+		}
+		options.Log = folder.Log()
+	}
+	outcome.Result, outcome.Counters = l.simulate(ctx, t.Schedule, options, t.Env)
+	if folder != nil {
+		err = folder.Finish(t.Schedule, NewRecord(outcome.Result, t.Patch))
+	}
+	if err == nil && t.Viewer != "" {
+		err = outcome.Result.Viewer.WriteFile(t.Viewer)
+	}
+	return outcome, err
+}
+
+// emptyResult is that of a run that has not ended.
+func emptyResult(s *schedule.Schedule) *sim.Result {
+	return &sim.Result{Seed: s.Seed, Verdict: sim.Undecided, Outcomes: map[lin.Outcome]int{}, Fired: map[string]int{}, Reached: map[string]int{}}
+}
+
+// Campaign says which seeds to run, and how.
+type Campaign struct {
+	From, To uint64
+	Workers  int
+	Defaults schedule.Defaults
+	Without  []string // oracles that are switched off; only for Hunt
+	Find     []string // texts to look for in the logs; only for Lab.Campaign
+	// Done is called after each run, one call at a time. If it returns false, no further seed
+	// begins, but Done is still called for those that are running.
+	Done func(*schedule.Schedule, *sim.Result) bool
+}
+
+// Size is the number of seeds.
+func (c Campaign) Size() int { return int(c.To - c.From + 1) }
+
+// Campaign runs all seeds and returns the results, sorted by seed. Seeds begin in their order, so
+// when one has ended, all lower ones have ended or are running.
+func (l *Lab) Campaign(ctx context.Context, c Campaign) []*sim.Result {
+	return c.run(ctx, func(s *schedule.Schedule) *sim.Result { return l.result(ctx, Task{Schedule: s, Find: c.Find}) })
+}
+
+func (c Campaign) run(ctx context.Context, one func(*schedule.Schedule) *sim.Result) []*sim.Result {
+	var (
+		mu      sync.Mutex
+		results []*sim.Result
+		workers sync.WaitGroup
+		begun   = 0
+		enough  bool
+	)
+	take := func() (uint64, bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if begun == c.Size() || enough || ctx.Err() != nil {
+			return 0, false
+		}
+		begun++
+		return c.From + uint64(begun-1), true
+	}
+	for range max(1, c.Workers) {
+		workers.Go(func() {
+			for {
+				seed, ok := take()
+				if !ok {
+					return
+				}
+				s := Draw(seed, c.Defaults)
+				r := one(s)
+				// save memory: there may be thousands of results
+				r.History, r.Commits, r.Annotations, r.Report = nil, nil, nil, nil
+				mu.Lock()
+				results = append(results, r)
+				if c.Done != nil && !c.Done(s, r) {
+					enough = true
+				}
+				r.Viewer = nil // only Done gets it
+				mu.Unlock()
+			}
+		})
+	}
+	workers.Wait()
+	slices.SortFunc(results, func(a, b *sim.Result) int { return cmp.Compare(a.Seed, b.Seed) })
+	return results
+}

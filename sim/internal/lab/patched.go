@@ -6,16 +6,20 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/patch"
 	"github.com/kvorum/kvorum/internal/testkit/wasmbuild/wasm"
 	"github.com/kvorum/kvorum/sim/internal/build"
 	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/sim/mutants"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -158,4 +162,90 @@ func names(changes []patch.Change) string {
 		list = append(list, c.Name)
 	}
 	return strings.Join(list, ", ")
+}
+
+// NewCombined is like NewPatched, with many mutants in one build. patch.Switch in Task.Env
+// activates one. leftOut says, by name, why some need a build of their own.
+func NewCombined(ctx context.Context, c Config, list []mutants.Mutant) (l *Lab, leftOut map[string]error, err error) {
+	tree, err := patch.OpenTree(ctx, c.Build.Root)
+	if err != nil {
+		return nil, nil, err
+	}
+	var all patch.Combination
+	leftOut = map[string]error{}
+	for _, m := range list {
+		changes, err := tree.Changes(m.Patch)
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s (try kvsim refresh): %w", m.Name, err)
+		}
+		if err := all.Add(m.Name, changes); err != nil {
+			leftOut[m.Name] = err
+		}
+	}
+	if c.Build, err = changedBuild(ctx, c.Build, all.Changes()); err == nil {
+		l, err = newChanged(ctx, c.Build)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("the program with all mutants: %w", err)
+	}
+	return l, leftOut, nil
+}
+
+// keptPatched is the number of patched programs that are kept in compiled form. Each takes a few
+// hundred megabytes, and usually one bug is examined at a time.
+const keptPatched = 4
+
+// patchedCache creates the cache directory of a program and deletes those that have not been used
+// for the longest time. No process deletes a directory before the returned file is closed.
+func patchedCache(folder, hash string) (*os.File, error) {
+	own := filepath.Join(folder, hash)
+	if err := os.MkdirAll(own, 0o755); err != nil {
+		return nil, fmt.Errorf("cache of patched programs: %w", err)
+	}
+	directory, err := os.Open(own)
+	if err != nil {
+		return nil, fmt.Errorf("cache of patched programs: %w", err)
+	}
+	if err := errors.Join(syscall.Flock(int(directory.Fd()), syscall.LOCK_SH), os.Chtimes(own, time.Time{}, time.Now()), forget(folder, keptPatched)); err != nil {
+		return nil, fmt.Errorf("cache of patched programs: %w", errors.Join(err, directory.Close()))
+	}
+	return directory, nil
+}
+
+func removeUnlessUsed(path string) error {
+	directory, err := os.Open(path)
+	if err != nil {
+		return nil // another kvsim has deleted it
+	}
+	defer directory.Close()
+	if syscall.Flock(int(directory.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+		return nil
+	}
+	return os.RemoveAll(path)
+}
+
+// forget deletes all but the newest entries of a folder.
+func forget(folder string, kept int) error {
+	list, err := os.ReadDir(folder)
+	if err != nil {
+		return err
+	}
+	used := make(map[string]time.Time, len(list))
+	for _, e := range list {
+		info, err := e.Info()
+		switch {
+		case errors.Is(err, fs.ErrNotExist): // another kvsim has deleted it
+		case err != nil:
+			return err
+		default:
+			used[e.Name()] = info.ModTime()
+		}
+	}
+	slices.SortFunc(list, func(a, b os.DirEntry) int { return used[b.Name()].Compare(used[a.Name()]) })
+	for _, e := range list[min(kept, len(list)):] {
+		if err := removeUnlessUsed(filepath.Join(folder, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -151,6 +152,69 @@ func errorsFirst(errs ...error) error {
 		if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// Config says what to build and with which changes. The zero value of each field but Root is a sane
+// default.
+type Config struct {
+	Root string // folder of the module's go.mod
+	// where copies go; default: kvorum/wasmbuild in the user's cache folder. May be shared by
+	// builds at one time
+	Work     string
+	Patches  []Patch           // on top of LogPatches
+	Replaces map[string]string // further modules -> folder, absolute
+	// source file -> its replacement, absolute; not for files of the module cache
+	Overlay map[string]string
+	Flags   []string // further flags of go build and go vet
+}
+
+func (c Config) withDefaults() (Config, error) {
+	if c.Root == "" {
+		return c, errors.New("wasm build: Root is empty")
+	}
+	root, err := filepath.Abs(c.Root)
+	if err != nil {
+		return c, fmt.Errorf("wasm build: %w", err)
+	}
+	c.Root = root
+	if c.Work == "" {
+		cache, err := os.UserCacheDir()
+		if err != nil {
+			return c, fmt.Errorf("wasm build: no cache folder, give one by --work: %w", err)
+		}
+		c.Work = filepath.Join(cache, "kvorum", "wasmbuild")
+	}
+	if c.Work, err = filepath.Abs(c.Work); err != nil {
+		return c, fmt.Errorf("wasm build: %w", err)
+	}
+	return c, nil
+}
+
+// Native runs "go verb args" for this computer, with the patches and the overlay of config, but
+// without LogPatches. module is the directory of config.Root, or of a module that requires it. env
+// holds further variables as NAME=value.
+func Native(ctx context.Context, config Config, module string, env []string, verb string, args ...string) error {
+	c, err := config.withDefaults()
+	if err != nil {
+		return err
+	}
+	replaces := map[string]string{}
+	if len(c.Patches) > 0 {
+		if replaces, err = c.copiesWith(ctx, c.Patches); err != nil {
+			return err
+		}
+	}
+	c.Root = module
+	flags, err := c.flags(ctx, replaces)
+	if err != nil {
+		return err
+	}
+	cmd := goCommand(ctx, module, slices.Concat([]string{verb}, flags, args)...)
+	cmd.Env = append(cmd.Env, env...)
+	if said, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("go %s: %w\n%s", verb, err, bytes.TrimSpace(said))
 	}
 	return nil
 }
