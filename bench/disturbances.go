@@ -31,7 +31,7 @@ func writersSaturate(ctx context.Context, r *runner, t timing) (round report.Rou
 		round.Values[report.WriterRate] = float64(writes.Operations) / writes.Elapsed.Seconds()
 		return nil
 	})
-	// Most of the processor time was for the puts.
+	// Most of the CPU time was for the puts.
 	delete(round.Values, report.ServerCPU)
 	delete(round.Values, report.GeneratorCPU)
 	return round, err

@@ -17,7 +17,7 @@ import (
 )
 
 func main() {
-	// The generator shares the processors with the servers, so it spends memory to save time. This
+	// The generator shares the CPUs with the servers, so it spends memory to save time. This
 	// helps the clients that allocate most, those of etcd.
 	debug.SetGCPercent(800)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

@@ -74,11 +74,11 @@ func (r *runner) measureFor(ctx context.Context, t timing) (report.Round, error)
 }
 
 func (r *runner) measureDuring(ctx context.Context, warmUp time.Duration, window func() error) (report.Round, error) {
-	var used processorTime
+	var used cpuTime
 	result, err := load.Run(ctx, load.Plan{Clients: r.pool.Clients, Operation: r.operation, Data: r.data,
 		Connects: r.connects, WarmUp: warmUp,
 		Window: func() (err error) {
-			used, err = processorTimeDuring(r.cluster, window)
+			used, err = cpuTimeDuring(r.cluster, window)
 			return err
 		}})
 	if err = errors.Join(err, r.cluster.CheckAlive()); err != nil {
@@ -89,19 +89,19 @@ func (r *runner) measureDuring(ctx context.Context, warmUp time.Duration, window
 	return round, err
 }
 
-type processorTime struct{ servers, generator, idle time.Duration }
+type cpuTime struct{ servers, generator, idle time.Duration }
 
-func processorTimeDuring(c *cluster.Cluster, window func() error) (processorTime, error) {
+func cpuTimeDuring(c *cluster.Cluster, window func() error) (cpuTime, error) {
 	servers, generator := c.CPU(), cluster.ProcessCPU(os.Getpid())
 	idleBefore, err := cluster.MachineIdle()
 	if err = errors.Join(err, window()); err != nil {
-		return processorTime{}, err
+		return cpuTime{}, err
 	}
 	idle, err := cluster.MachineIdle()
-	return processorTime{c.CPU() - servers, cluster.ProcessCPU(os.Getpid()) - generator, idle - idleBefore}, err
+	return cpuTime{c.CPU() - servers, cluster.ProcessCPU(os.Getpid()) - generator, idle - idleBefore}, err
 }
 
-func newRound(result load.Result, used processorTime) report.Round {
+func newRound(result load.Result, used cpuTime) report.Round {
 	operations, machine := float64(result.Operations), float64(result.Elapsed)*float64(runtime.NumCPU())
 	values := map[report.Metric]float64{
 		report.Window: result.Elapsed.Seconds(),

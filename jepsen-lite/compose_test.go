@@ -38,7 +38,7 @@ func TestCompose(t *testing.T) {
 	if !nightly { // the long form measures times
 		t.Parallel()
 	}
-	ctx := within(t, 40*time.Minute) // the complete word list takes 12 minutes on a busy machine
+	ctx := within(t, 40*time.Minute) // the complete word list takes 12 minutes on a busy host
 	c, err := cluster.NewCompose(ctx, projectFolder, fmt.Sprintf("kvorum-test-%d", os.Getpid()), cluster.ComposeNodes)
 	check(t, err)
 	t.Cleanup(func() {
@@ -269,7 +269,7 @@ func downAndUpKeepsData(ctx context.Context, t *testing.T, d *deployment) {
 
 const (
 	readsAtOnce = 200
-	readGoal    = 5 * time.Millisecond // of the median, on a quiet machine
+	readGoal    = 5 * time.Millisecond // of the median, on a quiet host
 	// Limit for the test. Replicas that wait for the leader's next message take 100 to 200 ms.
 	readLimit = 60 * time.Millisecond
 )

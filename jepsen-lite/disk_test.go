@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	diskBytes = 96 << 20 // room for a log, snapshots and the reserve
+	diskBytes = 96 << 20 // space for a log, snapshots and the reserve
 	stall     = 6 * time.Second
 )
 

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	patience     = 4 * time.Second // time limit of one request to a node
-	pausedReads  = 24              // sent to the paused node while it is stopped
-	resumedReads = 200             // sent to it right after it resumed
+	requestTimeout = 4 * time.Second // time limit of one request to a node
+	pausedReads    = 24              // sent to the paused node while it is stopped
+	resumedReads   = 200             // sent to it right after it resumed
 )
 
 // TestPausedNodeNeverAnswersWithOldData pauses a leader, writes through the next leader, and then
@@ -31,7 +31,7 @@ const (
 // may refuse a read, but must not return old data.
 func TestPausedNodeNeverAnswersWithOldData(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, 4, "--request-timeout="+patience.String()) // one node has no replica of the shard
+	c := startCluster(t, 1, 4, "--request-timeout="+requestTimeout.String()) // one node has no replica of the shard
 	ctx := within(t, time.Minute)
 	for round, victimLeads := range []bool{true, false, true}[:size(2, 3)] {
 		leader, err := c.Leader(ctx, 0)
@@ -140,7 +140,7 @@ func (o *readChecker) forwarded(ctx context.Context, n *cluster.Node) {
 		slowest = max(slowest, time.Since(start))
 		total += time.Since(start)
 	}
-	if slowest > patience+time.Second || total > slowest+2*time.Second {
+	if slowest > requestTimeout+time.Second || total > slowest+2*time.Second {
 		o.t.Errorf("%d forwarded reads took %s, the slowest %s", reads, total, slowest)
 	}
 	o.times = append(o.times, fmt.Sprintf("%d forwarded reads %s, slowest %s", reads, total.Round(time.Millisecond), slowest.Round(time.Millisecond)))
@@ -154,7 +154,7 @@ func (o *readChecker) forwardWrite(ctx context.Context, n *cluster.Node) {
 	o.least++
 	check(o.t, putUntilAcked(ctx, n, pausedKey, strconv.Itoa(o.least)))
 	took := time.Since(start)
-	if took > patience+2*time.Second {
+	if took > requestTimeout+2*time.Second {
 		o.t.Errorf("a forwarded write was acknowledged only after %s", took)
 	}
 	o.times = append(o.times, fmt.Sprintf("forwarded write %s", took.Round(time.Millisecond)))

@@ -24,8 +24,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// TestHAProxyTerminatesTLS: clients connect by HTTPS, with a token, and the rights of the token
-// count. Administration needs a token that allows it. The console works, too.
+// TestHAProxyTerminatesTLS: clients connect by HTTPS, with a token, and the permissions of the
+// token count. Administration needs a token that allows it. The console works, too.
 func TestHAProxyTerminatesTLS(t *testing.T) {
 	ctx := within(t, 3*time.Minute)
 	p := newHAProxyCluster(t, "--anonymous=none")

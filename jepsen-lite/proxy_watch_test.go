@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
-// TestWatchesThroughHAProxy: a quiet watch stays open, and many watches leave room for reads.
+// TestWatchesThroughHAProxy: a quiet watch stays open, and many watches leave space for reads.
 func TestWatchesThroughHAProxy(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, time.Minute)

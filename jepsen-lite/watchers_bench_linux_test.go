@@ -89,7 +89,7 @@ func openWatches(b *testing.B, n *cluster.Node, addresses int) (streams []*bufio
 			asked = append(asked, askForWatch(b, n, net.IPv4(127, 0, 0, byte(2+i%addresses))))
 		}
 		for _, connection := range asked {
-			// A full node answers 503, or closes a new connection to make room for the next one.
+			// A full node answers 503, or closes a new connection to make space for the next one.
 			reply, err := http.ReadResponse(connection, nil)
 			if err != nil || reply.StatusCode == http.StatusServiceUnavailable {
 				refused = true

@@ -87,7 +87,7 @@ func dump(w *testStore) string {
 // defectCount counts the runs with one defect, and those in which each method found a violation.
 type defectCount struct{ fired, brute, search, replay int }
 
-// It plants one defect into each of at least a thousand small runs. Both methods may say
+// It injects one defect into each of at least a thousand small runs. Both methods may say
 // linearizable, and the search may say violation, only if the brute-force check agrees.
 func TestPlantedDefectsAreFoundOrHarmless(t *testing.T) {
 	count := map[defect]*defectCount{}

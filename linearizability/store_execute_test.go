@@ -18,19 +18,19 @@ func (st *testStore) read(a *attempt) {
 		return
 	}
 	s := a.key.state
-	if len(a.key.past) > 0 && st.plant(staleRead) {
+	if len(a.key.past) > 0 && st.inject(staleRead) {
 		s = a.key.past[st.random.IntN(len(a.key.past))]
 	}
 	a.reply = Output{Result: Absent}
 	if s.present {
 		a.reply = Output{Result: OK, Value: s.value, Revision: s.revision}
-		if st.plant(phantomValue) {
+		if st.inject(phantomValue) {
 			a.reply.Value = "nobody wrote this"
 			if len(st.keys) > 1 {
 				a.reply.Value = st.keys[st.random.IntN(len(st.keys))].state.value
 			}
 		}
-		if st.plant(wrongRevision) {
+		if st.inject(wrongRevision) {
 			a.reply.Revision += uint64(1 + st.random.IntN(2))
 		}
 	}
@@ -59,7 +59,7 @@ func (st *testStore) write(a *attempt) {
 	c := Commit{Shard: uint32(k.shard), Index: shard.index, Position: shard.position, Kind: o.Kind, Key: o.Key, Input: o.Input}
 	first, known := k.first[o.Input.IdempotencyKey]
 	known = known && o.Input.IdempotencyKey != ""
-	if known && !st.plant(duplicatedWrite) {
+	if known && !st.inject(duplicatedWrite) {
 		c.Output, c.Replayed = first.Output, true
 		a.receipt = st.receipt(k)
 		if a.receipt != nil {
@@ -80,10 +80,10 @@ func (st *testStore) write(a *attempt) {
 	if c.Output.Result == OK {
 		a.outcome = Applied
 	}
-	if c.Output.Result == OK && !c.Replayed && st.plant(wrongRevision) {
+	if c.Output.Result == OK && !c.Replayed && st.inject(wrongRevision) {
 		a.reply.Revision += uint64(1 + st.random.IntN(2))
 	}
-	if c.Output.Result == OK && o.Input.IdempotencyKey == "" && st.plant(duplicatedWrite) {
+	if c.Output.Result == OK && o.Input.IdempotencyKey == "" && st.inject(duplicatedWrite) {
 		st.late = append(st.late, &attempt{op: o, key: k, done: true, time: st.now + st.random.Int64N(20)})
 	}
 }
@@ -93,7 +93,7 @@ func (st *testStore) change(a *attempt) Output {
 	k, o := a.key, a.op
 	before := k.state
 	compared := before
-	if o.Kind == CAS && before != a.seen && st.plant(nonAtomicCAS) {
+	if o.Kind == CAS && before != a.seen && st.inject(nonAtomicCAS) {
 		compared = a.seen // compared when it was called, set now
 	}
 	low := *k.revision
@@ -106,7 +106,7 @@ func (st *testStore) change(a *attempt) Output {
 		*k.revision = low
 		return o.Output
 	}
-	lose := o.Kind != Delete && st.plant(lostWrite) || o.Kind == Delete && st.plant(lostDelete)
+	lose := o.Kind != Delete && st.inject(lostWrite) || o.Kind == Delete && st.inject(lostDelete)
 	if !lose {
 		k.past = append(k.past, before)
 		k.state = after

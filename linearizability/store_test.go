@@ -203,8 +203,8 @@ func (st *testStore) give(a *attempt) {
 	st.history = append(st.history, o)
 }
 
-// plant reports whether the defect happens here.
-func (st *testStore) plant(d defect) bool {
+// inject reports whether the defect happens here.
+func (st *testStore) inject(d defect) bool {
 	if st.defect != d {
 		return false
 	}
@@ -221,7 +221,7 @@ func (st *testStore) execute(a *attempt) {
 		st.read(a)
 		return
 	}
-	if !a.done && a.loss == notLost && a.op.Kind == Put && a.op.Input.IdempotencyKey == "" && st.plant(reordered) {
+	if !a.done && a.loss == notLost && a.op.Kind == Put && a.op.Input.IdempotencyKey == "" && st.inject(reordered) {
 		// acknowledged now, executed later
 		r := *a.key.revision + 5
 		a.done, a.outcome, a.reply = true, Applied, Output{Result: OK, Revision: r}

@@ -83,8 +83,8 @@ func applicationProbes() []Probe {
 		probe(workload.ReadByHTTP, "a read with tags or a range was checked"),
 		probe(workload.BulkChecked, "more than 1,000 keys were stored, listed or removed"),
 		probe(workload.HandedOver, "a waiter got a lock, a leadership or a job"),
-		probe(workload.CallAllowed, "a node accepted a call within the rights of its token"),
-		probe(workload.CallForbidden, "a node refused a call beyond the rights of its token"),
+		probe(workload.CallAllowed, "a node accepted a call within the permissions of its token"),
+		probe(workload.CallForbidden, "a node refused a call beyond the permissions of its token"),
 		probe(workload.TokenRevoked, "a token with a running watch was revoked"),
 		probe(workload.WatchGap, "a watcher had to begin anew"),
 	}

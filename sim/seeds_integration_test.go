@@ -40,7 +40,7 @@ func TestSchedulesOfFixedBugsPass(t *testing.T) {
 	}
 }
 
-// TestSameSeedGivesSameTrace: a run is the same on one processor alone and together with other
+// TestSameSeedGivesSameTrace: a run is the same on one CPU alone and together with other
 // runs.
 func TestSameSeedGivesSameTrace(t *testing.T) {
 	l := openLab(t)
@@ -50,7 +50,7 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	before := runtime.GOMAXPROCS(1)
 	alone := l.Run(t.Context(), s, cluster.Options{})
 	runtime.GOMAXPROCS(before)
-	for name, again := range map[string]*sim.Result{"beside another": beside, "on one processor": alone} {
+	for name, again := range map[string]*sim.Result{"beside another": beside, "on one CPU": alone} {
 		if again.Trace != first.Trace || again.Memory != first.Memory {
 			t.Errorf("seed %d %s: trace %.12s and %.12s, memory %.12s and %.12s", s.Seed, name, again.Trace, first.Trace, again.Memory, first.Memory)
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// TestClientsAddMissingWrites: both runs have fewer than oracles.MinWrites writes when the faults end.
-// Clients add the rest after the recovery, but a run that had almost none stays vacuous.
+// TestClientsAddMissingWrites: both runs have fewer than oracles.MinWrites writes when the faults
+// end. Clients add the rest after the recovery, but a run that had almost none stays vacuous.
 func TestClientsAddMissingWrites(t *testing.T) {
 	l := openLab(t)
 	for duration, want := range map[time.Duration]sim.Verdict{45 * time.Second: sim.Good, 3 * time.Second: sim.Vacuous} {

@@ -100,7 +100,7 @@ func runSeeds(t *testing.T, from, to uint64) {
 	}
 }
 
-// slowSeed is the time that one seed may take on a slow processor.
+// slowSeed is the time that one seed may take on a slow CPU.
 const slowSeed = 25 * time.Second
 
 func seedRange(t *testing.T) (from, to uint64) {

@@ -19,6 +19,7 @@ import (
 )
 
 const (
+	maxWaiting      = 1 << 14   // records
 	entryBytes      = 256 << 10 // an entry of this size takes no more records
 	entriesInFlight = 2
 	trailingEntries = 256 // stay in the log after a snapshot

@@ -1,4 +1,4 @@
-// Package cluster runs the systems as processes on this machine, which must have Linux.
+// Package cluster runs the systems as processes on this host, which must have Linux.
 package cluster
 
 import (
@@ -102,7 +102,7 @@ func (c *Cluster) CheckAlive() (err error) {
 	return err
 }
 
-// CPU returns the processor time of all running nodes together.
+// CPU returns the CPU time of all running nodes together.
 func (c *Cluster) CPU() (sum time.Duration) {
 	for _, n := range c.Nodes {
 		if n.process != nil {

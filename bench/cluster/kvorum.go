@@ -111,7 +111,7 @@ func (c *Cluster) AwaitCatchUp(ctx context.Context) error {
 	})
 }
 
-// Profile saves profiles of each node of kvorum: of the processor while during runs, and of the
+// Profile saves profiles of each node of kvorum: of the CPU while during runs, and of the
 // heap after it. The names of the files begin with prefix.
 func (c *Cluster) Profile(ctx context.Context, prefix string, during func() error) error {
 	leaders, err := c.Leaders(ctx)

@@ -81,7 +81,7 @@ func (n *Node) OpenFiles() (int, error) {
 	return len(files), err
 }
 
-// ProcessCPU returns the processor time of a process, in the kernel too; 0 if it has ended.
+// ProcessCPU returns the CPU time of a process, in the kernel too; 0 if it has ended.
 func ProcessCPU(pid int) time.Duration {
 	// The clock of clock_getcpuclockid(3). /proc counts in steps of 10 ms, too coarse for a round.
 	var t unix.Timespec
@@ -89,7 +89,7 @@ func ProcessCPU(pid int) time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// MachineIdle returns for how long the processors have had nothing to do, all added up.
+// MachineIdle returns for how long the CPUs have had nothing to do, all added up.
 func MachineIdle() (time.Duration, error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {

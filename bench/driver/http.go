@@ -16,7 +16,7 @@ import (
 )
 
 // HTTP speaks kvorum's API in HTTP/1.1, without pipelining. It does not use the client of net/http,
-// which takes about as much processor time as the server that is measured.
+// which takes about as much CPU time as the server that is measured.
 func HTTP(target Target, clients int) (*Pool, error) {
 	return socketPool(target, clients, func(s *sockets) load.Client { return &httpClient{sockets: s} }), nil
 }

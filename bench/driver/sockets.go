@@ -80,7 +80,7 @@ func (s *sockets) exchange(ctx context.Context, key []byte, read func(*bufio.Rea
 		}
 		s.open[address] = c
 	}
-	_ = c.SetDeadline(time.Now().Add(load.Patience)) // fails only if Write does
+	_ = c.SetDeadline(time.Now().Add(load.Timeout)) // fails only if Write does
 	if _, err = c.Write(s.request); err == nil {
 		err = read(c.reader)
 	}
@@ -93,7 +93,7 @@ func (s *sockets) exchange(ctx context.Context, key []byte, read func(*bufio.Rea
 func (s *sockets) dial(ctx context.Context, address string) (*socket, error) {
 	// Many source addresses, as a node shares its connections out among them.
 	source := &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(2+rand.IntN(250)))}
-	dialer := net.Dialer{LocalAddr: source, Timeout: load.Patience, KeepAlive: -1}
+	dialer := net.Dialer{LocalAddr: source, Timeout: load.Timeout, KeepAlive: -1}
 	c, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err

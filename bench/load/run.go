@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// Patience is how long a client waits for a reply at least.
-	Patience = 20 * time.Second
+	// Timeout is how long a client waits for a reply at least.
+	Timeout = 20 * time.Second
 	// A refused client waits as long as RetryAfter asks it to, and at least this.
 	pauseAfterRefusal = time.Second
 	pauseAfterError   = 100 * time.Millisecond
@@ -30,7 +30,7 @@ type Plan struct {
 	Operation Operation
 	Data      *Data // with at least as many keys as a request has puts
 	// Connects says that the clients have no connections yet. Then the warm-up begins when each has
-	// ended its first request, or after Patience: thousands take seconds to connect.
+	// ended its first request, or after Timeout: thousands take seconds to connect.
 	Connects bool
 	WarmUp   time.Duration
 	// Window is called after the warm-up. The run is measured until it returns.
@@ -92,7 +92,7 @@ func Run(ctx context.Context, plan Plan) (Result, error) {
 	r.phase.Store(ending)
 	r.result.Elapsed = time.Since(start)
 	close(r.ended)
-	defer time.AfterFunc(Patience, giveUp).Stop()
+	defer time.AfterFunc(Timeout, giveUp).Stop()
 	running.Wait()
 	for _, c := range callers[:min(len(callers), readBackCallers)] {
 		if err := c.readBack(requests); err != nil && !errors.Is(err, ErrRefused) {
@@ -111,7 +111,7 @@ func Run(ctx context.Context, plan Plan) (Result, error) {
 }
 
 func (r *run) awaitFirstRequests(callers int) {
-	timeout := time.After(Patience)
+	timeout := time.After(Timeout)
 	for range callers {
 		select {
 		case <-r.firsts:

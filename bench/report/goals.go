@@ -154,7 +154,7 @@ func (r *Results) hasFullSize(scenario string) bool {
 	return true
 }
 
-// busyPercent of the machine, taken by others, is more than its kernel needs for the disk.
+// busyPercent of the host, taken by others, is more than its kernel needs for the disk.
 const busyPercent = 25
 
 func (r *Results) verdict(w row) string {
@@ -169,7 +169,7 @@ func (r *Results) verdict(w row) string {
 	case math.IsNaN(value) || !r.hasFullSize(w.scenario):
 		return "not judged"
 	case ours.median(Others) > busyPercent || other.median(Others) > busyPercent:
-		return "not judged: the machine was busy"
+		return "not judged: the host was busy"
 	case w.goal.atMost && value > w.goal.bound, !w.goal.atMost && value < w.goal.bound:
 		return "**missed**"
 	case spoiled:

@@ -28,7 +28,7 @@ func TestTableSaysWhichGoalsAreReached(t *testing.T) {
 		"| 1.50 × etcd | ≥ 2 × | **missed** |":   {puts("etcd", 10, 20, 30), puts("kvorum", 15, 90, 45)},
 		"| 3.00 × etcd | ≥ 2 × | **errors** |":   {puts("etcd", 1), withError(puts("kvorum", 3))},
 		"| 4.00 × etcd | ≥ 2 × | **errors** |":   {withError(puts("etcd", 1)), puts("kvorum", 4)},
-		"| not judged: the machine was busy |":   {puts("etcd", 1), {Scenario: "put-64", Side: "kvorum", Rounds: []Round{{Values: map[Metric]float64{Rate: 3, Others: 70}}}}},
+		"| not judged: the host was busy |":      {puts("etcd", 1), {Scenario: "put-64", Side: "kvorum", Rounds: []Round{{Values: map[Metric]float64{Rate: 3, Others: 70}}}}},
 		"| ≥ 2 × | not judged |":                 {puts("kvorum", 3)},
 		"| 0.60 × etcd | ≤ 0.5 × | **missed** |": {series("put-64", "etcd", P99, 10), series("put-64", "kvorum", P99, 6)},
 		"| ≤ 300 MB | **missed** |":              {series("memory", "redis", Resident, 200), series("memory", "kvorum", Resident, 301)},

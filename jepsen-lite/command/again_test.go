@@ -1,7 +1,7 @@
 //go:build integration && nightly
 
 // These tests find bugs that only show if certain requests are in progress when a leader dies. That
-// depends on luck, especially on a busy machine. So they try several seeds.
+// depends on luck, especially on a busy host. So they try several seeds.
 
 package command
 
@@ -17,14 +17,14 @@ import (
 )
 
 // holdAndKill returns flags for mix-hold-kill. With them many writes are in progress, a leader
-// stays leader while its followers are paused, even on a busy machine, and a new leader is
+// stays leader while its followers are paused, even on a busy host, and a new leader is
 // elected before the clients time out.
 func holdAndKill(more ...string) []string {
 	return append([]string{"--nemesis", "mix-hold-kill", "--clients", "60", "--rate", "600", "--time", "25s",
 		"--serve-flag=--heartbeat-timeout=600ms", "--serve-flag=--election-timeout=600ms", "--serve-flag=--leader-lease-timeout=600ms"}, more...)
 }
 
-// TestRepeatedWritesOfRouterAreCaught plants a bug in nodes: they forward a write again if the
+// TestRepeatedWritesOfRouterAreCaught injects a bug in nodes: they forward a write again if the
 // leader dies during the first attempt. Both attempts can be executed, and the trial must find
 // that. Plain kills of leaders cause too few such writes.
 func TestRepeatedWritesOfRouterAreCaught(t *testing.T) {

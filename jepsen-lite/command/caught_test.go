@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/sim/mutants"
 )
 
-// TestStaleReadsOfFollowersAreCaught plants a bug: followers answer linearizable reads from their
+// TestStaleReadsOfFollowersAreCaught injects a bug: followers answer linearizable reads from their
 // own state without asking the leader.
 func TestStaleReadsOfFollowersAreCaught(t *testing.T) {
 	code, l, out := runTrial(t, "--through", "nodes", "--nemesis", "pause-one", "--kvorum", buildWithBug(t, "read-follower-own-index"))
@@ -31,7 +31,7 @@ func TestStaleReadsOfFollowersAreCaught(t *testing.T) {
 	}
 }
 
-// TestStaleReadsOfIsolatedLeaderAreCaught plants a bug: a leader answers reads without a majority.
+// TestStaleReadsOfIsolatedLeaderAreCaught injects a bug: a leader answers reads without a majority.
 // The trial must find it with a leader that does not notice that it is isolated. A client stands
 // still once it has sent this leader a write, so there must be many: with 60 clients only 2 keys
 // may show the bug, or none, with 300 more than 20.
@@ -42,8 +42,8 @@ func TestStaleReadsOfIsolatedLeaderAreCaught(t *testing.T) {
 	}
 }
 
-// TestCommitWithoutQuorumIsCaughtInTime plants a bug after which nodes say that they are ready, but
-// answer no reads.
+// TestCommitWithoutQuorumIsCaughtInTime injects a bug after which nodes say that they are ready,
+// but answer no reads.
 func TestCommitWithoutQuorumIsCaughtInTime(t *testing.T) {
 	program := buildWithBug(t, "raft-commit-by-minority")
 	for range 3 {

@@ -17,7 +17,7 @@ type outage struct {
 	Ways          map[string]struct{ Median, Worst float64 }
 }
 
-// Limits that every machine reaches, unless the run measured nothing.
+// Limits that every host reaches, unless the run measured nothing.
 const (
 	// acknowledged writes per second of the probes, in each shard and on each way; they try 20
 	leastBeats = 1.0
@@ -99,7 +99,7 @@ func wantOutages(t *testing.T, l line) {
 			}
 		}
 	}
-	// On a slow machine an outage lasts until the next fault. Then it is counted for neither.
+	// On a slow host an outage lasts until the next fault. Then it is counted for neither.
 	if leaders == 0 && len(l.Nemeses) == 1 {
 		t.Errorf("no fault at a leader was measured: %+v", l.Outages)
 	}

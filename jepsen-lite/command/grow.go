@@ -38,7 +38,7 @@ type measured struct {
 }
 
 // Run measures everything that was asked for, and prints the table. A bar that is missed is no
-// error, because a busy machine misses any. A wrong reply is one, and so is an operation that fails
+// error, because a busy host misses any. A wrong reply is one, and so is an operation that fails
 // during a rolling restart or upgrade.
 func (c *growCmd) Run(p *program) error {
 	if err := c.check(); err != nil {

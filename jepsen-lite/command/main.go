@@ -25,7 +25,7 @@ const (
 
 const description = `Breaks a real kvorum cluster under the load of its own clients, and says whether what they saw is linearizable.
 
-    jepsen-lite run                                     # a minute of everything that this machine can do
+    jepsen-lite run                                     # a minute of everything that this host can do
     jepsen-lite run --nemesis kill,pause-leader --time 5m --seed 7
     jepsen-lite sum jepsen-lite-1 jepsen-lite-7         # what several runs came to together
     jepsen-lite grow                                    # more shards, more nodes, a lost disk: what clients notice

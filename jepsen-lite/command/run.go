@@ -24,7 +24,7 @@ import (
 
 type runCmd struct {
 	Target     string        `enum:"processes,compose" default:"processes" placeholder:"processes|compose" help:"What the cluster is made of: processes, on loopback or, where a nemesis needs it, each in a network of its own; or the containers of docker-compose.yml (default ${default})."`
-	Nemesis    string        `default:"all" placeholder:"LIST" help:"Names or families, comma separated; all: what this machine can do; single: each fault of one part that leaves a quorum, at leaders and at followers, one at a time, for the table of times without service; none (default ${default})."`
+	Nemesis    string        `default:"all" placeholder:"LIST" help:"Names or families, comma separated; all: what this host can do; single: each fault of one part that leaves a quorum, at leaders and at followers, one at a time, for the table of times without service; none (default ${default})."`
 	Time       time.Duration `default:"60s" help:"How long clients work and faults are injected. The run ends at most 2 minutes later (default ${default})."`
 	Rate       int           `default:"200" help:"Operations a second that all clients together aim at, at least 15: fewer could prove nothing (default ${default})."`
 	Nodes      int           `default:"3" help:"Number of nodes, 3 to 7; in containers at most 6. Each of the three shards has three replicas (default ${default})."`
@@ -109,7 +109,7 @@ func (c *runCmd) checkFlags() error {
 	return nil
 }
 
-// fillDefaults sets the flags whose defaults depend on other flags or on the machine.
+// fillDefaults sets the flags whose defaults depend on other flags or on the host.
 func (c *runCmd) fillDefaults() {
 	if c.Target == trial.Compose {
 		c.Through = trial.ThroughHAProxy
@@ -148,12 +148,12 @@ func (c *runCmd) plan(p *program) (config trial.Config, err error) {
 	if c.Nemesis == nemesis.Singles {
 		draw = nemesis.DrawSingles
 	}
-	config.Schedule, config.NoRoom = draw(c.Seed, c.Time, shards, config.Nemeses)
+	config.Schedule, config.NoTime = draw(c.Seed, c.Time, shards, config.Nemeses)
 	if len(config.Nemeses) > 0 && len(config.Schedule.Faults) == 0 {
-		return config, fmt.Errorf("--time %s has no room for a single fault of %s: give it more", c.Time, c.Nemesis)
+		return config, fmt.Errorf("--time %s is too short for a single fault of %s: give it more", c.Time, c.Nemesis)
 	}
-	if name := c.namedWithoutRoom(config.NoRoom); name != "" {
-		return config, fmt.Errorf("--time %s has no room for %s, which was asked for by name: give it more, or name fewer", c.Time, name)
+	if name := c.namedWithoutTime(config.NoTime); name != "" {
+		return config, fmt.Errorf("--time %s is too short for %s, which was asked for by name: give it more, or name fewer", c.Time, name)
 	}
 	if err := testrun.MayBeNew(config.Out, trial.Mark); err != nil {
 		return config, err
@@ -161,11 +161,11 @@ func (c *runCmd) plan(p *program) (config trial.Config, err error) {
 	return config, engine()
 }
 
-// namedWithoutRoom returns the first nemesis that the user named but for which the schedule had no
+// namedWithoutTime returns the first nemesis that the user named but for which the schedule had no
 // time. Members of a family may be left out; they are only reported.
-func (c *runCmd) namedWithoutRoom(noRoom []string) string {
+func (c *runCmd) namedWithoutTime(noTime []string) string {
 	for _, name := range strings.Split(c.Nemesis, ",") {
-		if slices.Contains(noRoom, name) {
+		if slices.Contains(noTime, name) {
 			return name
 		}
 	}
@@ -237,8 +237,8 @@ func (p *program) sayPlan(c trial.Config) {
 	for _, name := range slices.Sorted(maps.Keys(c.LeftOut)) {
 		p.say("  left out: %s %s", name, c.LeftOut[name])
 	}
-	if len(c.NoRoom) > 0 {
-		p.say("  no time for %s: give it more --time, or name them with --nemesis", strings.Join(c.NoRoom, ", "))
+	if len(c.NoTime) > 0 {
+		p.say("  no time for %s: give it more --time, or name them with --nemesis", strings.Join(c.NoTime, ", "))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/sim/internal/lab"
+	"github.com/kvorum/kvorum/sim/internal/oracles"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 )

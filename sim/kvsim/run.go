@@ -201,8 +201,9 @@ func (p *program) finish(v any) error {
 	return cli.ExitError{Code: exitUndecided}
 }
 
-// writeViewer writes the trace viewer of a task beside its schedule. A patched lab returns no trace viewer; then the
-// task is done again. An error is only printed: the result of a long search must not be lost.
+// writeViewer writes the trace viewer of a task beside its schedule. A patched lab returns no trace
+// viewer; then the task is done again. An error is only printed: the result of a long search must
+// not be lost.
 func (p *program) writeViewer(l *lab.Lab, t lab.Task, scheduleFile string, run *traceviewer.Run) {
 	t.Viewer = lab.ViewerOf(scheduleFile)
 	var outcome lab.Outcome

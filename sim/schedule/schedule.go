@@ -30,7 +30,7 @@ type Schedule struct {
 	// Spares are further nodes. A fault switches them on, and they join the cluster.
 	Spares int `json:"spares,omitempty"`
 	Shards int `json:"shards"` // with up to three replicas each, on different nodes
-	// Router: a further computer runs 'kvorum router', and clients use it too.
+	// Router: a further host runs 'kvorum router', and clients use it too.
 	Router bool `json:"router,omitempty"`
 	// time with clients and faults; the recovery comes later
 	Duration Duration `json:"duration"`
@@ -83,7 +83,7 @@ type Workload struct {
 	// Clients begin operations only at multiples of this time; 0: at any time
 	Tick       Duration `json:"tick,omitempty"`
 	ValueBytes int      `json:"value_bytes"` // size of the largest values
-	// Clients use one Go client, which packs their calls
+	// Clients use one Go client, which auto-batches their calls
 	Shared bool `json:"shared,omitempty"`
 	// names from workload.Features
 	Features []string `json:"features,omitempty"`

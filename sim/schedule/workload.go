@@ -43,7 +43,7 @@ func drawWorkload(draw *rand.Rand, s *Schedule, d Defaults) Workload {
 		w.FeaturePause = oneOf[Duration](draw, 30, 45, 70) * Duration(n+1) * Duration(time.Millisecond)
 	}
 	w.Tick = oneOf[Duration](draw, 0, 0, 30, 60, 90) * Duration(time.Millisecond)
-	if draw.IntN(sharedIn) == 0 { // a pack needs several calls at the same time
+	if draw.IntN(sharedIn) == 0 { // an auto-batch needs several calls at the same time
 		w.Shared, w.Tick, w.Clients, w.Rate = true, Duration(200*time.Millisecond), defaultClients, 40
 	}
 	w.Clients = cmp.Or(d.Clients, w.Clients)

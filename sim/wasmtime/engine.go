@@ -174,7 +174,7 @@ func (p *program) Run(_ context.Context, m *vm.Machine) (err error) {
 		return p.ended(l)
 	}
 	defer func() {
-		if r := recover(); r != nil { // the machine was stopped, so the program ends too
+		if r := recover(); r != nil { // the VM was stopped, so the program ends too
 			reason, ok := r.(error)
 			if _, bug := r.(runtime.Error); bug || !ok {
 				panic(r)

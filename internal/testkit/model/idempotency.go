@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	requestBytes = 56        // of the room that Identity.IdempotencyBytes gives
-	maxNumber    = 1<<40 - 1 // of a numbered write
+	requestBytes = 56        // of the capacity that Identity.IdempotencyBytes gives
+	maxNumber    = 1<<40 - 1 // of a write with a sequence number
 	period       = 10_000    // ms; the age of a request counts in these steps
 )
 
@@ -21,7 +21,7 @@ type RequestID struct {
 	Key  string
 }
 
-// Request is the first write under an idempotency key; of numbered writes the last.
+// Request is the first write under an idempotency key; of writes with sequence numbers the last.
 type Request struct {
 	command     *store.Command
 	fingerprint [32]byte // only for Digest
@@ -31,7 +31,7 @@ type Request struct {
 	wallSeconds uint64
 }
 
-// share is a part of the room for requests.
+// share is a part of the capacity for requests.
 type share struct {
 	number     byte
 	sixteenths uint64
@@ -51,8 +51,8 @@ func (s *Shard) requestID(c *store.Command) RequestID {
 	return RequestID{s.SlotOf(string(c.Key)), c.IdempotencyKey}
 }
 
-// once executes a command, but at most once under an idempotency key. Numbered writes share a key:
-// their numbers must rise, and the write with the number After must not be missing.
+// once executes a command, but at most once under an idempotency key. Writes with sequence numbers
+// share a key: their numbers must rise, and the write with the number After must not be missing.
 func (s *Shard) once(c *store.Command, execute func(*store.Command) store.Result) store.Result {
 	if c.IdempotencyKey == "" {
 		return execute(c)
@@ -72,7 +72,7 @@ func (s *Shard) once(c *store.Command, execute func(*store.Command) store.Result
 		return store.Result{Code: store.IdempotencyPassed}
 	case c.After > lastNumber:
 		return store.Result{Code: store.IdempotencyGap}
-	case !isKnown && !s.makeRoom(id.Slot, shareOf(c)):
+	case !isKnown && !s.freeCapacity(id.Slot, shareOf(c)):
 		return store.Result{Code: store.IdempotencyFull}
 	}
 	r := execute(c)
@@ -121,34 +121,35 @@ func (s *Shard) IdempotencyRow(id RequestID) store.IdempotencyRow {
 	return row
 }
 
-// makeRoom reports whether a slot may have one more request. If necessary it forgets those older
-// than 10 minutes, and then the oldest sixteenth of the slot as far as it is older than 2 minutes.
-func (s *Shard) makeRoom(slot store.Slot, of share) bool {
-	if s.hasRoom(slot, of) {
+// freeCapacity reports whether a slot may have one more request. If necessary it forgets those
+// older than 10 minutes, and then the oldest sixteenth of the slot as far as it is older than 2
+// minutes.
+func (s *Shard) freeCapacity(slot store.Slot, of share) bool {
+	if s.hasCapacity(slot, of) {
 		return true
 	}
 	isOlder := func(q *Request, age uint64) bool {
 		return shareOf(q.command) == of && q.period+age/period < s.Elapsed/period
 	}
 	maps.DeleteFunc(s.Requests, func(_ RequestID, q *Request) bool { return isOlder(q, 10*minute) })
-	if periods, _ := s.usage(slot, of); len(periods) > 0 && !s.hasRoom(slot, of) {
+	if periods, _ := s.usage(slot, of); len(periods) > 0 && !s.hasCapacity(slot, of) {
 		slices.Sort(periods)
 		last := periods[max(len(periods)/16, 1)-1]
 		maps.DeleteFunc(s.Requests, func(id RequestID, q *Request) bool {
 			return id.Slot == slot && q.period <= last && isOlder(q, 2*minute)
 		})
 	}
-	return s.hasRoom(slot, of)
+	return s.hasCapacity(slot, of)
 }
 
-// hasRoom reports whether the slot has fewer requests than eight times the free room.
-func (s *Shard) hasRoom(slot store.Slot, of share) bool {
-	room := int(s.Identity.IdempotencyBytes / requestBytes * of.sixteenths / 16)
-	if len(s.Requests) < room/2 { // saves counting
+// hasCapacity reports whether the slot has fewer requests than eight times the free capacity.
+func (s *Shard) hasCapacity(slot store.Slot, of share) bool {
+	capacity := int(s.Identity.IdempotencyBytes / requestBytes * of.sixteenths / 16)
+	if len(s.Requests) < capacity/2 { // saves counting
 		return true
 	}
 	periods, total := s.usage(slot, of)
-	return len(periods) < 8*(room-total)
+	return len(periods) < 8*(capacity-total)
 }
 
 // usage returns the period of each request of a share in one slot, and their number in all slots.

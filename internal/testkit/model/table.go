@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	maxTokens      = 1000
-	maxRightsBytes = 4096 // of one token: its prefixes, and 8 for each
+	maxTokens          = 1000
+	maxPermissionBytes = 4096 // of one token: its prefixes, and 8 for each
 )
 
 // Table is the slot table with the nodes and tokens.
@@ -159,7 +159,7 @@ func (t *Table) createToken(token store.Token) store.Code {
 	case exists && old.ID != token.ID:
 		return store.TokenExists
 	case exists: // a repetition
-	case len(t.Tokens) == maxTokens || len(strings.Join(prefixes, ""))+8*len(prefixes) > maxRightsBytes:
+	case len(t.Tokens) == maxTokens || len(strings.Join(prefixes, ""))+8*len(prefixes) > maxPermissionBytes:
 		return store.TooManyTokens
 	default:
 		t.Tokens[token.Name] = token

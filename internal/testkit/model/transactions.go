@@ -180,11 +180,11 @@ func (s *Shard) commit(c *store.Command) store.Result {
 // prepare compares and locks. The primary shard refuses what is decided or was executed before.
 func (s *Shard) prepare(c *store.Command) store.Result {
 	t := c.Transaction
-	isHome := len(t.Keys) > 0
-	if _, isDecided := s.Decisions[s.decisionID(c)]; isHome && isDecided {
+	isPrimary := len(t.Keys) > 0
+	if _, isDecided := s.Decisions[s.decisionID(c)]; isPrimary && isDecided {
 		return store.Result{Code: store.Aborted}
 	}
-	if first, isRepeated := s.firstResult(c); isHome && isRepeated {
+	if first, isRepeated := s.firstResult(c); isPrimary && isRepeated {
 		return first
 	}
 	if r, isRefused := s.refusal(c); isRefused {

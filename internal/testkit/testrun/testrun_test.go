@@ -94,7 +94,7 @@ func TestRootIsThisModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(root, "internal", "testrun", "testrun.go")); err != nil {
+	if _, err := os.Stat(filepath.Join(root, "internal", "testkit", "testrun", "testrun.go")); err != nil {
 		t.Error(err)
 	}
 	t.Chdir(t.TempDir())

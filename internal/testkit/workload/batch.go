@@ -14,14 +14,14 @@ const maxBatch = 8
 
 // batch sends some operations in one request. In the history, each is an operation of its own that
 // lasts as long as the whole request.
-func (w *worker) batch(patience time.Duration) {
+func (w *worker) batch(timeout time.Duration) {
 	list := w.nextBatch()
 	numbers := make([]uint64, len(list))
 	lines := make([]wire.BatchOperation, len(list))
 	for i := range list {
 		lines[i] = batchLine(list[i])
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	for i, o := range list {
 		numbers[i] = w.recorder.Called(o)
@@ -31,11 +31,11 @@ func (w *worker) batch(patience time.Duration) {
 		recordLine(o, results[i])
 		w.recorder.Returned(numbers[i], o)
 		w.remember(o)
-		if problem := results[i].Problem; problem != nil && (isUnexpectedCode(problem.Code) || w.Patient && o.Output.Result == "") {
+		if problem := results[i].Problem; problem != nil && (isUnexpectedCode(problem.Code) || w.FullTimeout && o.Output.Result == "") {
 			w.reportUnexpected(ValidRequest.errorf("a well formed line of a batch, %s, was refused: %s", o, problem.Detail))
 		}
 	}
-	if isUnexpected(err) || w.Patient && err != nil {
+	if isUnexpected(err) || w.FullTimeout && err != nil {
 		w.reportUnexpected(ValidRequest.errorf("a well formed batch was refused: %v", err))
 	}
 	if late := outOfOrder(list); late != nil {

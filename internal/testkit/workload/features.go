@@ -79,7 +79,7 @@ func defaultFeatures() []Feature {
 		}},
 		{Name: "prefix-deletes", Weight: 1, Needs: []Success{PrefixDeleted}, programs: always((*application).deleteByPrefix)},
 		{Name: "watches", Weight: 1, Needs: []Success{Watched}, programs: func(s *sharedState) []program {
-			return []program{s.watched.write, s.watched.watchPatiently, s.watched.watchPatiently, s.watched.watch}
+			return []program{s.watched.write, s.watched.watchOnOneConnection, s.watched.watchOnOneConnection, s.watched.watch}
 		}},
 		{Name: "locks", Weight: 2, Needs: []Success{Locked}, programs: func(s *sharedState) []program {
 			return []program{s.lock.run, s.lock.run, (*application).waitInQueue}

@@ -29,7 +29,7 @@ type owner struct {
 	deleted []string    // prefixes, which a late copy of the request may delete again
 	repeats []repeat
 	paused  []*ownerWatcher
-	stream  string // idempotency key of the numbered writes
+	stream  string // idempotency key of the writes with sequence numbers
 	counter uint64 // makes names and values unique, and numbers the writes
 
 	writeTime time.Duration // about how long a write takes

@@ -86,7 +86,7 @@ func sendAsBatch(c *client.Client, operations []wire.BatchOperation) []result {
 	return results
 }
 
-// sendAsCalls makes all calls at the same time, so that the client can pack them.
+// sendAsCalls makes all calls at the same time, so that the client can auto-batch them.
 func sendAsCalls(c *client.Client, operations []wire.BatchOperation) []result {
 	results := make([]result, len(operations))
 	var calls sync.WaitGroup

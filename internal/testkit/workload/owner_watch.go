@@ -97,7 +97,7 @@ func (w *ownerWatcher) begin() {
 // follow returns when the watch fails, or nil when the watcher leaves it.
 func (w *ownerWatcher) follow() error {
 	o, options := w.owner, w.options
-	c := o.newClient(w.random.IntN(len(o.Endpoints)), func(c *client.Config) { c.AttemptTimeout = patientSilence })
+	c := o.newClient(w.random.IntN(len(o.Endpoints)), func(c *client.Config) { c.AttemptTimeout = longWatchTimeout })
 	defer c.Close()
 	options.After, w.resumed = w.position.id, time.Now()
 	ctx, leave := context.WithCancel(w.ctx)

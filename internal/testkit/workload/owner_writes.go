@@ -37,7 +37,7 @@ func (o *owner) abandonWrite(k *ownedKey) (wait func()) {
 	return sending.Wait
 }
 
-// callTogether makes so many calls at once that some share a pack.
+// callTogether makes so many calls at once that some share an auto-batch.
 func (o *owner) callTogether() {
 	var operations []wire.BatchOperation
 	reads := o.random.IntN(3) == 0
@@ -48,7 +48,7 @@ func (o *owner) callTogether() {
 		}
 		operations = append(operations, op)
 	}
-	o.execute(PackResult, sendAsCalls, operations...)
+	o.execute(AutoBatchResult, sendAsCalls, operations...)
 }
 
 // sendBatch sends a batch in which keys may occur several times.
@@ -64,7 +64,8 @@ func (o *owner) sendBatch() {
 	o.execute(BatchOrder, sendAsBatch, operations...)
 }
 
-// sendNumbered continues a stream of numbered writes, or begins a new one after a failure.
+// sendNumbered continues a stream of writes with sequence numbers, or begins a new one after a
+// failure.
 func (o *owner) sendNumbered() {
 	if o.stream == "" {
 		o.stream = client.NewIdempotencyKey()

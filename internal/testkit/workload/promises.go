@@ -33,7 +33,7 @@ const (
 	ReadResult            Promise = "read-result"
 	WeakRead              Promise = "weak-read"
 	BoundedRead           Promise = "bounded-read"
-	PackResult            Promise = "pack-result"
+	AutoBatchResult       Promise = "pack-result"
 	ListingExact          Promise = "listing"
 	TransactionIsolation  Promise = "transaction-isolation"
 	IdempotencyReuse      Promise = "idempotency-reuse"
@@ -77,7 +77,7 @@ func Promises() map[Promise]string {
 		ReadResult:            "a linearizable read returns the value and revision of the last write",
 		WeakRead:              "a stale or bounded read or listing shows versions that the keys had; with a session, none before its own writes",
 		BoundedRead:           "a bounded read shows a write that is just older than its bound, unless a clock has stood still",
-		PackResult:            "calls that share a request get the same results as alone",
+		AutoBatchResult:       "calls that share a request get the same results as alone",
 		ListingExact:          "a listing has exactly the present keys with its prefix, once and in order, over all pages and up to its limit",
 		TransactionIsolation:  "a write on the keys of a running transaction takes effect before or after it",
 		IdempotencyReuse:      "another request under a used idempotency key is refused",
@@ -88,7 +88,7 @@ func Promises() map[Promise]string {
 		WatchEvent:            "an event is of a watched key, and has the kind, value, expiry and previous value of its change",
 		LockExclusion:         "a holder learns that it has lost a lock, a leadership or a job before another one gets it",
 		LockProgress:          "after the last fault, a waiter gets a lock, a leadership or a job that is free",
-		AccessRights:          "each node allows exactly the calls that the rights of a token cover, and none with a forged token",
+		AccessRights:          "each node allows exactly the calls that the permissions of a token cover, and none with a forged token",
 		TokenChange:           "after the last fault, each node accepts new tokens, refuses revoked ones, and has ended their watches",
 	}
 }

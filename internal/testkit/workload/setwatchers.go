@@ -56,7 +56,7 @@ func (s *Set) watch(p *application, w *setWatcher) {
 	after := ""
 	for turn := p.number; ; turn++ {
 		var err error
-		if p.client, err = p.connect(turn, patientSilence); err != nil {
+		if p.client, err = p.connect(turn, longWatchTimeout); err != nil {
 			p.Broken(fmt.Errorf("%s: %w", w.name, err))
 			return
 		}

@@ -57,7 +57,7 @@ func (p *application) useTokens() {
 // create makes a new token, or restores one as from a backup.
 func (u *tokenUser) create() {
 	u.created++
-	t := &token{name: fmt.Sprintf("%c %d/%d", 'a'+u.random.IntN(26), u.number, u.created), Rights: u.drawRights()}
+	t := &token{name: fmt.Sprintf("%c %d/%d", 'a'+u.random.IntN(26), u.number, u.created), Rights: u.drawPermissions()}
 	var err error
 	if u.random.IntN(4) == 0 {
 		var id string
@@ -72,7 +72,7 @@ func (u *tokenUser) create() {
 		return
 	}
 	u.valid = append(u.valid, t)
-	c := u.newClient(u.created, func(c *client.Config) { c.Token, c.AttemptTimeout = t.secret, patientSilence })
+	c := u.newClient(u.created, func(c *client.Config) { c.Token, c.AttemptTimeout = t.secret, longWatchTimeout })
 	options := oneOf(u.random, client.WatchOptions{Key: t.Read[0] + "watched"}, client.WatchOptions{Prefix: t.Read[0] + "watched"})
 	u.watches.Go(func() {
 		defer c.Close()
@@ -98,13 +98,13 @@ func (u *tokenUser) revoke() {
 // A node may not know a new token yet, so 401 is never wrong here.
 func (u *tokenUser) try(endpoint string) bool {
 	t := oneOf(u.random, u.valid...)
-	rights, secret := t.Rights, t.secret
+	permissions, secret := t.Rights, t.secret
 	if u.random.IntN(8) == 0 {
-		rights, secret = wire.Rights{}, oneOf(u.random, "", forged(secret), forged(cmp.Or(u.Token, secret)))
+		permissions, secret = wire.Rights{}, oneOf(u.random, "", forged(secret), forged(cmp.Or(u.Token, secret)))
 	}
-	request, isAllowed := u.drawGuardedCall(rights)
+	request, isAllowed := u.drawGuardedCall(permissions)
 	if strings.HasPrefix(request.target, wire.PathWatch) && secret != "" && u.random.IntN(3) == 0 {
-		request.target, secret, isAllowed = request.target+"&access_token="+secret, "", isAllowed && !rights.Admin && len(rights.Write) == 0
+		request.target, secret, isAllowed = request.target+"&access_token="+secret, "", isAllowed && !permissions.Admin && len(permissions.Write) == 0
 	}
 	got := u.requestAt(endpoint, secret, request)
 	if !got.isFinal() {
@@ -114,7 +114,7 @@ func (u *tokenUser) try(endpoint string) bool {
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusTooManyRequests || status > http.StatusInternalServerError:
 	case (status == http.StatusForbidden) == isAllowed:
-		u.Broken(AccessRights.errorf("with the rights %+v, %s got %s", rights, request, got))
+		u.Broken(AccessRights.errorf("with the permissions %+v, %s got %s", permissions, request, got))
 	case strings.Contains(got.body, forbiddenValue), strings.Contains(got.body, `"hash":`) && request.target != "/v1/backup":
 		u.Broken(AccessRights.errorf("%s shows a write that was refused, or the hash of a token: %s", request, got))
 	default:
@@ -139,7 +139,7 @@ func (u *tokenUser) checkBackup() {
 	}
 }
 
-// compareTokens checks that a list has the valid tokens with their rights, and no revoked one.
+// compareTokens checks that a list has the valid tokens with their permissions, and no revoked one.
 func (u *tokenUser) compareTokens(promise Promise, list []wire.Token) error {
 	for i, t := range slices.Concat(u.valid, u.revoked) {
 		isListed := slices.ContainsFunc(list, func(l wire.Token) bool {

@@ -17,7 +17,7 @@ const (
 	forbiddenValue = "forbidden-value"
 )
 
-func (u *tokenUser) drawRights() wire.Rights {
+func (u *tokenUser) drawPermissions() wire.Rights {
 	prefix := func() string { return guardedPrefix + oneOf(u.random, "a", "ab", "b", "bc", "c") }
 	r := wire.Rights{Read: []string{prefix()}, Admin: u.random.IntN(12) == 0}
 	if u.random.IntN(3) == 0 {
@@ -38,13 +38,13 @@ func allows(r wire.Rights, key string, writes bool) bool {
 	return r.Admin || slices.ContainsFunc(r.Write, covers) || !writes && slices.ContainsFunc(r.Read, covers)
 }
 
-// drawGuardedKey returns a key or prefix at the border of the rights.
+// drawGuardedKey returns a key or prefix at the border of the permissions.
 func (u *tokenUser) drawGuardedKey(r wire.Rights) string {
 	near := cmp.Or(oneOf(u.random, slices.Concat(r.Read, r.Write, []string{""})...), guardedPrefix+"d")
 	return oneOf(u.random, near, near, near+"x", near+"y", near[:len(near)-1], guardedPrefix+"x"+near)
 }
 
-// drawGuardedCall returns a request, and whether the rights allow it.
+// drawGuardedCall returns a request, and whether the permissions allow it.
 func (u *tokenUser) drawGuardedCall(r wire.Rights) (httpRequest, bool) {
 	key, value := u.drawGuardedKey(r), "1"
 	if !allows(r, key, true) {

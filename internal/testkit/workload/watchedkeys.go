@@ -146,13 +146,13 @@ func (w *watchedKeys) addWatcher() *watchedView {
 	return v
 }
 
-// watchPatiently stays on its connection as long as heartbeats come.
-func (w *watchedKeys) watchPatiently(p *application) {
-	cl := p.newClient(p.number, func(c *client.Config) { c.AttemptTimeout = patientSilence })
+// watchOnOneConnection stays on its connection as long as heartbeats come.
+func (w *watchedKeys) watchOnOneConnection(p *application) {
+	cl := p.newClient(p.number, func(c *client.Config) { c.AttemptTimeout = longWatchTimeout })
 	defer cl.Close()
-	patient := *p
-	patient.client = cl
-	w.watch(&patient)
+	watcher := *p
+	watcher.client = cl
+	w.watch(&watcher)
 }
 
 func (w *watchedKeys) watch(p *application) {
@@ -237,9 +237,9 @@ func (w *watchedKeys) agrees(v *watchedView, e client.Event) error {
 	return nil
 }
 
-// patientSilence is longer than the time between two heartbeats of a watch. The usual client of a
+// longWatchTimeout is longer than the time between two heartbeats of a watch. The usual client of a
 // program gives up earlier and connects again, which would hide a stream that has fallen silent.
-const patientSilence = 11 * time.Second
+const longWatchTimeout = 11 * time.Second
 
 // follow passes the events of a prefix to see, until see reports false or the watch fails. It
 // begins after a position, or with the present state if that is "". It returns the position after

@@ -64,10 +64,11 @@ type Config struct {
 	// Restore restores some of the keys from a backup before the clients begin. The cluster must be
 	// empty.
 	Restore bool
-	// Patient gives every operation the full OperationTimeout, and reads no conditions. Then an
+	// FullTimeout gives every operation the full OperationTimeout, and reads no conditions. Then an
 	// operation without a result is a failure of the cluster, and reported as unexpected, too.
-	Patient bool
-	// Shared makes all clients that are not bound use one client.Client, which packs their calls.
+	FullTimeout bool
+	// Shared makes all clients that are not bound use one client.Client, which auto-batches their
+	// calls.
 	Shared bool
 	// PutsOnly makes all clients only put.
 	PutsOnly bool
@@ -204,7 +205,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 		return nil, fmt.Errorf("workload: %w", err)
 	}
 	w := &worker{Config: c, number: number, isBound: bound, recorder: r, client: cl, random: rand.New(rand.NewPCG(c.Seed, uint64(number)))}
-	if !c.Patient {
+	if !c.FullTimeout {
 		w.optionsRandom = rand.New(rand.NewPCG(c.Seed, uint64(number)|1<<32))
 	}
 	return w, nil
@@ -350,8 +351,8 @@ func (w *worker) drawTimeout() time.Duration {
 func (w *worker) execute(o *lin.Operation) { w.executeWithin(w.OperationTimeout, o) }
 
 // executeWithin executes the operation with a timeout.
-func (w *worker) executeWithin(patience time.Duration, o *lin.Operation) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (w *worker) executeWithin(timeout time.Duration, o *lin.Operation) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	number := w.recorder.Called(o)
 	receipt, err := w.do(ctx, o)
@@ -359,7 +360,7 @@ func (w *worker) executeWithin(patience time.Duration, o *lin.Operation) {
 	w.recorder.Returned(number, o)
 	if isUnexpected(err) {
 		w.reportUnexpected(ValidRequest.errorf("a well formed request was refused: %v", err))
-	} else if w.Patient && err != nil && o.Output.Result == "" {
+	} else if w.FullTimeout && err != nil && o.Output.Result == "" {
 		w.reportUnexpected(fmt.Errorf("%s of %q failed: %w", o, o.Key, err))
 	}
 	w.remember(o)

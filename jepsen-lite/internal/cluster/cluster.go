@@ -45,7 +45,7 @@ const (
 )
 
 // FastRaft returns flags with which a leader is elected within about a second, even on a busy
-// machine.
+// host.
 func FastRaft() []string {
 	return []string{"--heartbeat-timeout=400ms", "--election-timeout=400ms", "--leader-lease-timeout=300ms"}
 }

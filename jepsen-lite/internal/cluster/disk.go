@@ -49,7 +49,7 @@ func NewDisk(dir string, size int64) (*Disk, error) {
 	return d, d.mount(image)
 }
 
-// ErrNoDisk is returned if this machine or user cannot mount file systems.
+// ErrNoDisk is returned if this host or user cannot mount file systems.
 var ErrNoDisk = errors.New("no file system of our own")
 
 func (d *Disk) mount(image string) error {

@@ -96,3 +96,11 @@ func (c *Compose) BuildImagesFrom(ctx context.Context, program string) error {
 	_, err = c.Docker(ctx, "build", "--force-rm", "-t", c.Image(), dir)
 	return err
 }
+
+func copyFile(to, from string) error {
+	text, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(to, text, 0o644)
+}

@@ -288,7 +288,7 @@ func (p *process) checkSignal(signal syscall.Signal) error {
 	return nil
 }
 
-// Resources returns the memory that the node has in use, in bytes, and the processor time since its
+// Resources returns the memory that the node has in use, in bytes, and the CPU time since its
 // start.
 func (n *Node) Resources() (memory int64, used time.Duration, err error) {
 	pid := n.Pid()

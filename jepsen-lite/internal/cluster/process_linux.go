@@ -40,10 +40,10 @@ func stopped(pid int) error {
 	return nil
 }
 
-// ticksPerSecond is the unit of processor times in /proc, fixed for user space.
+// ticksPerSecond is the unit of CPU times in /proc, fixed for user space.
 const ticksPerSecond = 100
 
-// resources returns the memory that a process has in use, and the processor time since its start.
+// resources returns the memory that a process has in use, and the CPU time since its start.
 func resources(pid int) (memory int64, used time.Duration, err error) {
 	folder := filepath.Join("/proc", strconv.Itoa(pid))
 	pages, err := os.ReadFile(filepath.Join(folder, "statm"))

@@ -15,7 +15,7 @@ func killWithParent(*exec.Cmd) {}
 func stopped(int) error { return nil }
 
 func resources(int) (memory int64, used time.Duration, err error) {
-	return 0, 0, errors.New("memory and processor time of a process are read from /proc, which only Linux has")
+	return 0, 0, errors.New("memory and CPU time of a process are read from /proc, which only Linux has")
 }
 
 // descendants returns none, because they are not visible on this system.

@@ -1,5 +1,5 @@
 // Package dockernet injects faults into the network of containers, as netns does for processes. It
-// needs neither root on this machine nor tools in the containers. For each change it runs a
+// needs neither root on this host nor tools in the containers. For each change it runs a
 // container of its own image (make nettools) that shares the network of the victim and may
 // configure only that. It is removed as soon as it has written the rules.
 //

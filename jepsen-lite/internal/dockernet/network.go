@@ -135,7 +135,7 @@ func forEach(members []string, do func(member string) error) error {
 // ErrNoTools is returned if Image does not exist and cannot be built here.
 var ErrNoTools = errors.New("no image " + Image)
 
-// tryWithin limits the duration of Try. It takes about one second, or three on a busy machine.
+// tryWithin limits the duration of Try. It takes about one second, or three on a busy host.
 const tryWithin = 30 * time.Second
 
 // Possible returns an error if there is no engine or if it cannot write rules. It returns an

@@ -12,7 +12,7 @@ import (
 
 // Slow is a member that can only send with a limited bandwidth, until it is healed. Packets wait in
 // a queue, and are dropped if it is full. The limit does not apply to packets that it receives:
-// their queue would be at the other end of the link, on the machine itself.
+// their queue would be at the other end of the link, on the host itself.
 type Slow struct {
 	Member string
 

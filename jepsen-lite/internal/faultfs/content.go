@@ -105,7 +105,7 @@ func (v *volume) write(n *inode, p []byte, offset int64) error {
 	if err := v.roomToCopy(n, int64(len(p))); err != nil {
 		return err
 	}
-	if err := v.room(n, max(0, offset+int64(len(p))-n.file.size)); err != nil {
+	if err := v.reserve(n, max(0, offset+int64(len(p))-n.file.size)); err != nil {
 		return err
 	}
 	c := change{offset: offset, bytes: append([]byte{}, p...)}
@@ -122,7 +122,7 @@ func (v *volume) resize(n *inode, size int64) error {
 		v.counters.WriteErrors++
 		return syscall.EIO
 	}
-	if err := v.room(n, size-n.file.size); err != nil {
+	if err := v.reserve(n, size-n.file.size); err != nil {
 		return err
 	}
 	c := change{size: size}

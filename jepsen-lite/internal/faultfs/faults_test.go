@@ -262,7 +262,7 @@ func TestFullDiskReturnsENOSPC(t *testing.T) {
 	if free := free(t, m.Folder); free != 0 {
 		t.Errorf("statfs says that %d bytes are free", free)
 	}
-	check(t, os.Remove(m.Folder+"/reserve")) // makes room
+	check(t, os.Remove(m.Folder+"/reserve")) // makes space
 	write(t, m.Folder+"/more", strings.Repeat("x", 8192), 0, true)
 	wantErrno(t, "more than was freed", os.WriteFile(m.Folder+"/file", []byte("123456789"), 0o600), syscall.ENOSPC)
 	check(t, m.Set(Faults{}))

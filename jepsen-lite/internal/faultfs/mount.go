@@ -32,7 +32,7 @@ type child struct {
 }
 
 // New mounts the content of dir at folder, and creates both if necessary. The synced files are in
-// Durable, below dir. The error is an ErrNoFUSE if this machine or user cannot mount file systems.
+// Durable, below dir. The error is an ErrNoFUSE if this host or user cannot mount file systems.
 // The calling program must call ServeIfAsked before anything else.
 func New(folder, dir string) (*Mount, error) {
 	if os.Getenv(childMark) != "" {
@@ -50,7 +50,7 @@ func New(folder, dir string) (*Mount, error) {
 	return m, m.start()
 }
 
-// Possible returns an ErrNoFUSE if this machine or user cannot mount file systems. It checks only
+// Possible returns an ErrNoFUSE if this host or user cannot mount file systems. It checks only
 // what can be found out without trying.
 func Possible() error { return possible() }
 
@@ -189,7 +189,7 @@ type request struct {
 
 type answer struct {
 	Error      string `json:",omitempty"`
-	Impossible bool   `json:",omitempty"` // not on this machine or by this user
+	Impossible bool   `json:",omitempty"` // not on this host or by this user
 	Counters   Counters
 	Loss       Loss
 }
@@ -197,7 +197,7 @@ type answer struct {
 // childMark is the environment variable that tells a program to serve a file system.
 const childMark = "KVORUM_FAULTFS_CHILD"
 
-// ErrNoFUSE is returned if this machine or user cannot mount file systems.
+// ErrNoFUSE is returned if this host or user cannot mount file systems.
 var ErrNoFUSE = errors.New("no FUSE")
 
 // pipes combines the child's standard input and output.

@@ -79,7 +79,7 @@ func (v *volume) fsyncOutcome(n *inode, changes int64) (bytes int64, err error) 
 
 // spendDiskTime waits as long as a real disk needs to write the bytes, before any of them is
 // durable. So a power cut in the middle of an fsync finds them unsynced. It does not sync the
-// backing files, because the machine itself keeps its power.
+// backing files, because the host itself keeps its power.
 func (v *volume) spendDiskTime(bytes int64) error {
 	f, err := os.CreateTemp(v.scratch, "time-")
 	if err != nil {

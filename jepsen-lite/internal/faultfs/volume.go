@@ -162,8 +162,8 @@ func (v *volume) count() Counters {
 	return v.counters
 }
 
-// room reserves space for n to grow, or returns an error. The caller holds mu.
-func (v *volume) room(n *inode, grown int64) error {
+// reserve reserves space for n to grow, or returns an error. The caller holds mu.
+func (v *volume) reserve(n *inode, grown int64) error {
 	if n.gone {
 		return nil
 	}

@@ -108,9 +108,9 @@ func (l *load) episode(ctx context.Context, number int) error {
 	defer cancel()
 	config := workload.Config{
 		Seed: uint64(number), Clients: l.run.Clients, First: l.next, Endpoints: l.endpoints, EndpointsOnly: true, Pause: time.Millisecond,
-		OperationTimeout: operationTimeout, PrefixBytes: prefixBytes, Patient: true, Unexpected: l.unexpected,
+		OperationTimeout: operationTimeout, PrefixBytes: prefixBytes, FullTimeout: true, Unexpected: l.unexpected,
 	}
-	if l.run.upgrades && number%2 == 1 { // calls that begin together are packed
+	if l.run.upgrades && number%2 == 1 { // calls that begin together are auto-batched
 		config.Shared, config.Tick = true, 10*time.Millisecond
 	}
 	l.next += config.Clients

@@ -16,7 +16,7 @@ import (
 const manyShards = 12
 
 // compareShards measures puts per second with one shard and with many, in turn. Both clusters run
-// all the time, so that whatever else the machine does meets both.
+// all the time, so that whatever else the host does meets both.
 func compareShards(ctx context.Context, r *run) error {
 	one, many, err := r.startBoth(ctx)
 	if err != nil {
@@ -63,7 +63,7 @@ func (r *run) putOnly(ctx context.Context, c *cluster.Cluster, turn int) ([]lin.
 	for client := range r.ManyClients {
 		working = append(working, workload.Config{
 			Clients: 1, First: client, Endpoints: c.Endpoints(), EndpointsOnly: true, Keys: []string{fmt.Sprintf("m%d-%05d%c", turn, client, lastBytes[client%len(lastBytes)])},
-			Pause: 1, Patient: true, PutsOnly: true, AttemptTimeout: operationTimeout, OperationTimeout: operationTimeout,
+			Pause: 1, FullTimeout: true, PutsOnly: true, AttemptTimeout: operationTimeout, OperationTimeout: operationTimeout,
 		})
 	}
 	limited, cancel := context.WithTimeout(ctx, r.Baseline)
@@ -84,7 +84,7 @@ func (r *run) putOnly(ctx context.Context, c *cluster.Cluster, turn int) ([]lin.
 	return recorder.History().Operations, errors.Join(failures...)
 }
 
-// compareIdle measures how much memory and processor time a node without clients needs for each
+// compareIdle measures how much memory and CPU time a node without clients needs for each
 // replica beyond the first.
 func compareIdle(ctx context.Context, r *run) error {
 	one, many, err := r.startBoth(ctx)
@@ -115,7 +115,7 @@ func compareIdle(ctx context.Context, r *run) error {
 	const mib = 1 << 20
 	r.add(Figure{Name: "memory of an idle replica", Value: float64(memory[1]-memory[0]) / replicas / mib, Unit: "MiB", Bar: 3,
 		Note: fmt.Sprintf("three nodes with 1 replica each %.0f MiB, with %d each %.0f MiB", float64(memory[0])/mib, manyShards, float64(memory[1])/mib)})
-	r.add(Figure{Name: "processor time of an idle replica", Value: (cpu(1) - cpu(0)) / replicas, Unit: "% of a core", Bar: 0.1,
+	r.add(Figure{Name: "CPU time of an idle replica", Value: (cpu(1) - cpu(0)) / replicas, Unit: "% of a core", Bar: 0.1,
 		Note: fmt.Sprintf("three nodes with 1 replica each %.2g %%, with %d each %.2g %%", cpu(0), manyShards, cpu(1))})
 	return nil
 }

@@ -71,7 +71,7 @@ func storeBatches(ctx context.Context, endpoints []string, next *atomic.Int64, a
 }
 
 // storeBatch repeats a batch whose outcome is unknown: each key has only one value, and a busy
-// machine may cost a leader its role.
+// host may cost a leader its role.
 func storeBatch(ctx context.Context, kv *client.Client, batch []wire.BatchOperation) (err error) {
 	const attempts = 3
 	for range attempts {

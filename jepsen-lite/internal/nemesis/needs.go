@@ -109,7 +109,7 @@ func (p Environment) Missing(n Requirement) string {
 }
 
 // MissingFor returns the reason why the nemesis cannot run here, or "" if it can. Reasons that
-// apply to every machine come first.
+// apply to every host come first.
 func (p Environment) MissingFor(n Nemesis) string {
 	if reason := p.tooSmallFor(n); reason != "" {
 		return reason

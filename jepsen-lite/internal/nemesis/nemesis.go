@@ -99,6 +99,6 @@ type UnavailableFamily struct{ Family, Reason string }
 // Unavailable returns families that users may expect but that do not exist here.
 func Unavailable() []UnavailableFamily {
 	return []UnavailableFamily{
-		{"clock", "stays with the simulator, because the wall clock of one process or container can't be moved without the machine's own: kvsim run --faults all has offsets, jumps, drift and freezes, each for one machine"},
+		{"clock", "stays with the simulator, because the wall clock of one process or container can't be moved without the host's own: kvsim run --faults all has offsets, jumps, drift and freezes, each for one host"},
 	}
 }

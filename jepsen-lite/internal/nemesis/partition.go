@@ -171,7 +171,7 @@ func checkCut(ctx context.Context, n Network, l netns.Link) error {
 }
 
 // passesWithin is the time in which a test packet must arrive after a cut was healed. It is long
-// because packets can be late on a busy machine.
+// because packets can be late on a busy host.
 const passesWithin = 10 * time.Second
 
 // waitConnected waits until packets arrive over a healed link.

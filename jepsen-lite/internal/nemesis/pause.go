@@ -112,8 +112,8 @@ const (
 
 func slowness() []Nemesis {
 	return []Nemesis{
-		{Name: "slow-one", Family: "slow", Does: "a random node gets a tenth of its processor time (SIGSTOP and SIGCONT, ten times a second; a container gets less, by a quota)", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: time.Second, Single: []Role{Follower}, Inject: slow(anyNode)},
-		{Name: "slow-leader", Family: "slow", Does: "a shard's leader gets a tenth of its processor time", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: time.Second, Single: []Role{Leader}, Inject: slow(leader)},
+		{Name: "slow-one", Family: "slow", Does: "a random node gets a tenth of its CPU time (SIGSTOP and SIGCONT, ten times a second; a container gets less, by a quota)", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: time.Second, Single: []Role{Follower}, Inject: slow(anyNode)},
+		{Name: "slow-leader", Family: "slow", Does: "a shard's leader gets a tenth of its CPU time", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: time.Second, Single: []Role{Leader}, Inject: slow(leader)},
 	}
 }
 

@@ -56,9 +56,9 @@ const (
 	overlapsOneIn = 2 // of the faults that do not collide with the previous one, one in this many begins during it
 )
 
-// Draw fills the time d with faults. Every nemesis is used once before one is used again. noRoom
+// Draw fills the time d with faults. Every nemesis is used once before one is used again. noTime
 // lists the nemeses for which there was not enough time.
-func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule, noRoom []string) {
+func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule, noTime []string) {
 	s = Schedule{Seed: seed, Time: testrun.Duration(d), Faults: []PlannedFault{}}
 	draw := rand.New(rand.NewPCG(seed, 0x6e656d65736973))
 	drawn := map[string]bool{}
@@ -87,10 +87,10 @@ func Draw(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule,
 	}
 	for _, n := range from {
 		if !drawn[n.Name] {
-			noRoom = append(noRoom, n.Name)
+			noTime = append(noTime, n.Name)
 		}
 	}
-	return s, noRoom
+	return s, noTime
 }
 
 // shard selects a random shard.
@@ -146,8 +146,8 @@ type singleFault struct {
 }
 
 // DrawSingles fills the time d with rounds. Each round has every single fault with each of its
-// roles, in a new random order. noRoom lists the nemeses for which there was not enough time.
-func DrawSingles(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule, noRoom []string) {
+// roles, in a new random order. noTime lists the nemeses for which there was not enough time.
+func DrawSingles(seed uint64, d time.Duration, shards int, from []Nemesis) (s Schedule, noTime []string) {
 	s = Schedule{Seed: seed, Time: testrun.Duration(d), Faults: []PlannedFault{}, OneAtATime: true}
 	var all []singleFault
 	for _, n := range from {
@@ -168,7 +168,7 @@ func DrawSingles(seed uint64, d time.Duration, shards int, from []Nemesis) (s Sc
 			if end > d {
 				full = true
 				if first {
-					noRoom = append(noRoom, a.title())
+					noTime = append(noTime, a.title())
 				}
 				continue
 			}
@@ -178,7 +178,7 @@ func DrawSingles(seed uint64, d time.Duration, shards int, from []Nemesis) (s Sc
 			at = end + PauseBetweenSingles
 		}
 	}
-	return s, noRoom
+	return s, noTime
 }
 
 func (a singleFault) title() string {

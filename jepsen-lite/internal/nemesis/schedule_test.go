@@ -30,9 +30,9 @@ func TestScheduleIsDrawnFromTheSeed(t *testing.T) {
 // is enough time.
 func TestEveryNemesisHasItsTurn(t *testing.T) {
 	for seed := range uint64(50) {
-		s, noRoom := Draw(seed, 6*time.Minute, 3, List())
-		if len(noRoom) > 0 {
-			t.Errorf("seed %d: no room for %v in six minutes", seed, noRoom)
+		s, noTime := Draw(seed, 6*time.Minute, 3, List())
+		if len(noTime) > 0 {
+			t.Errorf("seed %d: no time for %v in six minutes", seed, noTime)
 		}
 		var first []string
 		for _, p := range s.Faults[:len(List())] {
@@ -77,12 +77,12 @@ func TestFaultsEndWithinTheTime(t *testing.T) {
 }
 
 func TestNemesesWithoutTimeAreNamed(t *testing.T) {
-	s, noRoom := Draw(1, 5*time.Second, 3, restarts())
-	if len(s.Faults) != 0 || len(noRoom) != 2 {
-		t.Errorf("in five seconds: %v, no room for %v", s.Faults, noRoom)
+	s, noTime := Draw(1, 5*time.Second, 3, restarts())
+	if len(s.Faults) != 0 || len(noTime) != 2 {
+		t.Errorf("in five seconds: %v, no time for %v", s.Faults, noTime)
 	}
-	if s, noRoom := Draw(1, time.Minute, 3, nil); len(s.Faults) != 0 || len(noRoom) != 0 {
-		t.Errorf("of none: %v, %v", s, noRoom)
+	if s, noTime := Draw(1, time.Minute, 3, nil); len(s.Faults) != 0 || len(noTime) != 0 {
+		t.Errorf("of none: %v, %v", s, noTime)
 	}
 }
 
@@ -106,11 +106,11 @@ func TestSingleFaultsDoNotOverlap(t *testing.T) {
 	for _, n := range List() {
 		kinds += len(n.Single)
 	}
-	s, noRoom := DrawSingles(3, 10*time.Minute, 3, List())
+	s, noTime := DrawSingles(3, 10*time.Minute, 3, List())
 	again, _ := DrawSingles(3, 10*time.Minute, 3, List())
 	other, _ := DrawSingles(4, 10*time.Minute, 3, List())
-	if !s.OneAtATime || len(noRoom) > 0 || len(s.Faults) < 2*kinds || !reflect.DeepEqual(s, again) || reflect.DeepEqual(s.Faults, other.Faults) {
-		t.Fatalf("%d faults of %d kinds, no room for %v", len(s.Faults), kinds, noRoom)
+	if !s.OneAtATime || len(noTime) > 0 || len(s.Faults) < 2*kinds || !reflect.DeepEqual(s, again) || reflect.DeepEqual(s.Faults, other.Faults) {
+		t.Fatalf("%d faults of %d kinds, no time for %v", len(s.Faults), kinds, noTime)
 	}
 	type kind struct {
 		name string
@@ -132,8 +132,8 @@ func TestSingleFaultsDoNotOverlap(t *testing.T) {
 	if len(seen) != kinds {
 		t.Errorf("%d kinds were injected, of %d", len(seen), kinds)
 	}
-	if _, noRoom := DrawSingles(3, time.Minute, 3, List()); len(noRoom) == 0 {
-		t.Error("a minute has room for all")
+	if _, noTime := DrawSingles(3, time.Minute, 3, List()); len(noTime) == 0 {
+		t.Error("a minute has time for all")
 	}
 }
 

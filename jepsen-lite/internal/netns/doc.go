@@ -1,8 +1,8 @@
 // Package netns gives each process its own network, in which single links can be cut. Each member
 // has a network namespace. A bridge in another namespace, the switch, connects them. Every packet
 // between members passes the switch, so cuts, packet loss and slow links are configured only there.
-// The rules and bridges of the machine do not change. (A bridge in the machine's own namespace
-// would be subject to its firewall. For example, Docker blocks such bridges.) The machine itself is
+// The rules and bridges of the host do not change. (A bridge in the host's own namespace
+// would be subject to its firewall. For example, Docker blocks such bridges.) The host itself is
 // a member too, Host, so that clients and proxies can run outside the namespaces.
 //
 // A cut drops packets silently, like a broken network: connections are not refused, they hang. Only

@@ -27,7 +27,7 @@ func possible() error {
 		}
 	}
 	if err := inside("/proc/self/ns/net", func() error { return nil }); err != nil {
-		// The user is root, but without all rights of root.
+		// The user is root, but without all permissions of root.
 		return fmt.Errorf("%w: %w", ErrNoNamespaces, err)
 	}
 	return nil
@@ -99,7 +99,7 @@ func (n *Network) Dial(ctx context.Context, member, address string) (conn net.Co
 
 const (
 	probeEvery = 20 * time.Millisecond
-	// Much longer than any packet takes here, even on a busy machine.
+	// Much longer than any packet takes here, even on a busy host.
 	probeFor = 400 * time.Millisecond
 )
 

@@ -7,15 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/netip"
 	"os/exec"
 	"strings"
 	"sync"
 )
 
-// Host is the member name of the machine itself.
+// Host is the member name of the host itself.
 const Host = "host"
 
 // Network is a set of network namespaces, connected by one switch. It is safe for concurrent use.
@@ -36,10 +34,10 @@ type Network struct {
 	closed bool
 }
 
-// ErrNoNamespaces is returned if this machine or user cannot create network namespaces.
+// ErrNoNamespaces is returned if this host or user cannot create network namespaces.
 var ErrNoNamespaces = errors.New("no network namespaces")
 
-// Possible returns an ErrNoNamespaces if this machine or user cannot create network namespaces.
+// Possible returns an ErrNoNamespaces if this host or user cannot create network namespaces.
 func Possible() error { return possible() }
 
 // cleanerScript waits for the end of its input and then removes the interface $1 and the namespaces
@@ -47,7 +45,7 @@ func Possible() error { return possible() }
 const cleanerScript = `read -r _; ip link del "$1" 2>/dev/null; shift; for n; do ip netns del "$n" 2>/dev/null; done; exit 0`
 
 // New creates a namespace for each member and connects them. Several networks can exist at the same
-// time. The error is an ErrNoNamespaces if this machine or user cannot create namespaces.
+// time. The error is an ErrNoNamespaces if this host or user cannot create namespaces.
 func New(ctx context.Context, members ...string) (*Network, error) {
 	if err := Possible(); err != nil {
 		return nil, err
@@ -191,35 +189,4 @@ func run(ctx context.Context, input, program string, arguments ...string) (strin
 // inSwitch runs a program in the namespace of the switch.
 func (n *Network) inSwitch(ctx context.Context, input, program string, arguments ...string) (string, error) {
 	return run(ctx, input, "nsenter", append([]string{"--net=" + n.file(n.switchName()), "--", program}, arguments...)...)
-}
-
-// freeSubnet returns a random private network of 256 addresses that no interface of this machine
-// belongs to.
-func freeSubnet() (netip.Prefix, error) {
-	addresses, err := net.InterfaceAddrs()
-	if err != nil {
-		return netip.Prefix{}, err
-	}
-	var taken []netip.Prefix
-	for _, a := range addresses {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			taken = append(taken, p)
-		}
-	}
-	for range 1000 {
-		p := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(128 + rand.IntN(128)), byte(rand.IntN(256)), 0}), 24)
-		if !overlapsAny(p, taken) {
-			return p, nil
-		}
-	}
-	return netip.Prefix{}, errors.New("netns: every private network tried is in use")
-}
-
-func overlapsAny(p netip.Prefix, taken []netip.Prefix) bool {
-	for _, t := range taken {
-		if p.Overlaps(t) {
-			return true
-		}
-	}
-	return false
 }

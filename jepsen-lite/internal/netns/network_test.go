@@ -182,7 +182,7 @@ func TestSlowLinkLimitsBandwidth(t *testing.T) {
 	}
 	check(t, n.Heal(ctx))
 	took := transfer(ctx, t, n, Link{"a", "b"}, bytes)
-	for range 4 { // a busy machine can make a transfer slower, but never faster than the link
+	for range 4 { // a busy host can make a transfer slower, but never faster than the link
 		took = min(took, transfer(ctx, t, n, Link{"a", "b"}, bytes))
 	}
 	t.Logf("held up %+v; healed: %s", held, took)
@@ -230,7 +230,7 @@ func TestCommandRunsInItsNetwork(t *testing.T) {
 		t.Errorf("process %q, started was %d", pid, cmd.Process.Pid)
 	}
 	if !strings.Contains(text, n.Address("a").String()+"/24") || strings.Contains(text, n.id+"@") {
-		// the machine's end
+		// the host's end
 		t.Errorf("it sees %s", text)
 	}
 }

@@ -145,15 +145,16 @@ func (c *clients) episode(number int) (each []workload.Config) {
 		config.Keys = c.draw("abc", number, shard, keysOfShard, 4)
 		config.Lists = c.draw("l", number, shard, min(mostLists, max(leastLists, c.config.Rate/40)), 26/shards)
 		c.registers, c.lists = append(c.registers, config.Keys...), append(c.lists, config.Lists...)
-		each = append(each, config, c.packing(config, number, shard))
+		each = append(each, config, c.autoBatching(config, number, shard))
 	}
 	return each
 }
 
-// packing returns further clients of a shard. They share one Go client and begin their operations
-// at the same time, so that it packs them. They add a quarter to the rate. Their keys are separate,
-// because one lost pack leaves many outcomes unknown, which makes the search long.
-func (c *clients) packing(config workload.Config, episode, shard int) workload.Config {
+// autoBatching returns further clients of a shard. They share one Go client and begin their
+// operations at the same time, so that it auto-batches them. They add a quarter to the rate. Their
+// keys are separate, because one lost auto-batch leaves many outcomes unknown, which makes the
+// search long.
+func (c *clients) autoBatching(config workload.Config, episode, shard int) workload.Config {
 	config.Shared, config.Clients, config.First = true, packingClients, c.next
 	c.next += packingClients
 	config.Pause, config.Tick = time.Millisecond, time.Duration(4*packingClients*c.config.Shards)*time.Second/time.Duration(c.config.Rate)

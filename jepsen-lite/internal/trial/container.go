@@ -93,7 +93,7 @@ type state struct {
 	Running, Paused bool
 	ExitCode        int
 	connected       bool // to the cluster's network
-	throttled       bool // has a quota of processor time
+	throttled       bool // has a quota of CPU time
 	restarts        int  // by the engine, since it ended unasked; since the last start
 	id              string
 }
@@ -305,9 +305,9 @@ func (t throttled) Proof(ctx context.Context) (string, error) {
 	now := usage[t.service]
 	periods, waited := now.Throttled-t.before.Throttled, now.Waited-t.before.Waited
 	if all := time.Since(t.began) / quotaPeriod; err == nil && float64(periods) < leastThrottled*float64(all) {
-		err = fmt.Errorf("%w: %s wanted more processor time than it has in only %d periods of %d", nemesis.ErrNoProof, t.service, periods, all)
+		err = fmt.Errorf("%w: %s wanted more CPU time than it has in only %d periods of %d", nemesis.ErrNoProof, t.service, periods, all)
 	}
-	return fmt.Sprintf("its threads waited %.1f s, in %d periods of %s, for processor time", waited.Seconds(), periods, quotaPeriod), err
+	return fmt.Sprintf("its threads waited %.1f s, in %d periods of %s, for CPU time", waited.Seconds(), periods, quotaPeriod), err
 }
 
 func (t throttled) Heal(ctx context.Context) error { return t.unthrottle(ctx) }

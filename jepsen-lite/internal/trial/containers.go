@@ -50,7 +50,7 @@ func (s *containers) endedUnasked(service string, times int) int {
 
 const (
 	imagesTimeout = 10 * time.Minute // to make them from nothing and to build the program
-	// A request across the network. This is much longer than it takes, even on a busy machine.
+	// A request across the network. This is much longer than it takes, even on a busy host.
 	probeTimeout = 2 * time.Second
 	// One request for the state of the cluster, which waits for replicas that are down.
 	statusTimeout   = 3 * time.Second

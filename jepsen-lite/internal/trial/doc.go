@@ -26,7 +26,7 @@ type Config struct {
 	Nemeses  []nemesis.Nemesis
 	LeftOut  map[string]string // nemeses that are not possible here, and why
 	Schedule nemesis.Schedule
-	NoRoom   []string // nemeses for which the time was too short
+	NoTime   []string // nemeses for which the time was too short
 	Shards   int
 	Nodes    int
 	Say      func(format string, args ...any) // progress

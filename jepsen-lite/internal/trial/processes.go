@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
-// processes is a cluster of real processes on this machine.
+// processes is a cluster of real processes on this host.
 type processes struct {
 	*cluster.Cluster
 	haproxy *cluster.HAProxy // nil: clients talk to the nodes

@@ -71,7 +71,7 @@ type Result struct {
 	// nemeses that are not possible here, and why
 	LeftOut map[string]string `json:"left_out,omitempty"`
 	// nemeses for which the time was too short
-	NoRoom      []string `json:"no_room,omitempty"`
+	NoTime      []string `json:"no_time,omitempty"`
 	Interrupted bool     `json:"interrupted,omitempty"`
 	Folder      string   `json:"folder"`
 
@@ -91,7 +91,7 @@ type Result struct {
 }
 
 func newResult(c Config) *Result {
-	return &Result{Seed: c.Seed, Target: c.Target, Through: c.Through, TLS: c.TLS, DecidedBy: []string{"search"}, Nemeses: map[string]Fired{}, BeyondRaft: map[string]string{}, LeftOut: c.LeftOut, NoRoom: c.NoRoom, Folder: c.Out}
+	return &Result{Seed: c.Seed, Target: c.Target, Through: c.Through, TLS: c.TLS, DecidedBy: []string{"search"}, Nemeses: map[string]Fired{}, BeyondRaft: map[string]string{}, LeftOut: c.LeftOut, NoTime: c.NoTime, Folder: c.Out}
 }
 
 // leastWrites is the minimum average number of acknowledged writes per second in a trial. Each

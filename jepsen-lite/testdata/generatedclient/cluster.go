@@ -132,9 +132,9 @@ func (d *driver) health() {
 	d.got("headMetrics", hm, err, want{status: 200})
 }
 
-// ofSilentShards returns the code of a reply that needs all shards, while most nodes are silent: a
-// shard has no leader, or all its replicas are at silent nodes.
-func ofSilentShards(r reply) kvorum.ProblemCode {
+// ofUnreachableShards returns the code of a reply that needs all shards, while most nodes are
+// unreachable: a shard has no leader, or all its replicas are at unreachable nodes.
+func ofUnreachableShards(r reply) kvorum.ProblemCode {
 	if bytes.Contains(r.GetBody(), []byte(kvorum.ProblemCodeShardUnreachable)) {
 		return kvorum.ProblemCodeShardUnreachable
 	}
@@ -149,7 +149,7 @@ func (d *driver) noQuorum() {
 	r, err := d.c.GetKeyWithResponse(d.ctx, "lost:a", &kvorum.GetKeyParams{})
 	d.got("getKey", r, err, want{status: 503, code: kvorum.ProblemCodeNoLeader})
 	l, err := d.c.ListKeysWithResponse(d.ctx, &kvorum.ListKeysParams{})
-	d.got("listKeys", l, err, want{status: 503, code: ofSilentShards(l)})
+	d.got("listKeys", l, err, want{status: 503, code: ofUnreachableShards(l)})
 	o, err := d.c.GetOperationWithResponse(d.ctx, "never-used", &kvorum.GetOperationParams{})
-	d.got("getOperation", o, err, want{status: 503, code: ofSilentShards(o)})
+	d.got("getOperation", o, err, want{status: 503, code: ofUnreachableShards(o)})
 }

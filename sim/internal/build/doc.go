@@ -3,7 +3,7 @@
 // replaced during the build:
 //
 //   - The scheduler asks the simulator which goroutine runs next. Otherwise goroutines run almost
-//     in the order in which they became ready, which hides bugs that occur on real computers.
+//     in the order in which they became ready, which hides bugs that occur on real hosts.
 //   - The simulator can send signals, such as SIGTERM, which wasip1 does not have.
 //   - A goroutine that reads, writes or syncs a file waits as long as the simulator says, and other
 //     goroutines go on. Otherwise a slow disk would stop the whole program.

@@ -37,7 +37,7 @@ func (cs *Clients) InitCluster() {
 	cs.InitClient = cs.Start(cs.Host, Endpoints(cs.topology.Founders()), "-action", "init", "-for", "1h")
 }
 
-// Client is a machine that runs sim/internal/guest.
+// Client is a VM that runs sim/internal/guest.
 type Client struct {
 	history *History
 	VM      *vm.Machine
@@ -49,7 +49,7 @@ type Client struct {
 	OnExit  func() // may be nil
 }
 
-// Start starts a client machine on a host.
+// Start starts a client VM on a host.
 func (cs *Clients) Start(host *vnet.Host, endpoints string, args ...string) *Client {
 	c := &Client{history: cs.history}
 	cs.Started = append(cs.Started, c)

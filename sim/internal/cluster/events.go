@@ -102,7 +102,7 @@ func (ev *Events) occurred(n *Node, kind string, shard int, text string) {
 		}
 		ev.Cancel(q)
 		ev.Fate.Delay += time.Duration(q.event.Hold)
-		// later, because a machine cannot be crashed during its own system call
+		// later, because a VM cannot be crashed during its own system call
 		ev.timeline.After(0, func() {
 			if !ev.Over {
 				ev.EventShard = shard

@@ -16,7 +16,7 @@ func (n *Node) refusesDisk(code int) bool {
 	return code == 1 && n.LastOutput != "" && (n.Swapped || n.Damage != "" && n.Damage != DamageWiped)
 }
 
-// Node is one computer of the cluster, with replicas of several shards. Its program can stop and
+// Node is one host of the cluster, with replicas of several shards. Its program can stop and
 // start again; its disk and its clock stay.
 type Node struct {
 	Name       string
@@ -28,7 +28,7 @@ type Node struct {
 	VM         *vm.Machine // the running or the last program; nil before the first start
 	StartCount int
 	Up         bool
-	IsOn       bool // the computer was switched on for the first time
+	IsOn       bool // the host was switched on for the first time
 	// the shards that it leads according to its log; it may not have committed anything yet
 	Leads         map[int]bool
 	Broken        bool // until the end of the run; the checks ignore the node
@@ -103,7 +103,7 @@ func (n *Node) NoteClock(now timeline.Time) {
 	n.clockPeriods = append(n.clockPeriods, clockPeriod{now, n.Clock.Ahead(now), n.Clock.Rate()})
 }
 
-// clockMargin widens a span of time, because a running machine is ahead of the timeline.
+// clockMargin widens a span of time, because a running VM is ahead of the timeline.
 const clockMargin = 500 * time.Millisecond
 
 // DataDir is the folder with all data of a node.

@@ -77,7 +77,7 @@ func (s *Supervisor) Start(n *Node) {
 	}
 	n.VM = s.launcher.Start(c)
 	s.rules.applyCPURules(n)
-	s.journal.LogEvent("%s starts, life %d", n.Name, n.StartCount)
+	s.journal.LogEvent("%s starts, process %d", n.Name, n.StartCount)
 }
 
 // tryHelp is the start of a line that follows the error message about a wrong flag.

@@ -94,7 +94,7 @@ type CPURule struct {
 	Node       *Node
 	Slowness   float64              // factor for the CPU time of system calls; 0: no change
 	Late       func() time.Duration // returns the delay of each timer
-	Unfairness float64              // chance of an unfair choice, see machine.Unfair
+	Unfairness float64              // chance of an unfair choice, see vm.Machine.Unfair
 	Newest     bool
 }
 

@@ -203,10 +203,10 @@ func ShardOfPath(path string) int {
 	return shard
 }
 
-// RouterName is the name of the computer that runs 'kvorum router'.
+// RouterName is the name of the host that runs 'kvorum router'.
 const RouterName = "router"
 
-// EntryPoints are the computers that clients use: the router, if there is one, and the first nodes.
+// EntryPoints are the hosts that clients use: the router, if there is one, and the first nodes.
 func (t *Topology) EntryPoints() []*Node {
 	if t.Router == nil {
 		return t.Founders()

@@ -275,8 +275,8 @@ func (d *Disk) unlinked(n *node) {
 	}
 }
 
-// room reserves space for a file that grows, or returns ENOSPC.
-func (d *Disk) room(n *node, grown int64) Errno {
+// reserve reserves space for a file that grows, or returns ENOSPC.
+func (d *Disk) reserve(n *node, grown int64) Errno {
 	switch {
 	case n.gone || grown == 0:
 		return 0

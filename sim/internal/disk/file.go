@@ -103,7 +103,7 @@ func (f *File) WriteAt(p []byte, offset int64) (int, Errno) {
 		part = p[:min(v.Partial, len(p))]
 	}
 	if len(part) > 0 {
-		if errno := f.disk.room(f.node, max(0, offset+int64(len(part))-int64(len(f.node.data)))); errno != 0 {
+		if errno := f.disk.reserve(f.node, max(0, offset+int64(len(part))-int64(len(f.node.data)))); errno != 0 {
 			return 0, errno
 		}
 		f.write(part, offset, v)
@@ -156,7 +156,7 @@ func (f *File) Truncate(size int64) Errno {
 	if v.Errno != 0 {
 		return v.Errno
 	}
-	if errno := f.disk.room(f.node, size-int64(len(f.node.data))); errno != 0 {
+	if errno := f.disk.reserve(f.node, size-int64(len(f.node.data))); errno != 0 {
 		return errno
 	}
 	f.node.data = resize(f.node.data, size)

@@ -193,10 +193,10 @@ func (inj *injection) freezeNodes(nodes []*cluster.Node) (goOn func()) {
 	}
 }
 
-// inFlightTime is the time in which the last messages of a frozen machine arrive and are answered.
+// inFlightTime is the time in which the last messages of a frozen VM arrive and are answered.
 const inFlightTime = 50 * time.Millisecond
 
-// suspend freezes machines. Amount is the number of seconds at the end of the fault in which the
+// suspend freezes VMs. Amount is the number of seconds at the end of the fault in which the
 // connections to the other nodes return, each direction separately. The fault counts if data had to
 // wait for that.
 func suspend(inj *injection) func() {

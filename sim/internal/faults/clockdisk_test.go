@@ -206,7 +206,7 @@ func damageObservations() map[string]observation {
 func TestSlowDiskCallBlocksOnlyItsCaller(t *testing.T) {
 	one := []string{"n2"}
 	// took checks that the calls took at least so many milliseconds, and all other calls of the
-	// machine no time.
+	// VM no time.
 	took := func(ms int64, slow ...string) func(t *testing.T, p *probed) {
 		return func(t *testing.T, p *probed) {
 			for _, call := range []string{"pread", "read", "write"} {

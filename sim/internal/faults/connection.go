@@ -101,7 +101,7 @@ func (inj *injection) releaseHeld(late []*vnet.Held) {
 	}
 }
 
-// eachPeer calls visit for each node of the fault with every other machine, including clients.
+// eachPeer calls visit for each node of the fault with every other VM, including clients.
 func (inj *injection) eachPeer(visit func(a, b *vnet.Host)) {
 	for _, n := range inj.nodes {
 		for _, h := range inj.Network.Hosts() {

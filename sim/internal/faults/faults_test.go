@@ -17,7 +17,7 @@ import (
 // contextOfAllTests is for objects that several tests share.
 var contextOfAllTests = context.Background()
 
-// observation is a fault and the effect that the machines must notice.
+// observation is a fault and the effect that the VMs must notice.
 type observation struct {
 	fault schedule.Fault
 	check func(t *testing.T, p *probed)
@@ -28,11 +28,11 @@ const begin = 3 * time.Second // of every fault in these tests
 // TestEveryFaultIsSeen applies each fault to a cluster of probes. The probes must notice its
 // effect, and everything must work again afterwards.
 func TestEveryFaultIsSeen(t *testing.T) {
-	sights := map[string]observation{}
+	observations := map[string]observation{}
 	for _, family := range []map[string]observation{crashObservations(), processObservations(), clockObservations(), cutObservations(), linkObservations(), diskObservations(), damageObservations(), operationObservations(), eventObservations()} {
-		maps.Copy(sights, family)
+		maps.Copy(observations, family)
 	}
-	for id := range sights {
+	for id := range observations {
 		if _, ok := classes()[id]; !ok {
 			t.Errorf("no class %q", id)
 		}
@@ -43,7 +43,7 @@ func TestEveryFaultIsSeen(t *testing.T) {
 		}
 		t.Run(c.ID, func(t *testing.T) {
 			t.Parallel()
-			s, ok := sights[c.ID]
+			s, ok := observations[c.ID]
 			if !ok {
 				t.Fatal("nobody says how this class looks from inside")
 			}
@@ -114,7 +114,7 @@ func TestFaultRepeatsAtLaterEvents(t *testing.T) {
 	for i, s := range starts[1:] {
 		if syncs := len(p.of("n2", "disk", before, s.at)); syncs != 4+i {
 			// the last one kills the process, so the call does not return
-			t.Errorf("life %d: %d syncs returned, want %d", i+1, syncs, 4+i)
+			t.Errorf("process %d: %d syncs returned, want %d", i+1, syncs, 4+i)
 		}
 		before = s.at
 	}
@@ -175,7 +175,7 @@ func want(t *testing.T, ok bool, format string, args ...any) {
 	}
 }
 
-// starts are what each life of the node found.
+// starts are what each process of the node found.
 func (p *probed) starts(who string) []seen { return p.of(who, "found", 0, p.Timeline.Elapsed()) }
 
 func crashObservations() map[string]observation {
@@ -208,7 +208,7 @@ func crashObservations() map[string]observation {
 		}},
 		"power": {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, func(t *testing.T, p *probed) {
 			lost(t, p)
-			want(t, count(p.during("n1", "ping"), "n2", "refused") == 0, "a machine without power answers")
+			want(t, count(p.during("n1", "ping"), "n2", "refused") == 0, "a VM without power answers")
 		}},
 		"power-shard":   {schedule.Fault{Nodes: []string{"shard:0"}, For: second}, everybody},
 		"power-cluster": {schedule.Fault{Nodes: []string{"all"}, For: second}, everybody},
@@ -219,7 +219,7 @@ func crashObservations() map[string]observation {
 			}
 			syncs := len(p.of("n2", "disk", begin, starts[1].at))
 			want(t, syncs == 9, "%d syncs returned before the crash at the tenth", syncs)
-			want(t, starts[1].number(1) == most(p.of("n2", "disk", 0, starts[1].at), 1)+1, "the tenth sync did not reach the platter")
+			want(t, starts[1].number(1) == most(p.of("n2", "disk", 0, starts[1].at), 1)+1, "the tenth sync did not reach the disk")
 		}},
 		"late-start": {schedule.Fault{At: 1, Nodes: []string{"n2"}, For: 4 * second}, func(t *testing.T, p *probed) {
 			starts := p.starts("n2")

@@ -25,7 +25,7 @@ func growth() map[string]class {
 			},
 		},
 		"new-node": {
-			line: "a spare computer is switched on and joins the cluster",
+			line: "a spare host is switched on and joins the cluster",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				return schedule.Fault{Nodes: []string{d.SpareName()}}
@@ -85,8 +85,8 @@ func growth() map[string]class {
 	}
 }
 
-// replaceSoon lets the cluster replace a silent node within a run. This also affects nodes that are
-// only down or cut off for a while, and then come back.
+// replaceSoon lets the cluster replace an unreachable node within a run. This also affects nodes
+// that are only down or cut off for a while, and then come back.
 func replaceSoon(d *schedule.Drawer) {
 	if s := d.Schedule; s.Flag("replace-after") == "" {
 		s.Flags = append(s.Flags, "--replace-after="+d.Of("1s", "2s", "5s"))

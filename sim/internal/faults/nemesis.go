@@ -136,7 +136,7 @@ func (x *Nemesis) Heal(core map[*cluster.Node]bool) {
 		}
 	}
 	x.replaceLost(core) // the end of a fault may have damaged a disk
-	kept := x.keepBroken(core)
+	kept := x.retainLasting(core)
 	for _, n := range x.Topology.Present() {
 		switch {
 		case n.Damage == cluster.DamageWiped && !n.Broken: // the cluster gives it new replicas
@@ -191,9 +191,9 @@ func (x *Nemesis) replaceLost(core map[*cluster.Node]bool) {
 	}
 }
 
-// keepBroken ends all active faults except those that last until the end, and returns the nodes
+// retainLasting ends all active faults except those that last until the end, and returns the nodes
 // that these affect.
-func (x *Nemesis) keepBroken(core map[*cluster.Node]bool) (kept map[*cluster.Node]bool) {
+func (x *Nemesis) retainLasting(core map[*cluster.Node]bool) (kept map[*cluster.Node]bool) {
 	kept = map[*cluster.Node]bool{}
 	for _, index := range x.Order {
 		if !x.staysBroken(index, core) {

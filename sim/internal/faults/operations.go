@@ -68,17 +68,17 @@ func (inj *injection) stopNodes(nodes []*cluster.Node) (end func()) {
 	})
 }
 
-// adminAction runs a client machine that sends one command to one of the nodes. With counts, its
+// adminAction runs a client VM that sends one command to one of the nodes. With counts, its
 // success is the effect of the fault.
 func (inj *injection) adminAction(command string, nodes []*cluster.Node, counts bool) (end func()) {
 	inj.Clients.AdminClients++
 	host := inj.Network.AddHost(fmt.Sprintf("operator%d", inj.Clients.AdminClients))
-	life := 5 * time.Second
+	lifetime := 5 * time.Second
 	if counts {
-		life = max(life, time.Duration(inj.fault.For))
+		lifetime = max(lifetime, time.Duration(inj.fault.For))
 	}
 	first := inj.Random.IntN(max(1, len(nodes)))
-	c := inj.Clients.Start(host, cluster.Endpoints(slices.Concat(nodes[first:], nodes[:first])), "-action", command, "-for", life.String())
+	c := inj.Clients.Start(host, cluster.Endpoints(slices.Concat(nodes[first:], nodes[:first])), "-action", command, "-for", lifetime.String())
 	if inj.Clients.OnAction != nil {
 		inj.Clients.OnAction(command, c)
 	}

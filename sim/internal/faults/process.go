@@ -48,7 +48,7 @@ func processFaults() map[string]class {
 			},
 		},
 		"late-timers": {
-			line: "timers are late, by up to some hundred milliseconds, as on a busy computer",
+			line: "timers are late, by up to some hundred milliseconds, as on a busy host",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				return schedule.Fault{Nodes: d.SomeNodes(), For: d.Between(time.Second, 15*time.Second), Amount: time.Duration(d.Between(time.Millisecond, 400*time.Millisecond)).Seconds()}

@@ -80,7 +80,7 @@ func checkFault(s *schedule.Schedule, f *schedule.Fault) error {
 	return nil
 }
 
-// checkNodes: see nemesis.resolve.
+// checkNodes: see injection.resolve.
 func checkNodes(s *schedule.Schedule, name string) error {
 	role, rest, found := strings.Cut(name, ":")
 	shard, err := strconv.Atoi(rest)
@@ -132,7 +132,7 @@ func checkEvent(e *schedule.Event) error {
 		return fmt.Errorf("hold %s: it must be positive, and needs a step with a message", time.Duration(e.Hold))
 	case e.Count < 0:
 		return fmt.Errorf("count %d: events are counted from 1", e.Count)
-	case e.Kind == cluster.OnWire && !slices.ContainsFunc(tap.MessageEvents(), func(deed string) bool { return strings.Contains(deed, e.Match) }):
+	case e.Kind == cluster.OnWire && !slices.ContainsFunc(tap.MessageEvents(), func(event string) bool { return strings.Contains(event, e.Match) }):
 		return fmt.Errorf("match %q: no Raft message has this text; use one of: %s", e.Match, strings.Join(tap.MessageEvents(), "; "))
 	}
 	return nil

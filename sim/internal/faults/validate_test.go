@@ -69,9 +69,9 @@ func TestEveryClassIsDescribed(t *testing.T) {
 			t.Errorf("SCHEDULE.md has no row that begins with %q", row[1:])
 		}
 	}
-	for _, deed := range tap.MessageEvents() {
-		if !strings.Contains(string(text), "`"+deed+"`") {
-			t.Errorf("SCHEDULE.md does not have the message %q", deed)
+	for _, event := range tap.MessageEvents() {
+		if !strings.Contains(string(text), "`"+event+"`") {
+			t.Errorf("SCHEDULE.md does not have the message %q", event)
 		}
 	}
 }

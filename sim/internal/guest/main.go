@@ -23,7 +23,7 @@ func main() {
 	var c workload.Config
 	var endpoints, action string
 	var keys int
-	var life, catchUp time.Duration
+	var lifetime, catchUp time.Duration
 	flag.Uint64Var(&c.Seed, "seed", 0, "seed of the operations")
 	flag.IntVar(&c.Clients, "clients", 8, "number of clients")
 	flag.IntVar(&c.Bound, "bound", 0, "number of further clients that use only one endpoint each")
@@ -35,11 +35,11 @@ func main() {
 	flag.StringVar(&endpoints, "endpoints", "", "base URLs, separated by commas")
 	flag.DurationVar(&c.Tick, "tick", 0, "begin operations only at multiples of this time; 0: at any time")
 	flag.Float64Var(&c.Rate, "rate", 0, "operations a second of all clients together, instead of -pause")
-	flag.BoolVar(&c.Shared, "shared", false, "use one Go client, which packs the calls")
+	flag.BoolVar(&c.Shared, "shared", false, "use one Go client, which auto-batches the calls")
 	flag.BoolVar(&c.Backups, "backups", false, "take backups from time to time")
 	flag.BoolVar(&c.Restore, "restore", false, "begin with a restore of some keys")
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
-	flag.DurationVar(&life, "for", time.Minute, "duration")
+	flag.DurationVar(&lifetime, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
 	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], add-voters SHARD NODES, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
@@ -48,7 +48,7 @@ func main() {
 	})
 	flag.Parse()
 	c.Endpoints, c.Keys = strings.Split(endpoints, ","), workload.DefaultKeys(keys)
-	ctx, cancel := context.WithTimeout(context.Background(), life)
+	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	defer cancel()
 	if err := run(ctx, c, action, catchUp); err != nil {
 		fmt.Fprintln(os.Stderr, err)

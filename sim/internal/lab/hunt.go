@@ -11,7 +11,7 @@ import (
 )
 
 // HuntResult is the result of looking for one mutant. Only the times in it depend on the
-// number of workers and the speed of the computer.
+// number of workers and the speed of the host.
 type HuntResult struct {
 	Patch  string  `json:"patch"`
 	Killed bool    `json:"killed"`

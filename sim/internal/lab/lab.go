@@ -35,7 +35,7 @@ type Lab struct {
 	counters vm.Counters // of all runs; guarded by mu
 }
 
-// NewEngine creates an engine that runs the machines.
+// NewEngine creates an engine that runs the VMs.
 type NewEngine func(context.Context, vm.Options) (vm.Engine, error)
 
 // Config of a lab. Only Root is needed.
@@ -60,7 +60,7 @@ func New(ctx context.Context, c Config) (*Lab, error) {
 	return load(ctx, c.Engine, vm.Options{Interpreter: c.Interpreter, Cache: filepath.Join(cache, "kvorum", "machines")}, built)
 }
 
-const compiling = "compiling the programs to machine code (a minute, unless they are in the cache)"
+const compiling = "compiling the programs to VM code (a minute, unless they are in the cache)"
 
 func load(ctx context.Context, newEngine NewEngine, options vm.Options, built build.Programs) (*Lab, error) {
 	if newEngine == nil || options.Interpreter {

@@ -23,7 +23,7 @@ type Difference struct {
 	First string `json:"first_differing"` // the first records that differ
 }
 
-// Twice runs all seeds of a campaign on all processors, and then again on one processor with the
+// Twice runs all seeds of a campaign on all CPUs, and then again on one CPU with the
 // other lab. The results must not depend on that. It returns the differences, sorted by seed, and
 // the results of the first runs. The other lab must have the same programs; it can be l.
 func (l *Lab) Twice(ctx context.Context, c Campaign, other *Lab) ([]Difference, []*sim.Result, error) {

@@ -8,7 +8,7 @@ const (
 	vectorStore = 11
 	vectorConst = 12
 
-	maxInlineBytes = 128 // the vectors of a copy fit into the registers of a processor
+	maxInlineBytes = 128 // the vectors of a copy fit into the registers of a CPU
 
 	scratchLocals = 2 // the addresses of a copy
 )

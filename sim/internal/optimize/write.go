@@ -6,7 +6,7 @@ import (
 )
 
 // maxComparisons is the number of targets that a loop tries before it uses its table. Most loops
-// have no more, and processors predict a comparison better.
+// have no more, and CPUs predict a comparison better.
 const maxComparisons = 4
 
 // loop is a range of segments that contains backward jumps, with their targets. Loops that overlap

@@ -16,7 +16,7 @@ import (
 
 // digestsEvery is how often the nodes report the hashes of their states during a long run. A state
 // can be wrong for a while until a snapshot repairs it, and clients may not notice it. Each report
-// needs a new client machine, which takes time.
+// needs a new client VM, which takes time.
 const digestsEvery = 10 * time.Second
 
 // watchDigests asks the nodes for their applied index and the hash of their state until the faults

@@ -139,7 +139,7 @@ func tooMuchTime(counted uint64, passed time.Duration) string {
 	if counted <= maxCounted(passed) {
 		return ""
 	}
-	return fmt.Sprintf("the machine has counted %d ms, and %s have passed", counted, passed)
+	return fmt.Sprintf("the state machine has counted %d ms, and %s have passed", counted, passed)
 }
 
 // maxCounted is the time in ms that the fastest possible clock counts. Its speed can be wrong by
@@ -165,7 +165,7 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 			continue
 		}
 		decoded, err := store.DecodeEntry(e.Data)
-		if err != nil || decoded.Stopwatch.Term != e.Term { // the machine counts nothing
+		if err != nil || decoded.Stopwatch.Term != e.Term { // the state machine counts nothing
 			continue
 		}
 		if passed := e.Sent.Sub(e.Election); decoded.Stopwatch.Elapsed > maxCounted(passed)+inheritedTime+coarseClock {

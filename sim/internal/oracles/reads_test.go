@@ -22,17 +22,17 @@ func TestAppliedIndexNeverFalls(t *testing.T) {
 		history []lin.Operation
 		broken  int
 	}{
-		"grows":                        {[]lin.Operation{read("a", 5, 1, 2), read("a", 5, 3, 4), read("a", 7, 5, 6)}, 0},
-		"goes back":                    {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4)}, 1},
-		"goes back twice":              {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4), read("a", 6, 5, 6), read("a", 8, 7, 8)}, 2},
-		"told in another order":        {[]lin.Operation{read("a", 5, 3, 4), read("a", 7, 1, 2)}, 1},
-		"overlapping":                  {[]lin.Operation{read("a", 7, 1, 4), read("a", 5, 3, 6)}, 0},
-		"of another node":              {[]lin.Operation{read("a", 7, 1, 2), read("b", 5, 3, 4)}, 0},
-		"of another shard":             {[]lin.Operation{shard(1, read("a", 7, 1, 2)), read("a", 5, 3, 4)}, 0},
-		"in another life":              {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 103, 104)}, 0},
-		"back in the second life":      {[]lin.Operation{read("a", 7, 101, 102), read("a", 5, 103, 104)}, 1},
-		"in one of two lives, unknown": {[]lin.Operation{read("a", 7, 98, 104), read("a", 5, 105, 106)}, 0},
-		"of a node unheard of":         {[]lin.Operation{read("c", 7, 1, 2)}, 0},
+		"grows":                            {[]lin.Operation{read("a", 5, 1, 2), read("a", 5, 3, 4), read("a", 7, 5, 6)}, 0},
+		"goes back":                        {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4)}, 1},
+		"goes back twice":                  {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 3, 4), read("a", 6, 5, 6), read("a", 8, 7, 8)}, 2},
+		"told in another order":            {[]lin.Operation{read("a", 5, 3, 4), read("a", 7, 1, 2)}, 1},
+		"overlapping":                      {[]lin.Operation{read("a", 7, 1, 4), read("a", 5, 3, 6)}, 0},
+		"of another node":                  {[]lin.Operation{read("a", 7, 1, 2), read("b", 5, 3, 4)}, 0},
+		"of another shard":                 {[]lin.Operation{shard(1, read("a", 7, 1, 2)), read("a", 5, 3, 4)}, 0},
+		"in another process":               {[]lin.Operation{read("a", 7, 1, 2), read("a", 5, 103, 104)}, 0},
+		"back in the second process":       {[]lin.Operation{read("a", 7, 101, 102), read("a", 5, 103, 104)}, 1},
+		"in one of two processes, unknown": {[]lin.Operation{read("a", 7, 98, 104), read("a", 5, 105, 106)}, 0},
+		"of a node unheard of":             {[]lin.Operation{read("c", 7, 1, 2)}, 0},
 	} {
 		if broken := checkAppliedIndex(c.history, starts); len(broken) != c.broken {
 			t.Errorf("%s: %v, want %d", name, broken, c.broken)

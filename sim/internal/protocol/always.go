@@ -11,7 +11,7 @@ const (
 	lostEntry
 	removedVotes
 	noMajority
-	oneSilent
+	oneUnreachable
 	stuck
 
 	none violation = 0
@@ -28,7 +28,7 @@ func (v violation) String() string {
 		"a later leader lacks an acknowledged entry",
 		"a removed replica votes",
 		"one lost disk, and restarts, stop B for ever",
-		"one silent node stops B",
+		"one unreachable node stops B",
 		"the work can never be finished",
 	} {
 		if v>>i&1 == 1 {
@@ -86,20 +86,20 @@ func (s *state) judge(p *protocol) violation {
 	}
 	for i := range s.node {
 		if !s.unrepaired && !s.canElect(p, &s.node[i]) {
-			return oneSilent
+			return oneUnreachable
 		}
 	}
 	return none
 }
 
 // canElect reports whether B can have a leader with all acknowledged entries after all nodes have
-// restarted, but for a silent one. With a silent node it must not depend on blank replicas: to fill
-// them takes long.
-func (s *state) canElect(p *protocol, silent *node) bool {
+// restarted, but for an unreachable one. With an unreachable node it must not depend on blank
+// replicas: to fill them takes long.
+func (s *state) canElect(p *protocol, unreachable *node) bool {
 	for i := range s.node {
 		candidate := &s.node[i]
 		last, starts := s.afterRestart(candidate)
-		if candidate == silent || !starts || last == blank || s.log[last] == lacking {
+		if candidate == unreachable || !starts || last == blank || s.log[last] == lacking {
 			continue
 		}
 		if r := candidate.roles[last]; !r.votes() || candidate.has() && candidate.number != r.number() {
@@ -114,10 +114,10 @@ func (s *state) canElect(p *protocol, silent *node) bool {
 			}
 			voters++
 			theirs, starts := s.afterRestart(n)
-			if n == silent || !starts || n.has() && n.number != r.number() {
+			if n == unreachable || !starts || n.has() && n.number != r.number() {
 				continue
 			}
-			if p.grants(n, theirs, candidate, last) && (theirs != blank || silent == nil) {
+			if p.grants(n, theirs, candidate, last) && (theirs != blank || unreachable == nil) {
 				votes++
 			}
 		}

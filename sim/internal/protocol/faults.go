@@ -1,9 +1,9 @@
 package protocol
 
 // restart loses the part that was in memory. B's replica runs again when A's replica has applied
-// the split entry again. Until then it is like a silent one, so this takes no step of its own. If
-// the part cannot be made again, the replica never runs. For other replicas a restart is like an
-// election.
+// the split entry again. Until then it is like an unreachable one, so this takes no step of its
+// own. If the part cannot be made again, the replica never runs. For other replicas a restart is
+// like an election.
 func (p *protocol) restart(s *state, n *node) bool {
 	if n.manifest != basedOnPart || n.stopped {
 		return false

@@ -29,7 +29,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		{parentsStay, noMajority, bounds{losses: 1, movesA: 1}},
 
 		{numbersChecked, lostEntry, bounds{losses: 1}},
-		{learnersCatchUp, oneSilent, bounds{movesB: 1}},
+		{learnersCatchUp, oneUnreachable, bounds{movesB: 1}},
 		{oneChange, twoOwners, bounds{movesB: 1}},
 		{stepsNameTheirPlan, noMajority, bounds{losses: 1, movesB: 1}},
 		{deletedWhenCommitted, noMajority, bounds{losses: 1, movesB: 1}},

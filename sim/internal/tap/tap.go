@@ -147,9 +147,9 @@ func (t *Tap) Forget(shard uint32, node string) {
 // SetWrongDisk says whether the node's disk is empty or belongs to another node. The replicas that
 // it has had so far must not take part, because they do not know their promises. After an empty
 // disk it may get new ones.
-func (t *Tap) SetWrongDisk(shard uint32, node string, outcast bool) {
+func (t *Tap) SetWrongDisk(shard uint32, node string, wrong bool) {
 	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
-		t.shards.get(shard).known.node(replica).wrongDisk = outcast
+		t.shards.get(shard).known.node(replica).wrongDisk = wrong
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 )
 
-// Clock has the two clocks of a machine. The monotonic clock runs at its own speed. The wall clock
-// also has an offset, which can change suddenly. The clocks keep running while the machine is down,
+// Clock has the two clocks of a VM. The monotonic clock runs at its own speed. The wall clock
+// also has an offset, which can change suddenly. The clocks keep running while the VM is down,
 // but the monotonic clock starts again at 0 after a crash.
 type Clock struct {
 	since  timeline.Time // simulated time at which the clock showed base
@@ -16,7 +16,7 @@ type Clock struct {
 	offset time.Duration // of the wall clock
 	grain  int64         // nanoseconds between two different readings; 0: 1
 	floor  int64         // lowest value that the monotonic clock may still show
-	// Latest time at which the clock was read. A running machine is ahead of the timeline.
+	// Latest time at which the clock was read. A running VM is ahead of the timeline.
 	read timeline.Time
 }
 
@@ -61,7 +61,7 @@ func (c *Clock) Ahead(at timeline.Time) time.Duration {
 func TimeOf(t time.Time) timeline.Time { return timeline.Time(t.UnixNano() - epoch) }
 
 // SetRate changes the speed of the clocks; 0 stops them. Call Machine.ClockChanged afterwards if
-// the machine may be waiting.
+// the VM may be waiting.
 func (c *Clock) SetRate(at timeline.Time, rate float64) {
 	at = max(at, c.read) // values that were already read must not change
 	c.base += float64(at.Sub(c.since)) * c.rate

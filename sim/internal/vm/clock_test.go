@@ -9,7 +9,7 @@ import (
 )
 
 // TestMonotonicClockNeverGoesBack changes the speed, the grain and the wall clock at random. The
-// monotonic clock never goes back, even if the machine has read it ahead of the timeline.
+// monotonic clock never goes back, even if the VM has read it ahead of the timeline.
 func TestMonotonicClockNeverGoesBack(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := NewClock()
@@ -89,5 +89,5 @@ func TestWaitFollowsTheClock(t *testing.T) {
 	if at := time.Duration(m.dueAt); at < 11270*time.Millisecond || at > 11280*time.Millisecond {
 		t.Errorf("it wakes after %s, want 4s + 8s/1.1", at)
 	}
-	m.ClockChanged() // the machine is not waiting
+	m.ClockChanged() // the VM is not waiting
 }

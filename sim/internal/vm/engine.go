@@ -23,7 +23,7 @@ type Program interface {
 type Options struct {
 	Interpreter bool   // slow; to test the compiler
 	Cache       string // folder that keeps compiled programs; "": do not keep them
-	MemoryPages uint32 // maximum memory of a machine in pages of 64 KiB; default 4096
+	MemoryPages uint32 // maximum memory of a VM in pages of 64 KiB; default 4096
 }
 
 // WithDefaults replaces zero values by the defaults.
@@ -52,7 +52,7 @@ func Imports() (list []Import) {
 }
 
 // Call runs a system call. The stack has the arguments; the result, if any, is written to stack[0].
-// The call may stop the machine for a while, so that the rest of the simulation goes on. It panics
+// The call may stop the VM for a while, so that the rest of the simulation goes on. It panics
 // when the program must end.
 func (m *Machine) Call(number uint32, stack []uint64, memory Memory) {
 	f := &m.functions[number]

@@ -64,7 +64,7 @@ func (k *kernel) fdstatGet(mem Memory, a []uint64) uint64 {
 	b[0] = d.kind()
 	binary.LittleEndian.PutUint16(b[2:], d.flags)
 	for i := 8; i < len(b); i++ {
-		b[i] = 0xff // all rights
+		b[i] = 0xff // all permissions
 	}
 	mem.Write(u32(a[1]), b[:])
 	return 0

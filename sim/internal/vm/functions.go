@@ -161,7 +161,7 @@ func (m *Machine) unfair(n, fair uint32) uint32 {
 	return chosen
 }
 
-// Signal sends a signal, such as SIGTERM, to the program. It arrives within 100 ms of the machine's
+// Signal sends a signal, such as SIGTERM, to the program. It arrives within 100 ms of the VM's
 // clock.
 func (m *Machine) Signal(number int) { m.signal = uint32(number) }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 )
 
-// Config describes a machine from its start to its crash or exit.
+// Config describes a VM from its start to its crash or exit.
 type Config struct {
-	Number   int // identifies the machine in the trace
+	Number   int // identifies the VM in the trace
 	Program  Program
 	Args     []string // the first is the program's name
 	Env      []string // NAME=value
@@ -45,7 +45,7 @@ type Config struct {
 	Counters Counters
 }
 
-// Machine is one running computer. After a crash, Start creates a new one with the same disk.
+// Machine is one running host. After a crash, Start creates a new one with the same disk.
 type Machine struct {
 	Config
 	functions []function
@@ -70,7 +70,7 @@ type Machine struct {
 	pickPolicy pickPolicy
 	preferred  uint64
 
-	// What the machine waits for. nil: it is running, or has used up its time slice.
+	// What the VM waits for. nil: it is running, or has used up its time slice.
 	waiting  []subscription
 	timer    *timeline.Event // ends the wait
 	due      *timeline.Event // start of the next time slice
@@ -86,8 +86,8 @@ type Machine struct {
 
 // Reasons for the program to end.
 var (
-	errKilled = errors.New("machine: killed")
-	errExit   = errors.New("machine: exit")
+	errKilled = errors.New("vm: killed")
+	errExit   = errors.New("vm: exit")
 	errBusy   = fmt.Errorf("busy loop: %d system calls without waiting", maxBusyCalls)
 )
 
@@ -95,10 +95,10 @@ var (
 // take hours of real time for a simulated minute.
 const maxBusyCalls = 2_000_000
 
-// slice is the CPU time that a machine can use before others get their turn.
+// slice is the CPU time that a VM can use before others get their turn.
 const slice = time.Millisecond
 
-// Start starts a machine. The program begins to run when the timeline continues.
+// Start starts a VM. The program begins to run when the timeline continues.
 func Start(ctx context.Context, c Config) *Machine {
 	m := &Machine{Config: c, kernel: kernel{config: c}, functions: hostFunctions(), slowness: 1}
 	m.kernel.fds.init()
@@ -128,11 +128,11 @@ func (m *Machine) finish(err error) {
 	m.Timeline.After(0, func() { m.Exited(code, err) })
 }
 
-// Now is the simulated time that the machine has reached. While it runs, this is ahead of the
+// Now is the simulated time that the VM has reached. While it runs, this is ahead of the
 // timeline.
 func (m *Machine) Now() timeline.Time { return m.started.Add(m.ran) }
 
-// enter adds the CPU time of a system call, and stops the machine if it must stop here.
+// enter adds the CPU time of a system call, and stops the VM if it must stop here.
 func (m *Machine) enter(number uint32, cost time.Duration) {
 	m.ran += time.Duration(float64(cost) * m.slowness)
 	if m.Called != nil {
@@ -152,7 +152,7 @@ func (m *Machine) enter(number uint32, cost time.Duration) {
 	}
 }
 
-// schedule makes the machine run at the given time, or as soon as its CPU is free.
+// schedule makes the VM run at the given time, or as soon as its CPU is free.
 func (m *Machine) schedule(at timeline.Time) {
 	at = max(at, m.Now())
 	if m.due != nil {
@@ -177,7 +177,7 @@ func (m *Machine) run() {
 	m.resume()
 }
 
-// park stops the machine until the next call of run.
+// park stops the VM until the next call of run.
 func (m *Machine) park() {
 	m.parked = true
 	if !m.yield(struct{}{}) {
@@ -186,7 +186,7 @@ func (m *Machine) park() {
 	}
 }
 
-// Wake makes a waiting machine check whether it can go on.
+// Wake makes a waiting VM check whether it can go on.
 func (m *Machine) Wake() {
 	if m.ended || m.paused || !m.parked || m.due != nil || !m.anyReady() {
 		return
@@ -194,7 +194,7 @@ func (m *Machine) Wake() {
 	m.schedule(m.Timeline.Now())
 }
 
-// Kill ends the machine at once. The caller must also crash the disk and the network.
+// Kill ends the VM at once. The caller must also crash the disk and the network.
 func (m *Machine) Kill() {
 	if m.ended {
 		return
@@ -206,7 +206,7 @@ func (m *Machine) Kill() {
 	}
 }
 
-// Pause stops the machine as SIGSTOP does: its clocks keep running, and it still receives packets.
+// Pause stops the VM as SIGSTOP does: its clocks keep running, and it still receives packets.
 func (m *Machine) Pause() { m.paused = true }
 
 // Resume ends a pause.
@@ -222,23 +222,23 @@ func (m *Machine) Resume() {
 	}
 }
 
-// Halt makes a running machine stop after the next system call, so that other events can happen
+// Halt makes a running VM stop after the next system call, so that other events can happen
 // before it goes on.
 func (m *Machine) Halt() { m.halt = true }
 
 // SetSlowness multiplies the CPU time of system calls by a factor.
 func (m *Machine) SetSlowness(factor float64) { m.slowness = factor }
 
-// SetLateness delays the timers of the machine. late returns the delay of each one; nil ends this.
+// SetLateness delays the timers of the VM. late returns the delay of each one; nil ends this.
 func (m *Machine) SetLateness(late func() time.Duration) { m.late = late }
 
-// Paused reports whether the machine is stopped by Pause.
+// Paused reports whether the VM is stopped by Pause.
 func (m *Machine) Paused() bool { return m.paused }
 
 // Running reports whether the program is still running, or paused.
 func (m *Machine) Running() bool { return !m.ended }
 
-// HashMemory writes every byte of the machine's memory to h. It does nothing if the program has
+// HashMemory writes every byte of the VM's memory to h. It does nothing if the program has
 // ended.
 func (m *Machine) HashMemory(h hash.Hash) {
 	if m.memory == nil || m.ended {

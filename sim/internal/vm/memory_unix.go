@@ -9,14 +9,14 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// mapped is memory straight from the kernel: it comes zeroed and lazily, so that a machine with a
-// large limit costs only the pages that it touches, and it goes back at once when the machine ends.
+// mapped is memory straight from the kernel: it comes zeroed and lazily, so that a VM with a
+// large limit costs only the pages that it touches, and it goes back at once when the VM ends.
 type mapped struct{ all []byte }
 
 func allocate(_, limit uint64) experimental.LinearMemory {
 	b, err := syscall.Mmap(-1, 0, int(limit), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
 	if err != nil {
-		panic(fmt.Sprintf("memory for a machine: %v", err))
+		panic(fmt.Sprintf("memory for a VM: %v", err))
 	}
 	return &mapped{b}
 }

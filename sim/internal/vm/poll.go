@@ -103,7 +103,7 @@ func (m *Machine) setTimer(at timeline.Time) {
 	})
 }
 
-// ClockChanged must be called after Clock.SetRate. It calculates again how long the machine must
+// ClockChanged must be called after Clock.SetRate. It calculates again how long the VM must
 // wait.
 func (m *Machine) ClockChanged() {
 	if m.timer == nil {

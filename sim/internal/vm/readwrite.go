@@ -165,7 +165,7 @@ func (k *kernel) sync(_ Memory, a []uint64) uint64 {
 // them. Instead, the simulator tells the program how long the call takes; the changed runtime (see
 // package build) lets the goroutine sleep for this time and then repeats the call.
 
-// syncBegin begins a sync: (fd) -> nanoseconds to wait, by the machine's clock, before calling
+// syncBegin begins a sync: (fd) -> nanoseconds to wait, by the VM's clock, before calling
 // fd_sync.
 func (k *kernel) syncBegin(_ Memory, a []uint64) uint64 {
 	d := k.fds.get(u32(a[0]))
@@ -176,7 +176,7 @@ func (k *kernel) syncBegin(_ Memory, a []uint64) uint64 {
 	return uint64(k.diskDelay(d.file, disk.Sync, 0))
 }
 
-// diskDelay is the duration of a disk access by the machine's own clock.
+// diskDelay is the duration of a disk access by the VM's own clock.
 func (k *kernel) diskDelay(f *disk.File, kind disk.Kind, bytes int) time.Duration {
 	if k.config.DiskDelay == nil {
 		return 0

@@ -22,7 +22,7 @@ func TestRecordsAreReadBack(t *testing.T) {
 	}
 	for record, want := range map[Record]string{
 		first: "1s: an event of the simulation",
-		{At: time.Millisecond, Machine: 3, Function: FunctionName(0), Result: ^uint64(0)}: "1ms: machine 3 calls args_get (0000000000000000) = -1",
+		{At: time.Millisecond, Machine: 3, Function: FunctionName(0), Result: ^uint64(0)}: "1ms: VM 3 calls args_get (0000000000000000) = -1",
 	} {
 		if got := record.String(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)

@@ -11,7 +11,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Trace computes a hash of everything that happens in a run, and can also save it. All machines of
+// Trace computes a hash of everything that happens in a run, and can also save it. All VMs of
 // a run share one trace.
 type Trace struct {
 	hash   hash.Hash
@@ -26,7 +26,7 @@ func NewTrace(keep io.Writer) *Trace {
 	return &Trace{hash: sha256.New(), buffer: make([]byte, 0, 1<<16), keep: keep}
 }
 
-// RecordBytes is the length of a record: simulated time, machine, system call, hash of the
+// RecordBytes is the length of a record: simulated time, VM, system call, hash of the
 // arguments, result.
 const RecordBytes = 32
 
@@ -102,5 +102,5 @@ func (r Record) String() string {
 	if r.Function == "" {
 		return fmt.Sprintf("%s: an event of the simulation (%016x)", r.At, r.Arguments)
 	}
-	return fmt.Sprintf("%s: machine %d calls %s (%016x) = %d", r.At, r.Machine, r.Function, r.Arguments, int64(r.Result))
+	return fmt.Sprintf("%s: VM %d calls %s (%016x) = %d", r.At, r.Machine, r.Function, r.Arguments, int64(r.Result))
 }

@@ -49,7 +49,7 @@ func New(t *timeline.Timeline, seed uint64) *Network {
 	return &Network{Window: 256 << 10, GiveUpAfter: 20 * time.Second, timeline: t, seed: seed, hosts: map[string]*Host{}, links: map[[2]*Host]*Link{}}
 }
 
-// Host is the network card and the kernel of a machine. It survives the end of the program, but not
+// Host is the network card and the kernel of a VM. It survives the end of the program, but not
 // a power loss.
 type Host struct {
 	Name string

@@ -64,9 +64,9 @@ func (e *End) Peer() string { return e.peerHost.Name }
 func (e *End) Readable() bool { return len(e.in) > 0 || e.ended || e.broken != 0 }
 
 // Writable reports whether Write would return something other than EAGAIN.
-func (e *End) Writable() bool { return e.broken != 0 || e.sentEnd || e.room() > 0 }
+func (e *End) Writable() bool { return e.broken != 0 || e.sentEnd || e.freeBytes() > 0 }
 
-func (e *End) room() int {
+func (e *End) freeBytes() int {
 	unread := e.out.bytes
 	if e.peer != nil {
 		unread += len(e.peer.in)
@@ -78,7 +78,7 @@ func (e *End) room() int {
 func (e *End) Read(p []byte) (int, Errno) {
 	if len(e.in) > 0 {
 		n := copy(p, e.in)
-		full := e.peer != nil && e.peer.room() <= 0
+		full := e.peer != nil && e.peer.freeBytes() <= 0
 		e.in = e.in[n:]
 		if len(e.in) == 0 {
 			e.in = nil
@@ -105,7 +105,7 @@ func (e *End) Write(p []byte, at timeline.Time) (int, Errno) {
 	case e.sentEnd:
 		return 0, EPIPE
 	}
-	n := min(len(p), e.room())
+	n := min(len(p), e.freeBytes())
 	if n <= 0 {
 		if len(p) == 0 {
 			return 0, 0

@@ -10,7 +10,7 @@ import (
 
 func main() {
 	// A simulation runs in C most of the time, which Go's scheduler takes for waiting: with no more
-	// processors than simulations it gives each processor to another thread every few microseconds.
+	// CPUs than simulations it gives each CPU to another thread every few microseconds.
 	// Two to spare make a campaign a third faster.
 	runtime.GOMAXPROCS(runtime.NumCPU() + 2)
 	kvsim.Main(wasmtime.New)

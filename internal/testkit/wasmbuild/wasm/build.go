@@ -192,7 +192,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// Native runs "go verb args" for this computer, with the patches and the overlay of config, but
+// Native runs "go verb args" for this host, with the patches and the overlay of config, but
 // without LogPatches. module is the directory of config.Root, or of a module that requires it. env
 // holds further variables as NAME=value.
 func Native(ctx context.Context, config Config, module string, env []string, verb string, args ...string) error {

@@ -1,4 +1,4 @@
-// Command probe runs in the simulated machines instead of kvorum. It prints what it notices of its
+// Command probe runs in the simulated VMs instead of kvorum. It prints what it notices of its
 // clocks, disk, network and scheduler, one line for each observation. The tests of the faults read
 // these lines.
 package main
@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	pause    = 50 * time.Millisecond
-	patience = 700 * time.Millisecond
-	message  = 1024
+	pause          = 50 * time.Millisecond
+	requestTimeout = 700 * time.Millisecond
+	message        = 1024
 )
 
 func main() {
@@ -74,7 +74,7 @@ func node(name, all string) {
 // record stands for a node's record of its cluster.
 const record = `{"created": true}`
 
-// look tells what an earlier life left, and refuses what cannot be.
+// look tells what an earlier process left, and refuses what cannot be.
 func look() string {
 	if err := os.MkdirAll("/data", 0o700); err != nil {
 		return err.Error()
@@ -250,7 +250,7 @@ func talk(w io.Writer, address string) {
 		time.Sleep(pause)
 		began := time.Now()
 		if c == nil {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 			var err error
 			c, err = network.Dial(ctx, address)
 			cancel()
@@ -262,7 +262,7 @@ func talk(w io.Writer, address string) {
 		}
 		out := bytes.Repeat([]byte{byte(n)}, message)
 		in := make([]byte, message)
-		_ = c.SetDeadline(began.Add(patience))
+		_ = c.SetDeadline(began.Add(requestTimeout))
 		_, err := c.Write(out)
 		if err == nil {
 			_, err = io.ReadFull(c, in)
