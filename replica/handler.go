@@ -34,27 +34,10 @@ func (r *Replica) routes() http.Handler {
 	m.Path(PathBatch).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.Path(PathPack).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.PathPrefix(PathOperations).Handler(r.serve("operation", http.MethodGet, r.serveOperations))
-	m.Path(PathStatus).Handler(r.serve("status", http.MethodGet, r.serveStatus))
-	m.Path(PathTransfer).Handler(r.serve("transfer", http.MethodPost, r.serveTransfer))
-	m.Path(PathSnapshot).Handler(r.serve("snapshot", http.MethodPost, r.serveSnapshot))
-	m.Path(PathTable).Handler(r.serve("table", http.MethodGet, r.serveTable))
-	m.Path(PathConfirmed).Handler(r.serve("table", http.MethodGet, func(w http.ResponseWriter, req *http.Request) error {
-		ctx, cancel := r.bounded(req)
-		defer cancel()
-		table, err := r.ConfirmedTable(ctx)
-		if err != nil {
-			return err
-		}
-		return httpio.WriteJSON(w, table)
-	}))
-	m.Path(PathRegister).Handler(r.serve("register", http.MethodPost, r.serveRegister))
-	m.Path(PathLeader).Handler(r.serve("leader", http.MethodGet, r.serveLeader))
 	m.Path(PathTransaction).Handler(r.serve("transaction", http.MethodPost, r.serveTransaction))
 	m.Path(PathWatch).HandlerFunc(r.serveWatch)
 	m.Path(PathDeletePrefix).Handler(r.deletePrefixHandler())
 	r.backupRoutes(m)
-	r.splitRoutes(m)
-	r.memberRoutes(m)
 	m.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.ids.Name(w, req)
 		httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", kv.Quote(req.URL.Path)))

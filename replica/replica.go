@@ -21,9 +21,8 @@ type Options struct {
 	RequestTimeout time.Duration  // of one request; default 10 s
 	MaxRequests    int64          // from other nodes, in flight; default 8192
 	Budget         *budget.Budget // of what clients make this process hold; default: one of 256 MiB
-	Registerer     prometheus.Registerer
-	Version        string // of the program, for the status
-	APIAddress     string // where clients reach this node, for the status
+	Version        string         // of the program, for the status
+	APIAddress     string         // where clients reach this node, for the status
 	// Late: the node was serving when this replica was made. It stays ready while the replica
 	// catches up for the first time.
 	Late bool
@@ -44,15 +43,13 @@ func (o Options) withDefaults() Options {
 	if o.Budget == nil {
 		o.Budget = budget.New(256 << 20)
 	}
-	if o.Registerer == nil {
-		o.Registerer = prometheus.NewRegistry()
-	}
 	return o
 }
 
 // Replica answers requests from one controller's machine. Besides its calls it has two goroutines
 // while keys are watched.
 type Replica struct {
+	*admin
 	controller *controller.Controller
 	shard      store.Shard
 	opt        Options
@@ -78,8 +75,9 @@ func New(c *controller.Controller, opt Options) *Replica {
 		ids:        httpio.NewRequestIDs(),
 	}
 	r.trackValue = r.slow.trackValue
+	r.admin = &Admin{controller: c, shard: r.shard, opt: opt}
 	r.watches.init(c, r.notOwner)
-	r.metrics = newMetrics(opt.Registerer, r.limiter)
+	r.metrics = newMetrics(prometheus.NewRegistry(), r.limiter)
 	r.handler = r.routes()
 	return r
 }
@@ -101,6 +99,14 @@ func (r *Replica) NotReady() []string {
 func (r *Replica) Close() {
 	r.metrics.unregister()
 	r.watches.joined.Wait()
+}
+
+// Admin has the calls that observe and manage the replica.
+func (r *Replica) Admin() *Admin { return r.admin }
+
+// Target is the replica as the router and the peer API call it.
+func (r *Replica) Target() kv.Target {
+	return kv.Target{Shard: uint32(r.shard), Node: r.controller.Node(), Replica: r, Admin: r.admin, Local: r.controller}
 }
 
 // Controller is the replication controller behind the handler.

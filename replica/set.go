@@ -1,15 +1,11 @@
 package replica
 
 import (
-	"net/http"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Set has the replicas of one node, at most one of each shard. They may come and go while it is
@@ -54,19 +50,18 @@ func (s *Set) Remove(r *Replica) {
 	s.sorted.Store(&all)
 }
 
-// ServeHTTP is the API between nodes. The header Kvorum-Shard names the replica that a request is
-// for.
-func (s *Set) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	text := req.Header.Get(wire.HeaderShard)
-	shard, err := strconv.ParseUint(text, 10, 32)
-	if err != nil {
-		httpio.Fail(w, wire.Invalid("%s: %s is no number of a shard", wire.HeaderShard, kv.Quote(text)))
-		return
+// Target returns the replica of a shard, if the node has one.
+func (s *Set) Target(shard uint32) (kv.Target, bool) {
+	if r := s.Get(shard); r != nil {
+		return r.Target(), true
 	}
-	r := s.Get(uint32(shard))
-	if r == nil {
-		httpio.Fail(w, wire.Errorf(wire.CodeMisdirected, "this node has no replica of shard %d", shard))
-		return
+	return kv.Target{}, false
+}
+
+// Targets returns all replicas, by shard.
+func (s *Set) Targets() (all []kv.Target) {
+	for _, r := range s.All() {
+		all = append(all, r.Target())
 	}
-	r.handler.ServeHTTP(w, req)
+	return all
 }

@@ -3,20 +3,13 @@ package replica
 import (
 	"context"
 	"encoding/hex"
-	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// Registration is the body of PathRegister: where the replicas of a shard are.
-type Registration struct {
-	Shard   uint32        `json:"shard"`
-	Members []wire.Member `json:"members"`
-}
 
 var errNoTable = wire.Errorf(wire.CodeMisdirected, "only the replicas of shard 0 hold the table")
 
@@ -26,13 +19,13 @@ const maxTableWait = time.Minute
 // Table waits until this replica of shard 0 has applied a table newer than version after, at most
 // wait, and returns the table that it has. Others use it only to find a shard: what a shard owns,
 // its own machine knows.
-func (r *Replica) Table(ctx context.Context, after uint64, wait time.Duration) (wire.Table, error) {
-	if r.shard != 0 {
+func (a *Admin) Table(ctx context.Context, after uint64, wait time.Duration) (wire.Table, error) {
+	if a.shard != 0 {
 		return wire.Table{}, errNoTable
 	}
 	waiting, cancel := context.WithTimeout(ctx, min(wait, maxTableWait))
 	defer cancel()
-	view, err := r.controller.WaitView(waiting, func(v *store.View) bool {
+	view, err := a.controller.WaitView(waiting, func(v *store.View) bool {
 		table, known := v.Table()
 		return known && table.Version > after
 	})
@@ -40,30 +33,30 @@ func (r *Replica) Table(ctx context.Context, after uint64, wait time.Duration) (
 		return wire.Table{}, wire.Errorf(wire.CodeNotReady, "this replica is closing")
 	}
 	if err != nil {
-		view = r.controller.View()
+		view = a.controller.View()
 	}
-	return r.tableOf(view)
+	return a.tableOf(view)
 }
 
 // ConfirmedTable returns the table as it is now, by a linearizable read.
-func (r *Replica) ConfirmedTable(ctx context.Context) (wire.Table, error) {
-	if r.shard != 0 {
+func (a *Admin) ConfirmedTable(ctx context.Context) (wire.Table, error) {
+	if a.shard != 0 {
 		return wire.Table{}, errNoTable
 	}
-	view, _, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
+	view, _, err := a.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
 		return wire.Table{}, err
 	}
-	return r.tableOf(view)
+	return a.tableOf(view)
 }
 
-func (r *Replica) tableOf(view *store.View) (wire.Table, error) {
+func (a *Admin) tableOf(view *store.View) (wire.Table, error) {
 	body, known := TableOf(view)
 	if !known {
 		return wire.Table{}, wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}
-	if body.ID = r.opt.ClusterID; body.ID == "" {
-		body.ID = r.controller.ShardID()
+	if body.ID = a.opt.ClusterID; body.ID == "" {
+		body.ID = a.controller.ShardID()
 	}
 	return body, nil
 }
@@ -114,25 +107,16 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 	return body
 }
 
-func (r *Replica) serveTable(w http.ResponseWriter, req *http.Request) error {
-	after, wait, err := httpio.ParsePollQuery(req, "the table")
-	if err != nil {
-		return err
-	}
-	table, err := r.Table(req.Context(), after, wait)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, table)
-}
-
 // Register replaces the member list of a shard in the table. This replica must lead shard 0.
-func (r *Replica) Register(ctx context.Context, registration Registration) error {
+func (a *Admin) Register(ctx context.Context, registration kv.Registration) error {
+	if len(registration.Members) == 0 {
+		return wire.Invalid("the member list of shard %d is empty", registration.Shard)
+	}
 	members := make([]store.Member, len(registration.Members))
 	for i, m := range registration.Members {
 		members[i] = store.Member(m)
 	}
-	applied, err := r.controller.Propose(ctx, store.Command{Kind: store.CommandRegisterShard, Shard: store.Shard(registration.Shard), Members: members})
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: store.CommandRegisterShard, Shard: store.Shard(registration.Shard), Members: members})
 	if err != nil {
 		return err
 	}
@@ -152,18 +136,52 @@ func registered(applied controller.Applied, shard uint32) error {
 	}
 }
 
-func (r *Replica) serveRegister(w http.ResponseWriter, req *http.Request) error {
-	var registration Registration
-	if err := httpio.ReadJSON(w, req, r.opt.Budget, &registration); err != nil {
+// ChangeNode registers, drains or removes a node of the cluster. This replica must lead shard 0.
+func (a *Admin) ChangeNode(ctx context.Context, change kv.NodeChange) error {
+	if k := change.Kind; !k.ChangesNode() {
+		return wire.Invalid("command %d changes no node", k)
+	}
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: change.Kind, ClusterNode: &change.Node, Staying: change.Staying})
+	if err != nil {
 		return err
 	}
-	if len(registration.Members) == 0 {
-		return wire.Invalid("the member list of shard %d is empty", registration.Shard)
+	switch applied.Result.Code {
+	case store.OK:
+		return nil
+	case store.PreconditionFailed:
+		return wire.Errorf(wire.CodeConflict, "another node was drained or removed at the same time, so node %s may be needed: try again", change.Node.Name)
+	case store.NodeRemoved:
+		return wire.Errorf(wire.CodeConflict, "node %s was removed from the cluster: give it an empty data folder to join again", change.Node.Name)
+	default:
+		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}
-	ctx, cancel := r.bounded(req)
-	defer cancel()
-	if err := r.Register(ctx, registration); err != nil {
+}
+
+// ChangeToken creates or revokes a token. This replica must lead shard 0.
+func (a *Admin) ChangeToken(ctx context.Context, change kv.TokenChange) error {
+	t := change.Token
+	hash, err := hex.DecodeString(t.Hash)
+	if err != nil {
+		return wire.Invalid("the hash of the token is malformed")
+	}
+	kind := store.CommandCreateToken
+	if change.Revoke {
+		kind = store.CommandRevokeToken
+	}
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: kind, Token: &store.Token{
+		ID: t.ID, Name: t.Name, Hash: string(hash), Read: t.Read, Write: t.Write, Admin: t.Admin, Created: t.Created,
+	}})
+	if err != nil {
 		return err
 	}
-	return httpio.WriteJSON(w, registration)
+	switch applied.Result.Code {
+	case store.OK:
+		return nil
+	case store.TokenExists:
+		return wire.Errorf(wire.CodeConflict, "there is a token of the name %s: choose another name, or revoke that one first", kv.Quote(t.Name))
+	case store.TooManyTokens:
+		return wire.Errorf(wire.CodeConflict, "there are %d tokens, or the prefixes of this one have more than %d bytes: that is the limit", store.MaxTokens, store.MaxTokenPermissions)
+	default:
+		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
+	}
 }

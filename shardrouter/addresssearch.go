@@ -2,22 +2,17 @@ package shardrouter
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"net"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// pathAddresses is where two nodes exchange their contact.
-const pathAddresses = "/v1/node/addresses"
 
 const (
 	// between two searches while a node has a reason for them
@@ -26,16 +21,9 @@ const (
 	leaderSearchInterval = 15 * time.Second
 	// how long the address of a node that has called is kept
 	callerLifetime    = time.Minute
+	contactTimeout    = time.Second
 	maxContactsAtOnce = 32
 )
-
-// contact is what a node tells another in a search.
-type contact struct {
-	Node         wire.Node `json:"node"`
-	TableVersion uint64    `json:"table_version"`
-	NeedsOthers  bool      `json:"needs_others"` // see addressSearch.needsOthers
-	Addresses    []string  `json:"addresses"`    // where it would look for nodes
-}
 
 // addressSearch finds nodes that have moved. A node registers new addresses at the leader of shard
 // 0. If a majority has moved, none is elected until the nodes have found each other. The rules:
@@ -48,7 +36,8 @@ type contact struct {
 //  4. The address in the slot table comes first. Another process with the same disk id runs on an
 //     old copy of the data directory.
 type addressSearch struct {
-	router  *Router
+	dir     *Directory
+	seeds   []string
 	isAsked atomic.Bool // by rule 2
 
 	mu struct {
@@ -57,23 +46,24 @@ type addressSearch struct {
 	}
 }
 
-func newAddressSearch(r *Router) *addressSearch {
-	s := &addressSearch{router: r}
+func newAddressSearch(dir *Directory, seeds []string) *addressSearch {
+	s := &addressSearch{dir: dir, seeds: seeds}
 	s.mu.callers = map[string]time.Time{}
 	return s
 }
 
 // run searches whenever there is a reason, until ctx ends.
 func (s *addressSearch) run(ctx context.Context) {
-	r, last := s.router, time.Now()
+	last := time.Now()
 	for {
-		if sleep(ctx, searchInterval); ctx.Err() != nil {
+		if await.Sleep(ctx, searchInterval); ctx.Err() != nil {
 			return
 		}
 		own, hasJoined := s.ownContact()
-		isDue := r.localLeader(0) == r.cfg.Self.Node && time.Since(last) >= leaderSearchInterval
-		if hasJoined && (s.isAsked.Swap(false) || own.NeedsOthers || isDue || r.newAddresses.Load() != nil) {
-			r.setNewAddresses(s.moved(s.callAll(ctx, own)))
+		zero, hasZero := s.dir.Local(0)
+		isDue := hasZero && zero.Local.Leader() == s.dir.name && time.Since(last) >= leaderSearchInterval
+		if hasJoined && (s.isAsked.Swap(false) || own.NeedsOthers || isDue || s.dir.newAddresses.Load() != nil) {
+			s.dir.setNewAddresses(s.moved(s.callAll(ctx, own)))
 			last = time.Now()
 		}
 	}
@@ -82,28 +72,29 @@ func (s *addressSearch) run(ctx context.Context) {
 // needsOthers reports whether a local replica has no leader, or this node has moved and could not
 // register yet.
 func (s *addressSearch) needsOthers(self wire.Node) bool {
-	listed, _ := s.router.routing().node(self.Name)
-	hasNoLeader := func(local *replica.Replica) bool { return local.Controller().Leader() == "" }
-	return listed.Disk == self.Disk && listed.PeerAddress != self.PeerAddress || slices.ContainsFunc(s.router.locals(), hasNoLeader)
+	listed, _ := s.dir.Routing().Node(self.Name)
+	hasNoLeader := func(local kv.Target) bool { return local.Local.Leader() == "" }
+	return listed.Disk == self.Disk && listed.PeerAddress != self.PeerAddress || slices.ContainsFunc(s.dir.Locals(), hasNoLeader)
 }
 
-func (s *addressSearch) ownContact() (own contact, hasJoined bool) {
-	self, routing := s.router.self.Load(), s.router.routing()
+func (s *addressSearch) ownContact() (own kv.Contact, hasJoined bool) {
+	self, routing := s.dir.Self(), s.dir.Routing()
 	if self == nil {
-		return contact{}, false
+		return kv.Contact{}, false
 	}
 	addresses := append(s.callers(), self.PeerAddress)
-	addresses = append(addresses, s.router.cfg.Seeds...)
-	for _, n := range routing.table.Nodes {
-		addresses = append(addresses, n.PeerAddress, s.router.nodeTarget(n).address)
+	addresses = append(addresses, s.seeds...)
+	for _, n := range routing.Table.Nodes {
+		addresses = append(addresses, n.PeerAddress, s.dir.Locate(kv.MemberOf(n)).PeerAddress)
 	}
-	for _, members := range routing.members {
+	for _, members := range routing.Members {
 		for _, m := range members {
 			addresses = append(addresses, m.PeerAddress)
 		}
 	}
 	slices.Sort(addresses)
-	return contact{Node: *self, TableVersion: routing.table.Version, NeedsOthers: s.needsOthers(*self), Addresses: nonEmpty(slices.Compact(addresses))}, true
+	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == "" })
+	return kv.Contact{Node: *self, TableVersion: routing.Table.Version, NeedsOthers: s.needsOthers(*self), Addresses: addresses}, true
 }
 
 func (s *addressSearch) callers() []string {
@@ -113,41 +104,45 @@ func (s *addressSearch) callers() []string {
 	return slices.Collect(maps.Keys(s.mu.callers))
 }
 
-// serve answers the call of another node's search.
-func (s *addressSearch) serve(w http.ResponseWriter, req *http.Request) {
-	var caller contact
-	err := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxReplyBytes)).Decode(&caller)
-	_, port, noPort := net.SplitHostPort(caller.Node.PeerAddress)
-	if err != nil || noPort != nil {
-		httpio.Fail(w, wire.Invalid("the body is not the contact of a node"))
-		return
+// Table passes on the slot table that this node uses, so that any node can be a seed.
+func (s *addressSearch) Table(context.Context) (wire.Table, error) {
+	if table := s.dir.Routing().Table; table.Version > 0 {
+		return table, nil
+	}
+	return wire.Table{}, kv.ErrNoTable
+}
+
+// Contact answers the call of another node's search.
+func (s *addressSearch) Contact(_ context.Context, caller kv.Contact) (kv.Contact, error) {
+	_, port, err := net.SplitHostPort(caller.Node.PeerAddress)
+	if err != nil {
+		return kv.Contact{}, wire.Invalid("the contact has no peer address")
 	}
 	own, hasJoined := s.ownContact()
 	if !hasJoined {
-		httpio.Fail(w, noClusterError())
-		return
+		return own, kv.ErrNoCluster
 	}
 	if caller.Node.Name != own.Node.Name && (caller.NeedsOthers || own.NeedsOthers || caller.TableVersion > own.TableVersion) {
 		s.mu.Lock()
 		s.mu.callers[caller.Node.PeerAddress] = time.Now()
-		if host, _, err := net.SplitHostPort(req.RemoteAddr); err == nil {
+		if host := caller.SourceHost; host != "" {
 			// A node that listens on all interfaces may not know its new address.
 			s.mu.callers[net.JoinHostPort(host, port)] = time.Now()
 		}
 		s.mu.Unlock()
 		s.isAsked.Store(true)
 	}
-	_ = httpio.WriteJSON(w, own)
+	return own, nil
 }
 
 // callAll is rule 1, breadth first. It returns who has answered, by address.
-func (s *addressSearch) callAll(ctx context.Context, own contact) map[string]wire.Node {
+func (s *addressSearch) callAll(ctx context.Context, own kv.Contact) map[string]wire.Node {
 	queue, answered := slices.Clone(own.Addresses), map[string]wire.Node{}
 	own.Addresses = nil // a node that needs them calls back
 	for next := 0; next < len(queue); {
 		some := queue[next:min(len(queue), next+maxContactsAtOnce)]
 		next += len(some)
-		replies := make([]*contact, len(some))
+		replies := make([]*kv.Contact, len(some))
 		var calling sync.WaitGroup
 		for i, address := range some {
 			calling.Go(func() { replies[i] = s.call(ctx, address, own) })
@@ -166,17 +161,18 @@ func (s *addressSearch) callAll(ctx context.Context, own contact) map[string]wir
 
 // call returns the contact of the node at an address; nil if there is none. It also takes over a
 // newer slot table.
-func (s *addressSearch) call(ctx context.Context, address string, own contact) *contact {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+func (s *addressSearch) call(ctx context.Context, address string, own kv.Contact) *kv.Contact {
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
-	r, to := s.router, target{address: address}
-	var reply contact
-	if r.ask(ctx, to, http.MethodPost, pathAddresses, own, &reply) != nil {
+	node := s.dir.NodeAt("", address)
+	reply, err := node.Contact(ctx, own)
+	if err != nil {
 		return nil
 	}
-	var table wire.Table
-	if reply.TableVersion > r.routing().table.Version && r.ask(ctx, to, http.MethodGet, replica.PathTable, nil, &table) == nil {
-		r.install(table)
+	if reply.TableVersion > s.dir.Routing().Table.Version {
+		if table, err := node.Table(ctx); err == nil {
+			s.dir.Install(table)
+		}
 	}
 	return &reply
 }
@@ -187,7 +183,7 @@ func (s *addressSearch) moved(answered map[string]wire.Node) map[string]newAddre
 	found := map[string]newAddress{}
 	for _, address := range slices.Sorted(maps.Keys(answered)) {
 		n := answered[address]
-		listed, isListed := s.router.routing().node(n.Name)
+		listed, isListed := s.dir.Routing().Node(n.Name)
 		if isListed && (listed.Disk != n.Disk || answered[listed.PeerAddress].Disk == n.Disk) || !isListed && !s.isVoter(n.Name) {
 			continue
 		}
@@ -201,7 +197,7 @@ func (s *addressSearch) moved(answered map[string]wire.Node) map[string]newAddre
 // isVoter reports whether a node votes with a local replica. The stored slot table may lack it.
 // Then the replica checks its disk id.
 func (s *addressSearch) isVoter(name string) bool {
-	return slices.ContainsFunc(s.router.locals(), func(local *replica.Replica) bool {
-		return slices.ContainsFunc(local.Controller().Members(), func(m wire.Member) bool { return m.ID == name })
+	return slices.ContainsFunc(s.dir.Locals(), func(local kv.Target) bool {
+		return slices.ContainsFunc(local.Local.Members(), func(m wire.Member) bool { return m.ID == name })
 	})
 }

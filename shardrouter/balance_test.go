@@ -115,8 +115,7 @@ func TestSilenceEndsWithChecks(t *testing.T) {
 // members were when it was made. They would hide those of the slot table.
 func TestMembersOfStartingReplicaDoNotCount(t *testing.T) {
 	now, before := []wire.Member{{ID: "n2"}, {ID: "n3"}}, []wire.Member{{ID: "n1"}}
-	var d directory
-	d.init(Config{Self: peer.Identity{Cluster: "c"}, SlotFunction: store.LastByte})
+	d := New(Config{Self: peer.Identity{Cluster: "c"}, SlotFunction: store.LastByte})
 	d.install(wire.Table{Cluster: "c", Version: 1, SlotFunction: "last-byte", ShardCount: 1, Slots: make([]uint32, store.SlotCount), Shards: map[uint32][]wire.Member{0: now}})
 	d.learnMembers(wire.NodeStatus{Cluster: "c", Role: "stopped", Members: before})
 	if got := d.routing().members[0]; !slices.Equal(got, now) {

@@ -2,7 +2,6 @@ package shardrouter
 
 import (
 	"context"
-	"time"
 
 	"github.com/kvorum/kvorum/store"
 )
@@ -23,21 +22,6 @@ func (r *Router) FindLeader(ctx context.Context, shard uint32, news <-chan struc
 
 // KnownLeader is the node that the router takes for the leader without asking; "" if there is none.
 func (r *Router) KnownLeader(shard uint32) string { return r.leaders.get(shard) }
-
-// NextLeader waits for a leader other than refused, as a write does which that node has refused.
-// Its first pause ends by news only. waits is called when it begins to wait.
-func (r *Router) NextLeader(ctx context.Context, shard uint32, refused string, waits func()) (string, error) {
-	retry := &writeRetry{router: r, shard: shard, refusedBy: refusedBy{refused: 0}, wait: &waiter{limit: time.Hour, next: time.Hour, started: waits}}
-	to, _, err := retry.nextLeader(ctx)
-	return to.node, err
-}
-
-// ReadAfterNews is a read whose first pause ends by news only. waits is called when it begins to
-// wait.
-func (r *Router) ReadAfterNews(ctx context.Context, shard uint32, waits func(), try func() error) error {
-	wait := &waiter{limit: time.Hour, next: time.Hour, started: waits}
-	return r.readUntil(ctx, shard, false, false, wait, func(context.Context, target) error { return try() })
-}
 
 // FinishTransaction is what a node does with locks that it finds.
 func (r *Router) FinishTransaction(ctx context.Context, d store.Decision, keys ...[]byte) error {

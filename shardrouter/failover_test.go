@@ -8,11 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -103,52 +100,6 @@ func TestTransferUnderLoadCausesNoErrors(t *testing.T) {
 	w.check(t, c.front())
 	if len(w.by[wire.NotApplied]) > 0 || len(w.bad) > len(w.by[wire.Unknown]) {
 		t.Errorf("clients saw %d refusals, first of %d: %s", len(w.by[wire.NotApplied]), len(w.bad), w.bad[0])
-	}
-}
-
-// TestWaitingRequestsGoOnWithNewLeader: requests that wait at a replica of the shard continue as
-// soon as that replica knows the new leader, not after the next pause.
-func TestWaitingRequestsGoOnWithNewLeader(t *testing.T) {
-	t.Parallel()
-	c := ownCluster(t, 1, 3)
-	old, to := c.leader(t, 0).Controller(), c.follower(t, 0).Controller().Node()
-	var members []wire.Member
-	for _, n := range c.nodes() {
-		members = append(members, wire.Member{ID: n.Controller().Node(), PeerAddress: n.PeerAddress()})
-	}
-	r := shardrouter.New(shardrouter.Config{
-		Self: peer.Identity{Cluster: "dev", Node: old.Node()}, Local: replicaSet(old), ShardCount: 1,
-	})
-	r.SetCluster("", 1, store.LastByte, map[uint32][]wire.Member{0: members})
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	var waiting sync.WaitGroup
-	waiting.Add(2)
-	write, read := make(chan string, 1), make(chan error, 1)
-	go func() {
-		node, err := r.NextLeader(ctx, 0, old.Node(), waiting.Done)
-		if err != nil {
-			node = err.Error()
-		}
-		write <- node
-	}()
-	go func() {
-		read <- r.ReadAfterNews(ctx, 0, waiting.Done, func() error {
-			if old.Leader() != to {
-				return wire.Errorf(wire.CodeNoLeader, "the next leader is still to be elected")
-			}
-			return nil
-		})
-	}()
-	waiting.Wait()
-	if err := old.TransferLeadership(ctx, to); err != nil {
-		t.Fatal(err)
-	}
-	if node := <-write; node != to {
-		t.Errorf("the write goes on to %q, want %q", node, to)
-	}
-	if err := <-read; err != nil {
-		t.Errorf("the read: %v", err)
 	}
 }
 

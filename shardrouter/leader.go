@@ -2,21 +2,24 @@ package shardrouter
 
 import (
 	"context"
-	"net/http"
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// leaderCache has the last known leader of each shard: from replies to writes, refusals and status
+// Leaders has the last known leader of each shard: from replies to writes, refusals and status
 // replies. It may be wrong at any time; that costs one hop.
-type leaderCache struct {
+type Leaders struct {
+	dir       *Directory
+	seeds     []string
+	seedQuery await.Shared[struct{}]
+
 	mu struct {
 		sync.Mutex
 		known   map[uint32]string
-		answers map[uint32]*sharedAnswer[leaderAnswer]
+		answers map[uint32]*await.Shared[leaderAnswer]
 	}
 }
 
@@ -27,63 +30,70 @@ type leaderAnswer struct {
 	reached bool   // some replica answered
 }
 
-func (c *leaderCache) init() {
-	c.mu.known = map[uint32]string{}
-	c.mu.answers = map[uint32]*sharedAnswer[leaderAnswer]{}
+func newLeaders(dir *Directory, seeds []string) *Leaders {
+	l := &Leaders{dir: dir, seeds: seeds}
+	l.mu.known = map[uint32]string{}
+	l.mu.answers = map[uint32]*await.Shared[leaderAnswer]{}
+	return l
 }
 
-func (c *leaderCache) get(shard uint32) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.known[shard]
+func (l *Leaders) get(shard uint32) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.known[shard]
 }
 
-func (c *leaderCache) learn(shard uint32, node string) {
+// Learn records who leads a shard. It ignores "".
+func (l *Leaders) Learn(shard uint32, node string) {
 	if node == "" {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.mu.known[shard] = node
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.known[shard] = node
 }
 
 // forget removes node unless another one has become the known leader.
-func (c *leaderCache) forget(shard uint32, node string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.mu.known[shard] == node {
-		delete(c.mu.known, shard)
+func (l *Leaders) forget(shard uint32, node string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.known[shard] == node {
+		delete(l.mu.known, shard)
 	}
 }
 
 // answerOf is shared by all requests that ask for the shard's leader.
-func (c *leaderCache) answerOf(shard uint32) *sharedAnswer[leaderAnswer] {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	shared := c.mu.answers[shard]
+func (l *Leaders) answerOf(shard uint32) *await.Shared[leaderAnswer] {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	shared := l.mu.answers[shard]
 	if shared == nil {
-		shared = &sharedAnswer[leaderAnswer]{}
-		c.mu.answers[shard] = shared
+		shared = &await.Shared[leaderAnswer]{}
+		l.mu.answers[shard] = shared
 	}
 	return shared
 }
 
 const (
 	probeTimeout = 500 * time.Millisecond // for one replica to report its status
-	// how long an answer may be shared: thousands of requests may wait for one election
+	// how long an answer may be shared: thousands of requests may wait for one election.
+	// It is shorter than the first pause of an await.Backoff.
 	leaderAnswerFresh = 5 * time.Millisecond
 )
 
-// findLeader asks all replicas of a shard who leads, and remembers the answer in r.leaders.
+// Find asks the replicas of a shard who leads; "" if none does.
+func (l *Leaders) Find(ctx context.Context, shard uint32) string { return l.find(ctx, shard, nil).node }
+
+// find asks all replicas of a shard who leads, and remembers the answer.
 // Requests at the same time share one answer. It ends early when news is closed (nil: never): a
 // replica that does not answer takes the whole probeTimeout, and the local replica may know the
 // next leader before.
-func (r *Router) findLeader(ctx context.Context, shard uint32, news <-chan struct{}) leaderAnswer {
+func (l *Leaders) find(ctx context.Context, shard uint32, news <-chan struct{}) leaderAnswer {
 	ctx, stop := untilNews(ctx, news)
 	defer stop()
-	answer, abandoned := r.leaders.answerOf(shard).get(ctx, leaderAnswerFresh, func() (leaderAnswer, bool) {
-		answer := r.askReplicas(ctx, shard)
-		r.leaders.learn(shard, answer.node)
+	answer, abandoned := l.answerOf(shard).Get(ctx, leaderAnswerFresh, func() (leaderAnswer, bool) {
+		answer := l.queryReplicas(ctx, shard)
+		l.Learn(shard, answer.node)
 		return answer, answer.node != "" || ctx.Err() == nil
 	})
 	if abandoned {
@@ -92,21 +102,21 @@ func (r *Router) findLeader(ctx context.Context, shard uint32, news <-chan struc
 	return answer
 }
 
-// askReplicas asks all replicas at once and takes the leader of the highest term: one that was cut
+// queryReplicas asks all replicas at once and takes the leader of the highest term: one that was cut
 // off may still believe that it leads in an older term. It returns as soon as no better answer can
 // come.
-func (r *Router) askReplicas(ctx context.Context, shard uint32) (found leaderAnswer) {
-	targets := r.targets(shard)
+func (l *Leaders) queryReplicas(ctx context.Context, shard uint32) (found leaderAnswer) {
+	targets := l.dir.Targets(shard)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	replies := make(chan *wire.NodeStatus, len(targets))
 	for _, t := range targets {
 		go func() {
-			status, err := r.statusOf(ctx, t)
-			if err != nil {
-				status = nil
+			if status, err := t.Admin.Status(ctx); err == nil {
+				replies <- &status
+			} else {
+				replies <- nil
 			}
-			replies <- status
 		}()
 	}
 	inTerm := map[uint64]int{} // by term: how many replicas are in it
@@ -120,8 +130,8 @@ func (r *Router) askReplicas(ctx context.Context, shard uint32) (found leaderAns
 		if status.Role == "leader" && status.Term >= found.term {
 			found.node, found.term = status.Node, status.Term
 		}
-		if _, known := r.targetOf(shard, status.Leader); status.Leader != "" && !known {
-			r.learnMembers(*status) // replicas have moved
+		if _, known := l.dir.targetOf(shard, status.Leader); status.Leader != "" && !known {
+			l.dir.LearnMembers(*status) // replicas have moved
 		}
 		if found.node != "" && inTerm[found.term] > len(targets)/2 {
 			cancel() // a majority is in the leader's term: no other answer can be better
@@ -130,30 +140,81 @@ func (r *Router) askReplicas(ctx context.Context, shard uint32) (found leaderAns
 	return found
 }
 
-// statusOf asks one replica for its status.
-func (r *Router) statusOf(ctx context.Context, t target) (*wire.NodeStatus, error) {
-	if t.local != nil {
-		status := t.local.Status()
-		return &status, nil
-	}
-	var status wire.NodeStatus
-	return &status, r.ask(ctx, t, http.MethodGet, replica.PathStatus, nil, &status)
-}
-
-// localLeader is the leader of a shard as the replica of this node knows it, which is the fastest
+// local is the leader of a shard as the replica of this node knows it, which is the fastest
 // source; "" without a replica.
-func (r *Router) localLeader(shard uint32) string {
-	if local := r.local(shard); local != nil {
-		return local.Controller().Leader()
+func (l *Leaders) local(shard uint32) string {
+	if local, ok := l.dir.Local(shard); ok {
+		return local.Local.Leader()
 	}
 	return ""
 }
 
-// leaderNews is closed when the replica of this node learns of another leader of the shard. Without
+// changed is closed when the replica of this node learns of another leader of the shard. Without
 // a replica it is nil.
-func (r *Router) leaderNews(shard uint32) <-chan struct{} {
-	if local := r.local(shard); local != nil {
-		return local.Controller().LeaderChanged()
+func (l *Leaders) changed(shard uint32) <-chan struct{} {
+	if local, ok := l.dir.Local(shard); ok {
+		return local.Local.LeaderChanged()
 	}
 	return nil
+}
+
+// untilNews gives a context that ends with ctx or when news comes. stop must be called.
+func untilNews(ctx context.Context, news <-chan struct{}) (until context.Context, stop func()) {
+	if news == nil {
+		return ctx, func() {}
+	}
+	until, cancel := context.WithCancel(ctx)
+	joined := make(chan struct{})
+	go func() {
+		defer close(joined)
+		select {
+		case <-news:
+			cancel()
+		case <-until.Done():
+		}
+	}()
+	return until, func() { cancel(); <-joined }
+}
+
+const (
+	maxSeedsAtOnce = 8 // how many are asked at the same time
+	// how long answers may be shared: many requests may look for the same shard
+	seedsFresh = 200 * time.Millisecond
+)
+
+// querySeeds asks the nodes at the seed addresses for their shards, with members and leaders, and
+// remembers them. This is how the cluster is found at the start, and again when all addresses in
+// the table have changed. Requests at the same time share one query.
+func (l *Leaders) querySeeds(ctx context.Context) {
+	l.seedQuery.Get(ctx, seedsFresh, func() (struct{}, bool) {
+		l.SeedReports(ctx, l.learnReport)
+		return struct{}{}, ctx.Err() == nil
+	})
+}
+
+func (l *Leaders) learnReport(report wire.NodeReport) {
+	for _, status := range report.Replicas {
+		l.dir.LearnMembers(status)
+		if status.Role == "leader" {
+			l.Learn(status.Shard, status.Node)
+		}
+	}
+}
+
+// SeedReports calls use with the report of each seed that answers, from several goroutines.
+func (l *Leaders) SeedReports(ctx context.Context, use func(wire.NodeReport)) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	slots := make(chan struct{}, maxSeedsAtOnce)
+	for _, address := range l.seeds {
+		slots <- struct{}{}
+		asking.Go(func() {
+			defer func() { <-slots }()
+			if report, err := l.dir.NodeAt("", address).Report(ctx); err == nil {
+				use(report)
+			}
+		})
+	}
+	asking.Wait()
 }

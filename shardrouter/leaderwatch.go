@@ -2,13 +2,11 @@ package shardrouter
 
 import (
 	"context"
-	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/replica"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 )
 
 const (
@@ -28,24 +26,20 @@ type Leader struct {
 	Term  uint64
 }
 
-// Table is the slot table that this router uses (Version 0: not known yet), and a channel that is
-// closed when it changes.
-func (r *Router) Table() (wire.Table, <-chan struct{}) {
-	news := r.tableChanged() // before routing: a change in between is not missed
-	return r.routing().table, news
-}
-
-// WatchLeaders long-polls every replica of every shard, and calls tell for each leader of a later
+// Watch long-polls every replica of every shard, and calls tell for each leader of a later
 // term as soon as that leader reports it. Calls to tell do not overlap. It returns after ctx has
 // ended and all its goroutines have.
-func (r *Router) WatchLeaders(ctx context.Context, tell func(Leader)) {
-	w := &leaderWatch{router: r, tell: tell, terms: map[uint32]uint64{}}
-	stops := map[target]context.CancelFunc{}
+func (l *Leaders) Watch(ctx context.Context, tell func(Leader)) {
+	w := &leaderWatch{terms: map[uint32]uint64{}, tell: func(leader Leader) {
+		l.Learn(leader.Shard, leader.Node)
+		tell(leader)
+	}}
+	stops := map[kv.Target]context.CancelFunc{}
 	var following sync.WaitGroup
 	for ctx.Err() == nil {
-		wanted := map[target]bool{}
-		for _, shard := range r.routing().shards() {
-			for _, t := range r.targets(shard) {
+		wanted := map[kv.Target]bool{}
+		for _, shard := range l.dir.Routing().Shards() {
+			for _, t := range l.dir.Targets(shard) {
 				wanted[t] = true
 				if stops[t] != nil {
 					continue
@@ -61,7 +55,7 @@ func (r *Router) WatchLeaders(ctx context.Context, tell func(Leader)) {
 				delete(stops, t)
 			}
 		}
-		sleep(ctx, watchListRefresh)
+		await.Sleep(ctx, watchListRefresh)
 	}
 	for _, stop := range stops {
 		stop()
@@ -71,46 +65,36 @@ func (r *Router) WatchLeaders(ctx context.Context, tell func(Leader)) {
 
 // leaderWatch keeps the latest reported term of each shard.
 type leaderWatch struct {
-	router *Router
-	tell   func(Leader)
+	tell func(Leader)
 
 	mu    sync.Mutex
 	terms map[uint32]uint64
 }
 
 // follow polls one replica.
-func (w *leaderWatch) follow(ctx context.Context, t target) {
+func (w *leaderWatch) follow(ctx context.Context, t kv.Target) {
 	var after uint64
 	pause := watchFirstPause
 	for ctx.Err() == nil {
-		said, err := w.router.pollLeader(ctx, t, after)
+		polling, cancel := context.WithTimeout(ctx, leaderPollWait+leaderPollSlack)
+		said, err := t.Admin.WaitLeader(polling, after, leaderPollWait)
+		cancel()
 		if err != nil {
-			sleep(ctx, pause)
+			await.Sleep(ctx, pause)
 			pause = min(2*pause, watchLastPause)
 			continue
 		}
 		pause, after = watchFirstPause, said.Term
-		w.report(t.shard, said)
+		w.report(t.Shard, said)
 	}
 }
 
-func (w *leaderWatch) report(shard uint32, said replica.Leadership) {
+func (w *leaderWatch) report(shard uint32, said kv.Leadership) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if said.Leader == "" || said.Term <= w.terms[shard] {
 		return
 	}
 	w.terms[shard] = said.Term
-	w.router.leaders.learn(shard, said.Leader)
 	w.tell(Leader{Shard: shard, Node: said.Leader, Term: said.Term})
-}
-
-func (r *Router) pollLeader(ctx context.Context, t target, after uint64) (said replica.Leadership, err error) {
-	if t.local != nil {
-		return t.local.WaitLeader(ctx, after, leaderPollWait), ctx.Err()
-	}
-	path := replica.PathLeader + "?after=" + strconv.FormatUint(after, 10) + "&wait=" + leaderPollWait.String()
-	ctx, cancel := context.WithTimeout(ctx, leaderPollWait+leaderPollSlack)
-	defer cancel()
-	return said, r.ask(ctx, t, http.MethodGet, path, nil, &said)
 }

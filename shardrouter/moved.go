@@ -1,9 +1,7 @@
 package shardrouter
 
 import (
-	"context"
 	"errors"
-	"maps"
 
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -23,26 +21,6 @@ func (r *Router) followMove(shard uint32, key []byte, err error) bool {
 	return true
 }
 
-// learnMove records that a slot went to a new shard, until the slot table says so. The new shard
-// begins on the nodes of the old one.
-func (d *directory) learnMove(from uint32, slot store.Slot, to uint32) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	old := d.routing()
-	next := *old
-	next.moved = maps.Clone(old.moved)
-	if next.moved == nil {
-		next.moved = map[store.Slot]uint32{}
-	}
-	next.moved[slot] = to
-	if _, known := old.members[to]; !known {
-		next.members = maps.Clone(old.members)
-		next.members[to] = old.members[from]
-	}
-	d.current.Store(&next)
-	d.requestRefresh()
-}
-
 // coversAllSlots reports whether each slot is in exactly one of the sets. Otherwise views of
 // different shards were taken before and after a split.
 func coversAllSlots(sets []store.SlotSet) bool {
@@ -55,21 +33,4 @@ func coversAllSlots(sets []store.SlotSet) bool {
 		}
 	}
 	return count == store.SlotCount && all.Len() == store.SlotCount
-}
-
-// whileSplitting calls try with all shards until it reports that their views fit together, or
-// fails. In between it waits for a newer slot table, as long as a request may wait for a leader.
-func (r *Router) whileSplitting(ctx context.Context, try func(shards []uint32) (fits bool, err error)) error {
-	wait := r.newWaiter()
-	for {
-		news := r.tableChanged() // before routing: a change in between is not missed
-		fits, err := try(r.routing().shards())
-		if fits || err != nil {
-			return err
-		}
-		r.requestRefresh()
-		if wait.pause(ctx, news) != nil {
-			return wire.Errorf(wire.CodeNotReady, "a shard is splitting, and the new one has not answered yet: try again")
-		}
-	}
 }

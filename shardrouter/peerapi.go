@@ -5,7 +5,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -17,27 +16,11 @@ const pathReport = "/v1/node/report"
 // and says which replicas it has, so that any node can be a seed.
 func (r *Router) PeerHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if r.cfg.Local != nil && len(req.Header[wire.HeaderShard]) > 0 {
-			r.cfg.Local.ServeHTTP(w, req)
-			return
-		}
-		r.ids.Name(w, req)
 		switch {
-		case req.Method == http.MethodGet && req.URL.Path == replica.PathTable:
-			table := r.routing().table
-			if table.Version == 0 {
-				httpio.Fail(w, errNoTable)
-				return
-			}
-			_ = httpio.WriteJSON(w, table)
-		case req.Method == http.MethodGet && req.URL.Path == pathReport:
-			_ = httpio.WriteJSON(w, r.report())
 		case req.Method == http.MethodGet && req.URL.Path == pathPeerPlan:
 			_ = httpio.WriteJSON(w, r.plan(req.Context()))
 		case req.Method == http.MethodGet && req.URL.Path == pathDetails:
 			_ = httpio.WriteJSON(w, r.details())
-		case req.Method == http.MethodPost && req.URL.Path == pathAddresses:
-			r.search.serve(w, req)
 		default:
 			httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s without the header %s", kv.Quote(req.URL.Path), wire.HeaderShard))
 		}

@@ -6,58 +6,74 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// read carries out a read at any replica that answers. It asks them all, again and again, until one
-// answers or the time to wait is over. With spread it begins with another replica each time.
-func (r *Router) read(ctx context.Context, shard uint32, spread bool, try attempt) error {
-	return r.readUntil(ctx, shard, spread, false, r.newWaiter(), try)
+// ReadOptions change the order in which a read tries the replicas.
+type ReadOptions struct {
+	Spread      bool // the read needs no leader: begin with another replica each time
+	LocalFailed bool // the local replica has just failed to answer: leave it out of the first pass
 }
 
-// readUntil is read with a waiter that its caller has made. localFailed says that the local replica
-// has just failed to answer; it is left out of the first round.
-func (r *Router) readUntil(ctx context.Context, shard uint32, spread, localFailed bool, wait *waiter, try attempt) error {
-	for round := 0; ; round++ {
-		news := r.leaderNews(shard) // before the round: a change in between is not missed
-		order := r.readOrder(shard, spread)
-		if localFailed && round == 0 {
-			order = slices.DeleteFunc(order, func(to target) bool { return to.local != nil })
+// Read carries out a read at any replica that answers. It tries them all, again and again, until
+// one answers or the time to wait is over.
+func (s *Shards) Read(ctx context.Context, shard uint32, try kv.Attempt) error {
+	return s.ReadWith(ctx, shard, ReadOptions{}, try)
+}
+
+// ReadOnce is Read with at most one attempt at each replica. It does not wait for an election.
+func (s *Shards) ReadOnce(ctx context.Context, shard uint32, try kv.Attempt) error {
+	if reached, err := s.tryInOrder(ctx, shard, s.readOrder(shard, false), try); err != nil || !reached {
+		return s.gaveUpError(shard, err)
+	}
+	return nil
+}
+
+// ReadWith is Read with options.
+func (s *Shards) ReadWith(ctx context.Context, shard uint32, opt ReadOptions, try kv.Attempt) error {
+	wait := s.NewBackoff()
+	for pass := 0; ; pass++ {
+		news := s.leaders.changed(shard) // before the pass: a change in between is not missed
+		order := s.readOrder(shard, opt.Spread)
+		if opt.LocalFailed && pass == 0 {
+			order = slices.DeleteFunc(order, func(to kv.Target) bool { return to.IsLocal() })
 		}
-		reached, last := r.askInOrder(ctx, shard, order, try)
+		reached, last := s.tryInOrder(ctx, shard, order, try)
 		if last == nil && reached {
 			return nil
 		}
 		if last != nil && !canRetryRead(last) {
-			return finalError(last)
+			return kv.FinalError(last)
 		}
 		if !reached {
-			r.askSeeds(ctx)
+			s.leaders.querySeeds(ctx)
 		}
-		if err := wait.pause(ctx, news); err != nil {
-			return r.gaveUpError(shard, last)
+		if err := wait.Pause(ctx, news); err != nil {
+			return s.gaveUpError(shard, last)
 		}
 	}
 }
 
-// askInOrder asks a shard's replicas one after the other until one gives a final answer. last is
+// tryInOrder asks a shard's replicas one after the other until one gives a final answer. last is
 // nil after success, the refusal if it is final, otherwise the last error: of a replica that was
 // reached, if any was.
-func (r *Router) askInOrder(ctx context.Context, shard uint32, order []target, try attempt) (reached bool, last error) {
+func (s *Shards) tryInOrder(ctx context.Context, shard uint32, order []kv.Target, try kv.Attempt) (reached bool, last error) {
 	for _, to := range order {
 		began := time.Now()
-		err := r.hangs.attempt(ctx, to, try)
-		r.unresponsive.noteRead(to.node, err, began)
+		err := s.hangs.attempt(ctx, to, try)
+		s.unresponsive.noteRead(to.Node, err, began)
 		if err == nil || !canRetryRead(err) {
 			return true, err
 		}
-		var noReply *transportError
-		if !errors.As(err, &noReply) || noReply.sent {
+		var noReply *kv.TransportError
+		if !errors.As(err, &noReply) || noReply.Sent {
 			reached, last = true, err
 		} else if last == nil {
 			last = err
 		}
-		r.noteRefusal(shard, to, err)
+		s.noteRefusal(shard, to, err)
 		if ctx.Err() != nil {
 			break
 		}
@@ -68,10 +84,63 @@ func (r *Router) askInOrder(ctx context.Context, shard uint32, order []target, t
 // canRetryRead reports whether another replica may answer a read that failed with err. A read has
 // no effect, so it may also be repeated after a lost reply.
 func canRetryRead(err error) bool {
-	var noReply *transportError
+	var noReply *kv.TransportError
 	if errors.As(err, &noReply) {
 		return true
 	}
 	code := wire.AsError(err).Code
 	return slices.Contains(retryableCodes, code) || code == wire.CodeReadTimeout || code == wire.CodeInternal
+}
+
+// readOrder is the order in which a shard's replicas are asked for a read: the local one, which
+// needs no hop; the leader, which needs no second hop; the others; and last those that did not
+// answer lately, and a local one that is starting: it may need seconds to apply its log. With
+// spread, which is for reads that need no leader, the local one is always the first, and each read
+// goes on with another replica.
+func (s *Shards) readOrder(shard uint32, spread bool) []kv.Target {
+	leader := s.leaders.local(shard)
+	if leader == "" {
+		leader = s.leaders.get(shard)
+	}
+	targets, first := s.dir.Targets(shard), 0
+	if spread && len(targets) > 0 {
+		first = int(s.nextReplica.Add(1)) % len(targets)
+	}
+	var ranks [4][]kv.Target
+	for i := range targets {
+		t := targets[(first+i)%len(targets)]
+		isSlow := t.IsLocal() && !t.Local.HasCaughtUp() || s.unresponsive.has(t.Node)
+		rank := 2
+		switch {
+		case t.IsLocal() && (spread || !isSlow):
+			rank = 0
+		case isSlow:
+			rank = 3
+		case t.Node == leader && !spread:
+			rank = 1
+		}
+		ranks[rank] = append(ranks[rank], t)
+	}
+	return slices.Concat(ranks[:]...)
+}
+
+// CommittedMembers asks the other replicas of a shard for its committed members, by a linearizable
+// read. The local replica is not asked: it may have been removed.
+func (s *Shards) CommittedMembers(ctx context.Context, shard uint32) (members store.Configuration, err error) {
+	err = wire.Errorf(wire.CodeUnreachable, "no other replica of shard %d is known", shard)
+	for _, to := range s.readOrder(shard, false) {
+		if to.IsLocal() {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, s.readAttempt)
+		members, err = to.Admin.CommittedMembers(asking)
+		cancel()
+		if err == nil {
+			return members, nil
+		}
+		if wire.AsError(err).Code == wire.CodeMisdirected {
+			s.noteRefusal(shard, to, err) // the list of replicas may be out of date
+		}
+	}
+	return members, err
 }

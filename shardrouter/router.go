@@ -3,8 +3,6 @@ package shardrouter
 import (
 	"context"
 	"log/slog"
-	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,8 +10,10 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -117,29 +117,27 @@ func setDefault[T int64 | time.Duration](field *T, value T) {
 // that they start, except those of forwardGroups and short probes of other nodes. What goes on
 // between requests runs in Run.
 type Router struct {
-	cfg        Config
-	log        *slog.Logger
-	ids        *httpio.RequestIDs
-	metrics    *metrics
-	transports [poolCount]*http.Transport
-	watches    remoteWatches
-	streams    writeStreams
-	directory
-	leaders      leaderCache
+	cfg      Config
+	log      *slog.Logger
+	ids      *httpio.RequestIDs
+	metrics  *metrics
+	peers    *rpc.Client
+	watches  remoteWatches
+	streams  writeStreams
+	dir      *Directory
+	shards   *Shards
+	follower tableFollower
+	oldPeer
+	leaders      *Leaders
 	silent       silentNodes
 	failingDisks silentNodes // counts a disk that is not ok as silent
 	loads        loads
 	ownFindings  diagnosis.Ages // of this node and its replicas
 	overviews    overviews
 	started      time.Time
-	unresponsive unresponsiveNodes
 	search       *addressSearch
-	seeds        sharedAnswer[struct{}]
-	nextReplica  atomic.Uint32             // spreads reads that any replica may answer
-	self         atomic.Pointer[wire.Node] // as the local node registers; nil before it has joined
 
 	commitDeadlines commitDeadlines
-	hangs           hangDetector
 	readiness       Health
 
 	finished chan finishedTransaction
@@ -155,18 +153,48 @@ func New(cfg Config) *Router {
 		started:  time.Now(),
 		finished: make(chan finishedTransaction, maxFinished),
 	}
-	r.directory.init(cfg)
-	r.hangs.router, r.readiness.router = r, r
-	r.search = newAddressSearch(r)
-	r.leaders.init()
-	r.unresponsive.init()
-	r.streams.open = r.openWriteStream
-	first := newTransport(r.identity)
-	for pool := range r.transports {
-		r.transports[pool] = first.Clone() // all share its limit of handshakes
+	r.peers = rpc.NewClient(rpc.ClientConfig{Self: cfg.Self, IsNode: cfg.Waiting != nil, Seeds: cfg.Seeds, Security: cfg.Security, Dial: cfg.Dial, Logger: cfg.Logger})
+	var local kv.LocalReplicas
+	if cfg.Local != nil {
+		local = cfg.Local
 	}
+	r.dir = newDirectory(cfg, local, r.peers)
+	r.leaders = newLeaders(r.dir, cfg.Seeds)
+	r.shards = newShards(cfg, r.dir, r.leaders, func() { r.metrics.waits.Inc() })
+	r.follower = tableFollower{dir: r.dir, leaders: r.leaders, shards: r.shards, seeds: cfg.Seeds}
+	r.initOldPeer()
+	r.readiness.router = r
+	r.search = newAddressSearch(r.dir, cfg.Seeds)
+	r.streams.open = r.openWriteStream
 	r.metrics = newMetrics(cfg.Registerer, r)
 	return r
+}
+
+// Directory has the slot table and the addresses of replicas.
+func (r *Router) Directory() *Directory { return r.dir }
+
+// Shards sends requests to replicas.
+func (r *Router) Shards() *Shards { return r.shards }
+
+// Leaders knows who leads each shard.
+func (r *Router) Leaders() *Leaders { return r.leaders }
+
+// NodeRouting answers the routers of other nodes.
+func (r *Router) NodeRouting() kv.NodeRouting { return r.search }
+
+// checkSession refuses a token that names a shard which does not exist. The index in it can only be
+// checked by the shard itself.
+func (r *Router) checkSession(ctx context.Context, session kv.Session) error {
+	routing := r.dir.Routing()
+	if len(routing.Table.Slots) == 0 {
+		return nil // the table is not known yet; the request fails later for that reason
+	}
+	for _, mark := range session {
+		if !r.dir.Await(ctx, func(t *kv.Routing) bool { return t.Has(uint32(mark.Shard)) }) {
+			return wire.Errorf(wire.CodeSessionUnknown, "Kvorum-Session names shard %d, which this cluster does not have: the token is of another cluster, or was changed; leave it out and start a new one", mark.Shard)
+		}
+	}
+	return nil
 }
 
 // local is the replica of a shard in this process; nil if there is none.

@@ -1,83 +1,127 @@
 package shardrouter
 
 import (
+	"maps"
+
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// targets are the known replicas of a shard.
-func (r *Router) targets(shard uint32) []target {
-	members := r.routing().members[shard]
-	targets := make([]target, len(members))
-	for i, m := range members {
-		targets[i] = r.targetFor(shard, m)
+// Local returns the replica of a shard in this process, if there is one.
+func (d *Directory) Local(shard uint32) (kv.Target, bool) {
+	if d.local == nil {
+		return kv.Target{}, false
 	}
-	if len(targets) == 0 && r.local(shard) != nil {
-		targets = append(targets, r.targetFor(shard, wire.Member{ID: r.cfg.Self.Node}))
+	return d.local.Target(shard)
+}
+
+// Locals returns all replicas in this process, by shard.
+func (d *Directory) Locals() []kv.Target {
+	if d.local == nil {
+		return nil
+	}
+	return d.local.Targets()
+}
+
+// Targets returns the known replicas of a shard.
+func (d *Directory) Targets(shard uint32) []kv.Target {
+	members := d.Routing().Members[shard]
+	targets := make([]kv.Target, len(members))
+	for i, m := range members {
+		targets[i] = d.TargetFor(shard, m)
+	}
+	if local, ok := d.Local(shard); ok && len(targets) == 0 {
+		targets = append(targets, local)
 	}
 	return targets
 }
 
-func (r *Router) targetFor(shard uint32, m wire.Member) target {
-	to := target{shard: shard, node: m.ID, address: m.PeerAddress}
-	if m.ID == r.cfg.Self.Node {
-		to.local = r.local(shard)
-		to.isStarting = to.local != nil && !to.local.Controller().HasCaughtUp()
+// TargetFor returns the replica of a shard at one of its members.
+func (d *Directory) TargetFor(shard uint32, m wire.Member) kv.Target {
+	if local, ok := d.Local(shard); ok && m.ID == d.name {
+		return local
 	}
-	return to
+	return d.peers.Replica(shard, m.ID, m.PeerAddress)
 }
 
 // targetOf finds the replica of a shard on one node.
-func (r *Router) targetOf(shard uint32, node string) (target, bool) {
+func (d *Directory) targetOf(shard uint32, node string) (kv.Target, bool) {
 	if node == "" {
-		return target{}, false
+		return kv.Target{}, false
 	}
-	if local := r.local(shard); local != nil && node == r.cfg.Self.Node {
-		return target{shard: shard, node: node, local: local}, true
+	if local, ok := d.Local(shard); ok && node == d.name {
+		return local, true
 	}
-	for _, m := range r.routing().members[shard] {
+	for _, m := range d.Routing().Members[shard] {
 		if m.ID == node {
-			return r.targetFor(shard, m), true
+			return d.TargetFor(shard, m), true
 		}
 	}
-	return target{}, false
+	return kv.Target{}, false
 }
 
-// readOrder is the order in which a shard's replicas are asked for a read: the local one, which
-// needs no hop; the leader, which needs no second hop; the others; and last those that did not
-// answer lately, and a local one that is starting: it may need seconds to apply its log. With
-// spread, which is for reads that need no leader, the local one is always the first, and each read
-// goes on with another replica.
-func (r *Router) readOrder(shard uint32, spread bool) []target {
-	leader := r.localLeader(shard)
-	if leader == "" {
-		leader = r.leaders.get(shard)
-	}
-	return r.ordered(r.targets(shard), leader, spread)
+// Node returns a node of the cluster at its present address.
+func (d *Directory) Node(n wire.Node) kv.Node {
+	return d.peers.Node(n.Name, d.Locate(kv.MemberOf(n)).PeerAddress)
 }
 
-func (r *Router) ordered(targets []target, leader string, spread bool) []target {
-	first := 0
-	if spread && len(targets) > 0 {
-		first = int(r.nextReplica.Add(1)) % len(targets)
+// NodeAt returns the node at a peer address. With the name "" it is whichever node is there.
+func (d *Directory) NodeAt(name, address string) kv.Node { return d.peers.Node(name, address) }
+
+// SetSelf records the local node as it registers.
+func (d *Directory) SetSelf(self wire.Node) { d.self.Store(&self) }
+
+// Self is the local node; nil before it has joined.
+func (d *Directory) Self() *wire.Node { return d.self.Load() }
+
+// Member returns the present addresses of a node, if they are known.
+func (d *Directory) Member(name string) (wire.Member, bool) {
+	n, known := d.Routing().Node(name)
+	n.Name = name
+	now := d.Locate(kv.MemberOf(n))
+	return now, known || now.PeerAddress != ""
+}
+
+// Locate returns a node with its present addresses.
+func (d *Directory) Locate(node wire.Member) wire.Member {
+	if now, known := d.addresses[node.ID]; known {
+		return now
 	}
-	ordered := make([]target, 0, len(targets))
-	rank := func(t target) int {
-		switch {
-		case t.local != nil && (spread || !t.isStarting && !r.unresponsive.has(t.node)):
-			return 0
-		case t.isStarting || r.unresponsive.has(t.node):
-			return 3
-		case t.node == leader && !spread:
-			return 1
+	if all := d.newAddresses.Load(); all != nil {
+		if found, known := (*all)[node.ID]; known {
+			return found.now
 		}
-		return 2
 	}
-	for want := range 4 {
-		for i := range targets {
-			if t := targets[(first+i)%len(targets)]; rank(t) == want {
-				ordered = append(ordered, t)
-			}
-		}
+	return node
+}
+
+// newAddress is where a node is that could not register there yet.
+type newAddress struct {
+	old string // its peer address in the slot table; "" if it is not in there
+	now wire.Member
+}
+
+// setNewAddresses takes the result of an addressSearch.
+func (d *Directory) setNewAddresses(found map[string]newAddress) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.keepUnregistered(found, d.Routing())
+	next := *d.Routing()
+	next.Members = d.mergeMembers(next.Table)
+	d.current.Store(&next)
+}
+
+// keepUnregistered stores the addresses of those nodes that have not registered since they were
+// found. It needs mu.
+func (d *Directory) keepUnregistered(found map[string]newAddress, routing *kv.Routing) {
+	found = maps.Clone(found)
+	maps.DeleteFunc(found, func(name string, a newAddress) bool {
+		listed, _ := routing.Node(name)
+		return listed.PeerAddress != a.old
+	})
+	if len(found) == 0 {
+		d.newAddresses.Store(nil)
+		return
 	}
-	return ordered
+	d.newAddresses.Store(&found)
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -13,7 +14,7 @@ import (
 // paused, or cut off with open connections, would delay every read by ReadAttempt.
 const unresponsiveFor = 5 * time.Second
 
-// slowRead is how long a node must have been silent when a client gives up, to count as
+// slowRead is how long a node must have kept a read waiting when a client gives up, to count as
 // unresponsive. A healthy replica answers much sooner.
 const slowRead = 100 * time.Millisecond
 
@@ -31,7 +32,7 @@ func (u *unresponsiveNodes) init() { u.mu.until = map[string]time.Time{} }
 // note records the result of an attempt at a node. Without a reply it counts as unresponsive, until
 // a reply comes or unresponsiveFor is over. A cancelled attempt says nothing.
 func (u *unresponsiveNodes) note(node string, err error) {
-	var failed *transportError
+	var failed *kv.TransportError
 	noReply := errors.As(err, &failed)
 	if noReply && errors.Is(err, context.Canceled) {
 		return

@@ -6,38 +6,36 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// attempt carries a request out at one replica. A nil error means that it was answered there. Other
-// errors are *wire.Error, when the replica refused it, or *transportError, when no reply came.
-type attempt func(ctx context.Context, to target) error
-
-// write carries a write out at its shard's leader. It retries only after proof that the attempt
+// Write carries a write out at its shard's leader. It retries only after proof that the attempt
 // before had no effect: see afterWrite. While there is no leader it waits for one.
-func (r *Router) write(ctx context.Context, shard uint32, try attempt) error {
-	retry := &writeRetry{router: r, shard: shard, wait: r.newWaiter(), refusedBy: refusedBy{}}
+func (s *Shards) Write(ctx context.Context, shard uint32, try kv.Attempt) error {
+	retry := &writeRetry{dir: s.dir, leaders: s.leaders, shard: shard, wait: s.NewBackoff(), refusedBy: refusedBy{}}
 	for {
 		to, term, err := retry.nextLeader(ctx)
 		if err != nil {
-			return r.noLeader(shard, retry.last, retry.wait)
+			return s.noLeader(retry)
 		}
-		err = r.tryLeader(ctx, shard, to, try)
-		r.unresponsive.note(to.node, err)
+		err = s.tryLeader(ctx, shard, to, try)
+		s.unresponsive.note(to.Node, err)
 		switch afterWrite(err) {
 		case writeDone:
 			if err == nil {
-				r.leaders.learn(shard, to.node)
+				s.leaders.Learn(shard, to.Node)
 			}
 			return err
 		case writeUnknown:
 			// the node may be paused or cut off: the next write asks who leads
-			r.leaders.forget(shard, to.node)
-			return finalError(err)
+			s.leaders.forget(shard, to.Node)
+			return kv.FinalError(err)
 		case writeRetriable:
-			r.noteRefusal(shard, to, err)
+			s.noteRefusal(shard, to, err)
 			if !retry.prepareRetry(ctx, to, term, err) {
-				return r.gaveUpError(shard, err)
+				return s.gaveUpError(shard, err)
 			}
 		}
 	}
@@ -57,11 +55,11 @@ const (
 
 // afterWrite is the table of what may follow an attempt that ended with err.
 func afterWrite(err error) writeStep {
-	var noReply *transportError
+	var noReply *kv.TransportError
 	switch {
 	case err == nil:
 		return writeDone
-	case errors.As(err, &noReply) && noReply.sent:
+	case errors.As(err, &noReply) && noReply.Sent:
 		return writeUnknown
 	case errors.As(err, &noReply):
 		return writeRetriable
@@ -81,17 +79,19 @@ var retryableCodes = []wire.Code{wire.CodeMisdirected, wire.CodeNoLeader, wire.C
 const suspectAfter = time.Second
 
 // tryLeader makes one attempt. If it takes longer than suspectAfter, the router forgets who leads.
-func (r *Router) tryLeader(ctx context.Context, shard uint32, to target, try attempt) error {
-	suspect := time.AfterFunc(suspectAfter, func() { r.leaders.forget(shard, to.node) })
+func (s *Shards) tryLeader(ctx context.Context, shard uint32, to kv.Target, try kv.Attempt) error {
+	suspect := time.AfterFunc(suspectAfter, func() { s.leaders.forget(shard, to.Node) })
 	defer suspect.Stop()
-	return r.hangs.attempt(ctx, to, try)
+	return s.hangs.attempt(ctx, to, try)
 }
 
 // writeRetry is what a write remembers between its attempts.
 type writeRetry struct {
-	router    *Router
+	dir       *Directory
+	leaders   *Leaders
 	shard     uint32
-	wait      *waiter
+	wait      *await.Backoff
+	reached   bool // some replica has answered, even if only that it does not lead
 	refusedBy refusedBy
 	refusals  int   // by other nodes
 	last      error // the last attempt's; nil before the first attempt has failed
@@ -104,12 +104,12 @@ type refusedBy map[string]uint64
 // prepareRetry records that a replica refused the write, or could not be reached. If the same one
 // did so before, it pauses. It reports whether another attempt may follow: not when other nodes
 // have refused the write wire.MaxRefusals times, and not when the time is over.
-func (w *writeRetry) prepareRetry(ctx context.Context, to target, term uint64, err error) bool {
+func (w *writeRetry) prepareRetry(ctx context.Context, to kv.Target, term uint64, err error) bool {
 	w.last = err
-	_, refusedBefore := w.refusedBy[to.node]
-	w.refusedBy[to.node] = term
+	_, refusedBefore := w.refusedBy[to.Node]
+	w.refusedBy[to.Node] = term
 	var refusal *wire.Error
-	if errors.As(err, &refusal) && to.local == nil {
+	if errors.As(err, &refusal) && !to.IsLocal() {
 		w.refusals++
 		if w.refusals == wire.MaxRefusals {
 			return false
@@ -117,7 +117,7 @@ func (w *writeRetry) prepareRetry(ctx context.Context, to target, term uint64, e
 	}
 	// A local leader with a stalled disk refuses at once, again and again, and is not counted.
 	// Without the pause this would be a busy loop that never ends.
-	if refusedBefore && w.wait.pause(ctx, w.router.leaderNews(w.shard)) != nil {
+	if refusedBefore && w.wait.Pause(ctx, w.leaders.changed(w.shard)) != nil {
 		return false
 	}
 	return ctx.Err() == nil
@@ -129,47 +129,46 @@ func (w *writeRetry) prepareRetry(ctx context.Context, to target, term uint64, e
 //
 //  1. the leader that the local replica knows, if it belongs to the shard
 //  2. the leader that earlier replies named
-//  3. the leader that is found by asking all replicas, see askForLeader
-func (w *writeRetry) nextLeader(ctx context.Context) (to target, term uint64, err error) {
-	if to, ok := w.unlessRefused(w.router.localLeader(w.shard)); ok {
+//  3. the leader that is found by asking all replicas, see awaitLeader
+func (w *writeRetry) nextLeader(ctx context.Context) (to kv.Target, term uint64, err error) {
+	if to, ok := w.unlessRefused(w.leaders.local(w.shard)); ok {
 		return to, 0, nil
 	}
-	if to, ok := w.unlessRefused(w.router.leaders.get(w.shard)); ok {
+	if to, ok := w.unlessRefused(w.leaders.get(w.shard)); ok {
 		return to, 0, nil
 	}
-	return w.askForLeader(ctx)
+	return w.awaitLeader(ctx)
 }
 
-// askForLeader asks all replicas who leads, again and again, until there is a leader that may be
+// awaitLeader asks all replicas who leads, again and again, until there is a leader that may be
 // sent the write or the time to wait is over.
-func (w *writeRetry) askForLeader(ctx context.Context) (to target, term uint64, err error) {
-	r := w.router
+func (w *writeRetry) awaitLeader(ctx context.Context) (to kv.Target, term uint64, err error) {
 	for {
-		news := r.leaderNews(w.shard) // before localLeader: a change in between is not missed
-		if to, ok := w.unlessRefused(r.localLeader(w.shard)); ok {
+		news := w.leaders.changed(w.shard) // before localLeader: a change in between is not missed
+		if to, ok := w.unlessRefused(w.leaders.local(w.shard)); ok {
 			return to, 0, nil
 		}
-		found := r.findLeader(ctx, w.shard, news)
-		if to, ok := r.targetOf(w.shard, found.node); ok && w.maySendTo(found) {
+		found := w.leaders.find(ctx, w.shard, news)
+		if to, ok := w.dir.targetOf(w.shard, found.node); ok && w.maySendTo(found) {
 			return to, found.term, nil
 		}
-		w.wait.reached = w.wait.reached || found.reached
+		w.reached = w.reached || found.reached
 		if !found.reached {
-			r.askSeeds(ctx)
+			w.leaders.querySeeds(ctx)
 		}
-		if err := w.wait.pause(ctx, news); err != nil {
-			return target{}, 0, err
+		if err := w.wait.Pause(ctx, news); err != nil {
+			return kv.Target{}, 0, err
 		}
 	}
 }
 
 // unlessRefused returns where to send the write if node is to get it. ok is false if the node has
 // refused it, or is not a known replica of the shard.
-func (w *writeRetry) unlessRefused(node string) (to target, ok bool) {
+func (w *writeRetry) unlessRefused(node string) (to kv.Target, ok bool) {
 	if _, refused := w.refusedBy[node]; refused {
-		return target{}, false
+		return kv.Target{}, false
 	}
-	return w.router.targetOf(w.shard, node)
+	return w.dir.targetOf(w.shard, node)
 }
 
 // maySendTo reports whether the write may be sent to a node that says that it leads. A leader that
@@ -177,10 +176,10 @@ func (w *writeRetry) unlessRefused(node string) (to target, ok bool) {
 // leads in a later term, or when half the time to wait is over.
 func (w *writeRetry) maySendTo(found leaderAnswer) bool {
 	refusedIn, refused := w.refusedBy[found.node]
-	if !refused || w.wait.isHalfOver() {
+	if !refused || w.wait.IsHalfOver() {
 		return true
 	}
 	// If the term of the refusal is not known, refusedIn is 0 and any term is later. Without a
 	// pause the node would get the write again at once, and refuse it again.
-	return w.wait.hasBegun() && found.term > refusedIn
+	return w.wait.HasBegun() && found.term > refusedIn
 }

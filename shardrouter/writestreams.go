@@ -1,12 +1,9 @@
 package shardrouter
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
-	"net/http"
-	"net/url"
 	"sync"
 	"time"
 
@@ -73,28 +70,6 @@ func (s *writeStreams) close() {
 	for _, stream := range s.current {
 		stream.retire()
 	}
-}
-
-// openWriteStream is writeStreams.open. It does not use RoundTrip, which cannot report a broken
-// connection while it waits for the body of the request.
-func (r *Router) openWriteStream(ctx context.Context, to target, writes io.Reader) (io.Reader, error) {
-	conn, err := r.transports[poolOfRequests].DialContext(ctx, "", to.host())
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	request := call{method: http.MethodPost, url: url.URL{Path: replica.PathWrites}, header: http.Header{}}.request(ctx, to)
-	// Without Close, a server that refuses the request would first wait for its end.
-	request.ContentLength, request.Body, request.Close = -1, io.NopCloser(writes), true
-	go func() {
-		_ = request.Write(bufio.NewWriterSize(conn, replica.FrameReaderBytes)) // it ends only by an error
-		_ = conn.Close()
-	}()
-	response, err := http.ReadResponse(bufio.NewReader(conn), request)
-	if err != nil {
-		return nil, err
-	}
-	return response.Body, refusalOf(response)
 }
 
 // olderReleaseFor is how long a node that knows no streams is not asked for one again.

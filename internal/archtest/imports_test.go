@@ -34,14 +34,16 @@ func importRules() map[string]importRule {
 		"internal/kv":           {[]string{"internal/budget", "store", "wire"}, none},
 		"internal/httpio":       {[]string{"internal/kv", "internal/budget", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"}},
 		"replica":               {[]string{"internal/kv", "internal/httpio", "internal/budget", "replica/controller", "store", "wire"}, nil},
-		"shardrouter":           {[]string{"internal/kv", "internal/access", "internal/archive", "internal/console", "internal/diagnosis", "internal/httpio", "internal/budget", "internal/watchdog", "internal/placement", "replica", "replica/controller", "store", "internal/peer", "wire", "internal/network"}, nil},
+		"internal/await":        {none, none},
+		"replica/rpc":           {[]string{"internal/budget", "internal/httpio", "internal/kv", "internal/peer", "internal/watchdog", "store", "wire"}, nil},
+		"shardrouter":           {[]string{"internal/await", "replica/rpc", "internal/kv", "internal/access", "internal/archive", "internal/console", "internal/diagnosis", "internal/httpio", "internal/budget", "internal/watchdog", "internal/placement", "replica", "replica/controller", "store", "internal/peer", "wire", "internal/network"}, nil},
 		"shardrouter/proxysync": {[]string{"internal/atomicfile", "shardrouter", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang"}},
 		"internal/membership":   {[]string{"internal/peer", "internal/placement", "replica/raftstore", "store", "wire"}, none},
 		// the front end
 		"internal/auth":    {[]string{"internal/access", "internal/kv", "wire"}, none},
 		"internal/httpapi": {[]string{"internal/access", "internal/auth", "internal/budget", "internal/console", "internal/httpio", "internal/kv", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus"}},
 		// assembles all of them
-		"internal/node":         {[]string{"internal/access", "internal/atomicfile", "internal/auth", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, nil},
+		"internal/node":         {[]string{"replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, nil},
 		"internal/httpserver":   {[]string{"internal/budget", "internal/network", "wire"}, none},
 		"internal/node/nodelog": {none, none},
 		"client":                {[]string{"internal/watchdog", "wire", "internal/network"}, none},

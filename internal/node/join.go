@@ -56,7 +56,7 @@ func (n *Node) missedBy() (node, clusterID string) {
 
 // invite tells a node that has lost its data which cluster it belongs to.
 func (n *Node) invite(ctx context.Context, lost wire.Node) error {
-	table, _ := n.router.Table()
+	table, _ := n.router.Directory().Table()
 	return n.member.Invite(ctx, lost.PeerAddress, table)
 }
 
@@ -82,9 +82,9 @@ func (n *Node) join(ctx context.Context) error {
 		return err
 	}
 	n.self.findAddressInJoin(ctx)
-	n.router.SetCluster(plan.ID, plan.ShardCount, function, plan.Members())
+	n.router.Directory().SetCluster(plan.ID, plan.ShardCount, function, plan.Members())
 	if last := n.member.Table(); last != nil {
-		n.router.SetTable(*last)
+		n.router.Directory().Install(*last)
 	}
 	if err := n.router.CheckCopy(ctx, n.self.node()); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (n *Node) stayMember(ctx context.Context) error {
 	defer cancel()
 	var running sync.WaitGroup
 	running.Go(func() { n.host.splitLoop(ctx) })
-	running.Go(func() { n.host.removalLoop(ctx, n.router.CommittedMembers) })
+	running.Go(func() { n.host.removalLoop(ctx, n.router.Shards().CommittedMembers) })
 	saver := tableSaver{n.router.Table, n.member, n.cfg.Logger}
 	running.Go(func() { saver.run(ctx) })
 	running.Go(func() { n.warnWithoutJoin(ctx) })
@@ -116,7 +116,7 @@ func (n *Node) stayMember(ctx context.Context) error {
 // warnWithoutJoin logs a warning as soon as a node without Config.Join has peers.
 func (n *Node) warnWithoutJoin(ctx context.Context) {
 	for len(n.cfg.Join) == 0 {
-		table, changed := n.router.Table()
+		table, changed := n.router.Directory().Table()
 		if len(table.Nodes) > 1 {
 			n.cfg.Logger.Warn("this node has peers but runs without --join, so it creates a second cluster if it loses its data: start it with their peer addresses in --join")
 			return
@@ -133,7 +133,7 @@ func (n *Node) warnWithoutJoin(ctx context.Context) {
 // addresses are not judged: they may be further names of present nodes.
 func (n *Node) staleJoin() (stale []string) {
 	plan, _ := n.member.Plan()
-	table, _ := n.router.Table()
+	table, _ := n.router.Directory().Table()
 	if len(table.Shards) < len(plan.Shards) {
 		return nil // a new cluster: its nodes are still registering
 	}

@@ -113,7 +113,7 @@ func sendMemberCalls(t *testing.T, script callScript, raw []byte) {
 		c.must(err)
 	}
 	c.await(0, "registered", func() bool {
-		table, _ := c.nodes[0].router.Table()
+		table, _ := c.nodes[0].router.Directory().Table()
 		return len(table.Nodes) == 1 && len(table.Shards) == 2
 	})
 	for n := 0; n < 8 && len(script) > 0; n++ {

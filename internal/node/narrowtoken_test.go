@@ -68,7 +68,7 @@ func FuzzNarrowToken(f *testing.F) {
 
 // outsideOf returns the tokens of a node, and its rows without those with a prefix.
 func outsideOf(n *Node, prefix string) map[string]any {
-	table, _ := n.router.Table()
+	table, _ := n.router.Directory().Table()
 	all := map[string]any{"": table.Tokens} // no key is empty
 	for _, r := range n.replicas.All() {
 		r.Controller().View().Scan(nil, nil, func(key []byte, row store.Row) bool {

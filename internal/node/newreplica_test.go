@@ -118,7 +118,7 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	registering, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = n.router.KeepNodeRegistered(registering, other) }()
-	for known := false; !known; _, known = n.router.Node("b") {
+	for known := false; !known; _, known = n.router.Directory().Member("b") {
 		runtime.Gosched()
 	}
 	stop()
@@ -228,9 +228,9 @@ func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 		await(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
 		obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
 		await(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
-		table, _ := n.router.Table()
+		table, _ := n.router.Directory().Table()
 		table.Version += 100
-		n.router.SetTable(table)
+		n.router.Directory().Install(table)
 		await(t, "the failed write", func() bool { return strings.Contains(log.String(), "could not be stored") })
 		if err := os.Remove(obstacle); err != nil {
 			t.Fatal(err)

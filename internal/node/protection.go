@@ -121,7 +121,7 @@ func (n *Node) suspendWhileRefused(ctx context.Context, own *access.Certificate)
 }
 
 func (n *Node) isRefusedByMost(ctx context.Context) bool {
-	table, _ := n.router.Table()
+	table, _ := n.router.Directory().Table()
 	refusals := 0
 	for _, other := range table.Nodes {
 		if n.security.IsRefusedBy(ctx, peer.Target{Address: other.PeerAddress, Dial: n.cfg.dial}) {

@@ -94,6 +94,7 @@ func (h *replicaHost) drop(ctx context.Context, made membership.Replica) error {
 	// A newer replica may have taken its place meanwhile: see removeOtherPrepared.
 	if r := h.replicas.Get(made.Shard); r != nil && r.Controller().ID() == made.ID {
 		h.replicas.Remove(r)
+		h.peerAPI.Remove(made.Shard)
 		err := r.Controller().Close(ctx)
 		r.Close()
 		if err != nil {

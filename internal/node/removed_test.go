@@ -24,7 +24,7 @@ func TestReplicaIsNotDeletedWithoutMajority(t *testing.T) {
 		n := c.nodes["n1"]
 		for _, made := range n.member.Replicas() {
 			await(t, "the loss of the leader", func() bool { return !n.replicas.Get(made.Shard).Controller().IsMember() })
-			if n.host.wasRemoved(t.Context(), n.router.CommittedMembers, made, unusedReplicas{}) {
+			if n.host.wasRemoved(t.Context(), n.router.Shards().CommittedMembers, made, unusedReplicas{}) {
 				t.Errorf("the replica of shard %d counts as removed", made.Shard)
 			}
 		}

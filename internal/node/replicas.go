@@ -9,13 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -23,6 +22,7 @@ import (
 type replicaHost struct {
 	cfg       *Config
 	replicas  *replica.Set
+	peerAPI   *rpc.Server
 	member    *membership.Member
 	self      *advertiser
 	dirs      replicaDirs
@@ -154,11 +154,13 @@ func (h *replicaHost) openReplica(config controller.Config) error {
 	}
 	cfg := h.cfg
 	plan, _ := h.member.Plan()
-	h.replicas.Add(replica.New(c, replica.Options{
+	r := replica.New(c, replica.Options{
 		MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget,
-		Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"shard": fmt.Sprint(config.Shard)}, h.shared.Registerer), Version: cfg.Version, APIAddress: h.self.node().APIAddress,
+		Version: cfg.Version, APIAddress: h.self.node().APIAddress,
 		Late: h.hasJoined.Load(), ClusterID: plan.ID,
-	}))
+	})
+	h.peerAPI.Add(r.Target())
+	h.replicas.Add(r)
 	h.tasks.running.Go(func() {
 		select {
 		case err := <-c.Fatal():

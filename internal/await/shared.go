@@ -1,4 +1,4 @@
-package shardrouter
+package await
 
 import (
 	"context"
@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// sharedAnswer lets many requests share one question to other nodes: while one request asks, the
+// Shared lets many requests share one question to other nodes: while one request asks, the
 // others wait for the same answer, which stays valid for some time. golang.org/x/sync/singleflight
 // does neither that nor end a question early when the request that asks gives up.
-type sharedAnswer[T any] struct {
+type Shared[T any] struct {
 	mu     sync.Mutex
 	latest *question[T]
 }
@@ -21,17 +21,17 @@ type question[T any] struct {
 	goodUntil time.Time
 }
 
-// get returns the answer of ask, called by this request or a short time ago by another one. An
-// answer stays valid for freshFor. ask reports whether its answer is complete. abandoned means that
+// Get returns the answer of fetch, called by this request or a short time ago by another one. An
+// answer stays valid for freshFor. fetch reports whether its answer is complete. abandoned means that
 // another request asked, and that one of the two gave up before there was an answer.
-func (s *sharedAnswer[T]) get(ctx context.Context, freshFor time.Duration, ask func() (answer T, complete bool)) (answer T, abandoned bool) {
+func (s *Shared[T]) Get(ctx context.Context, freshFor time.Duration, fetch func() (answer T, complete bool)) (answer T, abandoned bool) {
 	s.mu.Lock()
 	q := s.latest
 	if q == nil || q.expired() {
 		q = &question[T]{over: make(chan struct{})}
 		s.latest = q
 		s.mu.Unlock()
-		q.answer, q.complete = ask()
+		q.answer, q.complete = fetch()
 		if q.complete {
 			q.goodUntil = time.Now().Add(freshFor)
 		}

@@ -1,4 +1,4 @@
-package shardrouter
+package rpc
 
 import (
 	"sync"
@@ -28,10 +28,10 @@ func testSlowNodeGetsFewHandshakes(t *testing.T) {
 		accepted <- n
 	}()
 	const requests = 100
-	transport := newTransport(newIdentity(Config{Security: peer.NewSecurity([]access.Secret{access.NewSecret()}), Dial: memory.Dial}))
+	client := NewClient(ClientConfig{Security: peer.NewSecurity([]access.Secret{access.NewSecret()}), Dial: memory.Dial})
 	var dials sync.WaitGroup
 	for range requests {
-		dials.Go(func() { _, _ = transport.DialContext(t.Context(), "tcp", target{address: l.Addr().String()}.host()) })
+		dials.Go(func() { _, _ = client.dialer.dial(t.Context(), endpoint{address: l.Addr().String()}) })
 	}
 	dials.Wait()
 	l.Close()

@@ -1,0 +1,80 @@
+package await
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Sleep returns after d, or when ctx ends.
+func Sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
+// Each pause of a Backoff is twice the one before, within these bounds.
+const (
+	firstPause = 10 * time.Millisecond
+	lastPause  = 160 * time.Millisecond
+)
+
+// Backoff paces the retries of one request. It is for one goroutine.
+type Backoff struct {
+	limit   time.Duration
+	until   time.Time     // when limit is over; zero: has not waited yet
+	next    time.Duration // length of the next pause
+	started func()
+}
+
+// NewBackoff allows retries for limit, counted from the first pause, which calls started.
+func NewBackoff(limit time.Duration, started func()) *Backoff {
+	return &Backoff{limit: limit, next: firstPause, started: started}
+}
+
+var errWaited = errors.New("waited long enough")
+
+// Pause waits until news comes, but at most the next pause, which doubles each time. It fails when
+// the time of the Backoff or of ctx is over.
+func (b *Backoff) Pause(ctx context.Context, news <-chan struct{}) error {
+	now := time.Now()
+	if b.until.IsZero() {
+		b.until = now.Add(b.limit)
+		b.started()
+	}
+	left := b.until.Sub(now)
+	if left <= 0 {
+		return errWaited
+	}
+	timer := time.NewTimer(min(b.next, left))
+	defer timer.Stop()
+	b.next = min(2*b.next, lastPause)
+	select {
+	case <-timer.C:
+		return nil
+	case <-news:
+		// a new leader answers reads a few milliseconds later, once it has applied an entry of its
+		// term
+		b.next = firstPause
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// HasBegun reports whether it has waited at all.
+func (b *Backoff) HasBegun() bool { return !b.until.IsZero() }
+
+// Waited is how long it has waited so far.
+func (b *Backoff) Waited() time.Duration {
+	if !b.HasBegun() {
+		return 0
+	}
+	return b.limit - time.Until(b.until)
+}
+
+// IsHalfOver reports whether half of its time is over.
+func (b *Backoff) IsHalfOver() bool { return b.HasBegun() && time.Until(b.until) < b.limit/2 }

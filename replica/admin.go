@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Admin implements kv.ReplicaAdmin for a replica in this process.
+type Admin struct {
+	controller *controller.Controller
+	shard      store.Shard
+	opt        Options
+}
+
+// Status describes this replica. It never fails.
+func (a *Admin) Status(context.Context) (wire.NodeStatus, error) {
+	status := a.controller.Status()
+	status.Version, status.APIAddress = a.opt.Version, a.opt.APIAddress
+	status.NeedsPart = a.controller.FromPart() && !a.controller.HasSnapshot()
+	return status, nil
+}
+
+// Transfer hands the shard's leadership to the member to, or to any member if to is "", and returns
+// who leads then. Only the leader can do it, unless to leads already.
+func (a *Admin) Transfer(ctx context.Context, to string) (wire.TransferReply, error) {
+	from := a.controller.Leader()
+	if err := a.controller.TransferLeadership(ctx, to); err != nil {
+		return wire.TransferReply{}, err
+	}
+	if to == "" {
+		to = a.controller.Leader() // it has waited until this replica knows
+	}
+	return wire.TransferReply{Shard: uint32(a.shard), From: from, Leader: to}, nil
+}
+
+// WaitLeader waits until this replica has applied an entry of a later term than after and knows the
+// leader, at most wait. The leader itself serves requests from that moment on.
+func (a *Admin) WaitLeader(ctx context.Context, after uint64, wait time.Duration) (kv.Leadership, error) {
+	waiting, cancel := context.WithTimeout(ctx, min(wait, maxTableWait))
+	defer cancel()
+	leader, term, err := a.controller.WaitLeader(waiting, after)
+	if err != nil {
+		leader, term = "", after
+	}
+	return kv.Leadership{Node: a.controller.Node(), Shard: uint32(a.shard), Leader: leader, Term: term}, ctx.Err()
+}
+
+// ChangeSplit carries out a command of a split. It may be repeated. CommandPlanSplit returns the
+// split with the number of the new shard and the epoch. This replica must lead.
+func (a *Admin) ChangeSplit(ctx context.Context, kind store.CommandKind, split store.Split) (store.Split, error) {
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: kind, Split: &split})
+	if err != nil {
+		return split, err
+	}
+	switch applied.Result.Code {
+	case store.OK:
+		if kind == store.CommandPlanSplit {
+			split.NewShard, split.Epoch, split.State = applied.Result.Shard, applied.Result.Epoch, store.SplitPlanned
+		}
+		return split, nil
+	case store.Uninitialised:
+		return split, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", a.shard)
+	default:
+		return split, wire.Errorf(wire.CodeConflict, "shard %d can't split like this now: it has one slot only, or another split of it is not finished", split.Parent)
+	}
+}
+
+// Snapshot takes a snapshot of this replica and returns its log index.
+func (a *Admin) Snapshot(ctx context.Context) (uint64, error) { return a.controller.Snapshot(ctx) }
+
+// CommittedMembers reads the members of the shard linearizably.
+func (a *Admin) CommittedMembers(ctx context.Context) (store.Configuration, error) {
+	return a.controller.CommittedMembers(ctx)
+}
+
+// ChangeMember changes one member of the shard. This replica must lead.
+func (a *Admin) ChangeMember(ctx context.Context, c kv.MemberChange) error {
+	return a.controller.ChangeMember(ctx, controller.MemberChange(c.Change), c.ID, c.Configuration)
+}

@@ -1,0 +1,203 @@
+package rpc
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/watchdog"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	// stallTimeout ends a reply whose body makes no progress for this time.
+	stallTimeout      = 15 * time.Second
+	maxReplyBytes     = 16 << 20 // of a JSON reply
+	streamBufferBytes = 16 << 10
+)
+
+// callJSON makes a call with a small JSON reply. path may have a query. The request's body is in:
+// nothing for nil, a []byte as it is, all else as JSON.
+func callJSON[Out any](ctx context.Context, to endpoint, method, path string, in any) (out Out, err error) {
+	at, err := url.Parse(path)
+	body, isEncoded := in.([]byte)
+	if err == nil && in != nil && !isEncoded {
+		body, err = json.Marshal(in)
+	}
+	if err != nil {
+		return out, fmt.Errorf("request to %s: %w", to, err)
+	}
+	response, err := to.send(ctx, call{method: method, url: *at, body: [][]byte{body}})
+	if err != nil {
+		return out, err
+	}
+	defer response.Body.Close()
+	if err := refusalOf(response); err != nil {
+		return out, err
+	}
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes))
+	if _, isIgnored := any(&out).(*struct{}); err == nil && !isIgnored {
+		err = json.Unmarshal(text, &out)
+	}
+	if err != nil {
+		return out, to.lost(err)
+	}
+	return out, nil
+}
+
+// post makes a call that has no result.
+func (e endpoint) post(ctx context.Context, path string, in any) error {
+	_, err := callJSON[struct{}](ctx, e, http.MethodPost, path, in)
+	return err
+}
+
+// refusalOf is the error that another node's reply carries, nil if it carries none. A body that is
+// no problem body gives CodeInternal, whose outcome is unknown.
+func refusalOf(response *http.Response) error {
+	if response.StatusCode < http.StatusBadRequest {
+		return nil
+	}
+	leader := response.Header.Get(wire.HeaderLeader)
+	movedTo, _ := strconv.ParseUint(response.Header.Get(wire.HeaderMovedTo), 10, 32) // 0: it has not
+	var problem wire.Problem
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes))
+	if err == nil {
+		err = json.Unmarshal(text, &problem)
+	}
+	if _, known := wire.Codes[problem.Code]; err != nil || !known {
+		return &wire.Error{Code: wire.CodeInternal, Detail: fmt.Sprintf("a node answered %s: %v", response.Status, errors.Join(err, fmt.Errorf("code %q", problem.Code)))}
+	}
+	retryAfter, _ := strconv.Atoi(response.Header.Get("Retry-After")) // 0: as its code says
+	return &wire.Error{Code: problem.Code, Detail: problem.Detail, Leader: leader, MovedTo: uint32(movedTo), RetryAfter: retryAfter}
+}
+
+// call is a request to another node.
+type call struct {
+	method        string
+	url           url.URL       // path and query
+	header        http.Header   // may be nil
+	body          [][]byte      // sent one after the other, without a copy
+	headerTimeout time.Duration // for the reply to begin; 0: as long as the context
+	pool          pool
+}
+
+// send sends a call to a node. ctx bounds the wait for the reply's headers. The body may then take
+// long, as long as something comes within stallTimeout; it must be closed. Errors are
+// *kv.TransportError.
+func (e endpoint) send(ctx context.Context, c call) (*http.Response, error) {
+	var sent atomic.Bool
+	work, cancel := context.WithCancelCause(traceSending(context.WithoutCancel(ctx), &sent))
+	stopFollowing := context.AfterFunc(ctx, func() { cancel(ctx.Err()) })
+	silence := watchdog.New(c.headerTimeout, cancel)
+	silence.Start()
+	response, err := e.client.transports[c.pool].RoundTrip(c.request(work, e))
+	silence.Stop()
+	ctxEnded := !stopFollowing()
+	if err == nil && !ctxEnded {
+		response.Body = &watchedBody{body: response.Body, silence: watchdog.New(stallTimeout, cancel), cancel: cancel}
+		return response, nil
+	}
+	if err == nil { // ctx ended as the reply began
+		response.Body.Close()
+		err = ctx.Err()
+	} else if cause := context.Cause(work); cause != nil {
+		err = cause
+	}
+	cancel(nil)
+	return nil, &kv.TransportError{To: e.String(), Sent: sent.Load(), Err: err}
+}
+
+// traceSending sets sent as soon as a byte of the request may have left this node.
+func traceSending(ctx context.Context, sent *atomic.Bool) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		// The transport itself repeats a POST on another connection only when it wrote no byte of
+		// it on the first, so what counts is the last connection. No call may have the header
+		// Idempotency-Key: with it the transport would also repeat one that was sent.
+		GetConn: func(string) { sent.Store(false) },
+		GotConn: func(httptrace.GotConnInfo) { sent.Store(true) },
+	})
+}
+
+// request makes the HTTP request of a call.
+func (c call) request(ctx context.Context, to endpoint) *http.Request {
+	c.url.Scheme, c.url.Host = "http", to.host()
+	if c.header == nil {
+		c.header = http.Header{}
+	}
+	if !to.isNode {
+		c.header[wire.HeaderShard] = []string{strconv.FormatUint(uint64(to.shard), 10)}
+	}
+	request := &http.Request{Method: c.method, URL: &c.url, Host: "kvorum", Header: c.header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	for _, piece := range c.body {
+		request.ContentLength += int64(len(piece))
+	}
+	if request.ContentLength > 0 {
+		request.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(readerOf(c.body)), nil }
+		request.Body, _ = request.GetBody()
+	}
+	return request.WithContext(ctx)
+}
+
+func readerOf(pieces [][]byte) io.Reader {
+	if len(pieces) == 1 {
+		return bytes.NewReader(pieces[0]) // net/http sends this type in one packet with the headers
+	}
+	buffers := net.Buffers(slices.Clone(pieces))
+	return &buffers
+}
+
+// openStream posts a body that goes on until ctx ends, and returns the body of the reply. It does
+// not use RoundTrip, which cannot report a broken connection while it waits for the request's body.
+func (e endpoint) openStream(ctx context.Context, path string, body io.Reader) (io.Reader, error) {
+	conn, err := e.client.dialer.dial(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	request := call{method: http.MethodPost, url: url.URL{Path: path}}.request(ctx, e)
+	// Without Close, a server that refuses the request would first wait for its end.
+	request.ContentLength, request.Body, request.Close = -1, io.NopCloser(body), true
+	go func() {
+		_ = request.Write(bufio.NewWriterSize(conn, streamBufferBytes)) // it ends only by an error
+		_ = conn.Close()
+	}()
+	response, err := http.ReadResponse(bufio.NewReader(conn), request)
+	if err != nil {
+		return nil, err
+	}
+	return response.Body, refusalOf(response)
+}
+
+// watchedBody ends the request if a read makes no progress for stallTimeout, and when it is closed.
+type watchedBody struct {
+	body    io.ReadCloser
+	silence *watchdog.Watchdog
+	cancel  context.CancelCauseFunc
+}
+
+func (b *watchedBody) Read(p []byte) (int, error) {
+	b.silence.Start()
+	n, err := b.body.Read(p)
+	b.silence.Stop()
+	return n, err
+}
+
+func (b *watchedBody) Close() error {
+	b.silence.Stop()
+	err := b.body.Close()
+	b.cancel(nil)
+	return err
+}

@@ -1,0 +1,90 @@
+package rpc
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/peer"
+)
+
+// ClientConfig describes who calls other nodes, and how.
+type ClientConfig struct {
+	Self peer.Identity
+	// A node makes no calls until AdoptCluster has named its cluster. A standalone router takes the
+	// cluster of most of its Seeds, which are peer addresses.
+	IsNode   bool
+	Seeds    []string
+	Security *peer.Security // nil: no TLS
+	Dial     peer.DialFunc  // default: network.Dial
+	Logger   *slog.Logger
+}
+
+// Client implements kv.Peers. It keeps the connections to other nodes.
+type Client struct {
+	dialer     dialer
+	transports [poolCount]*http.Transport
+	watches    remoteWatches
+}
+
+// NewClient returns a client without connections.
+func NewClient(cfg ClientConfig) *Client {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	c := &Client{dialer: dialer{cfg: cfg}}
+	c.dialer.adopt(cfg.Self.ClusterID)
+	for pool := range c.transports {
+		c.transports[pool] = newTransport(&c.dialer)
+	}
+	return c
+}
+
+// Close closes the idle connections.
+func (c *Client) Close() {
+	for _, transport := range c.transports {
+		transport.CloseIdleConnections()
+	}
+}
+
+// ClusterID is "" while the cluster is not known.
+func (c *Client) ClusterID() string { return c.dialer.clusterID() }
+
+// AdoptCluster sets the id unless one is known. It reports false for that of another cluster.
+func (c *Client) AdoptCluster(id string) bool { return c.dialer.adopt(id) }
+
+// Replica returns the replica of a shard at another node.
+func (c *Client) Replica(shard uint32, node, address string) kv.Target {
+	e := endpoint{client: c, shard: shard, node: node, address: address}
+	return kv.Target{Shard: shard, Node: node, Address: address, Replica: replicaClient{e}, Admin: adminClient{e}}
+}
+
+// Node returns the node at a peer address. With the name "" it is whichever node is there.
+func (c *Client) Node(name, address string) kv.Node {
+	return nodeClient{endpoint{client: c, node: name, address: address, isNode: true}}
+}
+
+// The client ends of kv.Replica, kv.ReplicaAdmin and kv.Node.
+type (
+	replicaClient struct{ endpoint }
+	adminClient   struct{ endpoint }
+	nodeClient    struct{ endpoint }
+)
+
+// endpoint is where a call goes.
+type endpoint struct {
+	client  *Client
+	node    string
+	address string
+	shard   uint32
+	isNode  bool // the node itself is meant, not its replica of the shard
+}
+
+func (e endpoint) String() string { return kv.Target{Node: e.node, Address: e.address}.String() }
+
+// lost is the error of a call that may have arrived, and got no usable reply.
+func (e endpoint) lost(err error) error {
+	return &kv.TransportError{To: e.String(), Sent: true, Err: err}
+}
+
+// unsent is the error of a call of which no byte has left this node.
+func (e endpoint) unsent(err error) error { return &kv.TransportError{To: e.String(), Err: err} }

@@ -1,0 +1,103 @@
+package rpc
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Bounds of the connections to one node, in each pool. Beyond them requests wait, unsent.
+const (
+	maxConnections     = 1024
+	maxIdleConnections = 256
+	// idleTimeout is shorter than that of the servers, so that the dialer closes idle connections:
+	// if a server closed one while a request is on its way, the outcome would be unknown.
+	idleTimeout = 30 * time.Second
+)
+
+// newTransport speaks HTTP/1.1 over connections of the peer protocol.
+func newTransport(d *dialer) *http.Transport {
+	return &http.Transport{
+		DialContext: func(ctx context.Context, _, host string) (net.Conn, error) {
+			to, err := decodeHost(host)
+			if err != nil {
+				return nil, err
+			}
+			return d.dial(ctx, to)
+		},
+		DisableCompression:  true,
+		MaxConnsPerHost:     maxConnections,
+		MaxIdleConnsPerHost: maxIdleConnections,
+		IdleConnTimeout:     idleTimeout,
+		WriteBufferSize:     16 << 10,
+		ReadBufferSize:      16 << 10,
+	}
+}
+
+// host encodes the node of an endpoint as a host name, so that http.Transport keeps connections by
+// node and address.
+func (e endpoint) host() string {
+	return "n" + hex.EncodeToString([]byte(e.node)) + ".a" + hex.EncodeToString([]byte(e.address))
+}
+
+func decodeHost(hostPort string) (endpoint, error) {
+	host, _, _ := strings.Cut(hostPort, ":")
+	parts := strings.Split(host, ".")
+	if len(parts) != 2 || !strings.HasPrefix(parts[0], "n") || !strings.HasPrefix(parts[1], "a") {
+		return endpoint{}, fmt.Errorf("host %q is no peer endpoint", hostPort)
+	}
+	node, err1 := hex.DecodeString(parts[0][1:])
+	address, err2 := hex.DecodeString(parts[1][1:])
+	if err := errors.Join(err1, err2); err != nil {
+		return endpoint{}, fmt.Errorf("host %q is no peer endpoint: %w", hostPort, err)
+	}
+	return endpoint{node: string(node), address: string(address)}, nil
+}
+
+// pool is a set of up to maxConnections connections to each node. Replies that last as long as a
+// client wants have pools of their own, so that they leave connections for all other requests.
+type pool int
+
+const (
+	poolOfRequests pool = iota
+	poolOfRows          // listings and backups
+	poolOfWatches
+	poolCount
+)
+
+var errWatchesFull = errors.New("all connections for watches are in use")
+
+// remoteWatches counts the watches at each other node. One that finds no connection must not wait
+// for it, as watches may never end.
+type remoteWatches struct {
+	mu     sync.Mutex
+	byNode map[string]int // guarded by mu
+}
+
+// enter reports whether there is a connection for one more watch. Then leave must follow.
+func (w *remoteWatches) enter(node string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byNode[node] == maxConnections {
+		return false
+	}
+	if w.byNode == nil {
+		w.byNode = map[string]int{}
+	}
+	w.byNode[node]++
+	return true
+}
+
+func (w *remoteWatches) leave(node string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byNode[node]--; w.byNode[node] == 0 {
+		delete(w.byNode, node)
+	}
+}

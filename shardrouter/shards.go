@@ -1,0 +1,122 @@
+package shardrouter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Shards sends requests to the right replica of a shard. It has the one retry rule: see README.md.
+type Shards struct {
+	dir          *Directory
+	leaders      *Leaders
+	hangs        hangDetector
+	unresponsive unresponsiveNodes
+	nextReplica  atomic.Uint32 // spreads reads that any replica may answer
+
+	leaderWait, readAttempt time.Duration // see Config
+	waiting                 func() string // see Config
+	countWait               func()
+}
+
+func newShards(cfg Config, dir *Directory, leaders *Leaders, countWait func()) *Shards {
+	s := &Shards{
+		dir: dir, leaders: leaders, hangs: hangDetector{leaders: leaders},
+		leaderWait: cfg.LeaderWait, readAttempt: cfg.ReadAttempt, waiting: cfg.Waiting, countWait: countWait,
+	}
+	s.unresponsive.init()
+	return s
+}
+
+// NewBackoff paces retries for as long as a request may wait for a leader.
+func (s *Shards) NewBackoff() *await.Backoff { return await.NewBackoff(s.leaderWait, s.countWait) }
+
+// Attempt calls try once, and ends it early if the node hangs while another one leads.
+func (s *Shards) Attempt(ctx context.Context, to kv.Target, try kv.Attempt) error {
+	return s.hangs.attempt(ctx, to, try)
+}
+
+// WhileSplitting calls try with all shards until it reports that their views fit together, or
+// fails. In between it waits for a newer slot table, as long as a request may wait for a leader.
+func (s *Shards) WhileSplitting(ctx context.Context, try func(shards []uint32) (fits bool, err error)) error {
+	wait := s.NewBackoff()
+	for {
+		news := s.dir.Changed() // before routing: a change in between is not missed
+		fits, err := try(s.dir.Routing().Shards())
+		if fits || err != nil {
+			return err
+		}
+		s.dir.Refresh()
+		if wait.Pause(ctx, news) != nil {
+			return wire.Errorf(wire.CodeNotReady, "a shard is splitting, and the new one has not answered yet: try again")
+		}
+	}
+}
+
+// noteRefusal learns from a failed attempt who leads, or does not, and that the table may be out of
+// date.
+func (s *Shards) noteRefusal(shard uint32, to kv.Target, err error) {
+	s.leaders.forget(shard, to.Node)
+	var refusal *wire.Error
+	if errors.As(err, &refusal) {
+		s.leaders.Learn(shard, refusal.Leader)
+		if refusal.Code == wire.CodeMisdirected {
+			s.dir.forgetMembers(shard)
+			s.dir.Refresh()
+		}
+	}
+}
+
+// gaveUpError is what the client gets when no further attempt may follow, since the time is over or
+// too many nodes have refused. last is the error of the last attempt, nil if there was none.
+// Clients never see 421: they have nobody else to ask.
+func (s *Shards) gaveUpError(shard uint32, last error) error {
+	if last == nil {
+		return wire.Errorf(wire.CodeNoLeader, "%s", s.whyNoLeader(shard))
+	}
+	var noReply *kv.TransportError
+	if errors.As(last, &noReply) {
+		return wire.Errorf(wire.CodeUnreachable, "no replica of shard %d answered (last: %v): try again", shard, noReply)
+	}
+	refusal := wire.AsError(last)
+	if refusal.Code == wire.CodeMisdirected {
+		return wire.Errorf(wire.CodeNoLeader, "shard %d has no leader at the moment (last: %s): try again", shard, refusal.Detail)
+	}
+	return refusal
+}
+
+// noLeader is gaveUpError for a write that has waited for a leader. If the last attempt did not
+// reach the former leader but other replicas have answered since, the reason is that nobody leads,
+// and not that the shard is unreachable.
+func (s *Shards) noLeader(w *writeRetry) error {
+	var noReply *kv.TransportError
+	if errors.As(w.last, &noReply) && w.reached {
+		return wire.Errorf(wire.CodeNoLeader, "shard %d has had no leader in the %v that this request waited (the last one known: %v): try again", w.shard, w.wait.Waited().Round(100*time.Millisecond), noReply)
+	}
+	return s.gaveUpError(w.shard, w.last)
+}
+
+// whyNoLeader says what this node knows of a shard that nobody leads.
+func (s *Shards) whyNoLeader(shard uint32) string {
+	if s.waiting != nil {
+		if reason := s.waiting(); reason != "" {
+			return fmt.Sprintf("no leader of shard %d is known; node %s is not ready: %s", shard, s.dir.name, reason)
+		}
+	}
+	if local, ok := s.dir.Local(shard); ok {
+		if reasons := local.Local.NotReady(); len(reasons) > 0 {
+			return fmt.Sprintf("no leader of shard %d is known; node %s is not ready: %s", shard, s.dir.name, strings.Join(reasons, "; "))
+		}
+	}
+	if len(s.dir.Routing().Members[shard]) == 0 {
+		return fmt.Sprintf("shard %d has not registered yet: start the nodes that have its replicas", shard)
+	}
+	return fmt.Sprintf("no leader of shard %d is known at the moment: try again", shard)
+}
