@@ -1,6 +1,7 @@
 package shardrouter
 
 import (
+	"context"
 	"errors"
 
 	"github.com/kvorum/kvorum/store"
@@ -33,4 +34,70 @@ func coversAllSlots(sets []store.SlotSet) bool {
 		}
 	}
 	return count == store.SlotCount && all.Len() == store.SlotCount
+}
+
+// followMove reports whether err says which shard has the key's slot now, and there is time to go
+// there. The key is routed to that shard from now on.
+func (s *Shards) followMove(ctx context.Context, from uint32, key []byte, err error) bool {
+	refusal := slotMoved(err)
+	if refusal == nil || refusal.MovedTo == 0 {
+		return false
+	}
+	s.dir.learnMove(from, s.dir.Routing().Function.Slot(key), refusal.MovedTo)
+	return ctx.Err() == nil
+}
+
+func slotMoved(err error) *wire.Error {
+	if refusal, ok := errors.AsType[*wire.Error](err); ok && refusal.Code == wire.CodeSlotMoved {
+		return refusal
+	}
+	return nil
+}
+
+// AtKey calls try with the shard that has a key. If try fails because the key's slot has moved, it
+// is called again at once, with the shard that the refusal names.
+func (s *Shards) AtKey(ctx context.Context, key []byte, try func(shard uint32) error) error {
+	for {
+		shard, err := s.dir.Routing().ShardOf(key)
+		if err == nil {
+			err = try(shard)
+		}
+		if err == nil || !s.followMove(ctx, shard, key, err) {
+			return err
+		}
+	}
+}
+
+// FollowMoves is AtKey for a set of keys or slots, which try routes by the present slot table. A
+// refusal does not say which of them have moved, so it waits for a newer table in between, as long
+// as a request may wait for a leader. It returns the last error of try.
+func (s *Shards) FollowMoves(ctx context.Context, try func() error) error {
+	wait := s.NewBackoff()
+	for {
+		news := s.dir.Changed() // before routing: a change in between is not missed
+		err := try()
+		if slotMoved(err) == nil {
+			return err
+		}
+		s.dir.Refresh()
+		if wait.Pause(ctx, news) != nil {
+			return err
+		}
+	}
+}
+
+// WhileSplitting is FollowMoves for a read of all shards. try reports whether their views fit
+// together: if not, slots have moved between them.
+func (s *Shards) WhileSplitting(ctx context.Context, try func(shards []uint32) (fits bool, err error)) error {
+	err := s.FollowMoves(ctx, func() error {
+		fits, err := try(s.dir.Routing().Shards())
+		if !fits && err == nil {
+			return &wire.Error{Code: wire.CodeSlotMoved}
+		}
+		return err
+	})
+	if slotMoved(err) != nil {
+		return wire.Errorf(wire.CodeNotReady, "a shard is splitting, and the new one has not answered yet: try again")
+	}
+	return err
 }

@@ -43,23 +43,6 @@ func (s *Shards) Attempt(ctx context.Context, to kv.Target, try kv.Attempt) erro
 	return s.hangs.attempt(ctx, to, try)
 }
 
-// WhileSplitting calls try with all shards until it reports that their views fit together, or
-// fails. In between it waits for a newer slot table, as long as a request may wait for a leader.
-func (s *Shards) WhileSplitting(ctx context.Context, try func(shards []uint32) (fits bool, err error)) error {
-	wait := s.NewBackoff()
-	for {
-		news := s.dir.Changed() // before routing: a change in between is not missed
-		fits, err := try(s.dir.Routing().Shards())
-		if fits || err != nil {
-			return err
-		}
-		s.dir.Refresh()
-		if wait.Pause(ctx, news) != nil {
-			return wire.Errorf(wire.CodeNotReady, "a shard is splitting, and the new one has not answered yet: try again")
-		}
-	}
-}
-
 // noteRefusal learns from a failed attempt who leads, or does not, and that the table may be out of
 // date.
 func (s *Shards) noteRefusal(shard uint32, to kv.Target, err error) {
