@@ -34,7 +34,7 @@ func (r *Router) report() wire.NodeReport {
 		report.PeerAddress, report.APIAddress = self.PeerAddress, self.APIAddress
 		report.LacksJoin = len(r.cfg.Seeds) == 0 || len(r.cfg.Seeds) == 1 && r.cfg.Seeds[0] == self.PeerAddress
 	}
-	report.NotReady = r.readiness.ofServer()
+	report.NotReady = r.cfg.NotReady()
 	if r.cfg.Has != nil {
 		report.Has = r.cfg.Has()
 	}

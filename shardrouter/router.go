@@ -61,10 +61,6 @@ type Config struct {
 
 	Version string // of the program
 
-	// ReadyWhenAll makes a standalone router ready only when every replica is, not a majority:
-	// kvorum dev starts all of them.
-	ReadyWhenAll bool
-
 	Security *peer.Security // of connections to nodes
 	Dial     peer.DialFunc  // opens them; default: network.Dial
 
@@ -138,7 +134,6 @@ type Router struct {
 	search       *addressSearch
 
 	commitDeadlines commitDeadlines
-	readiness       Health
 
 	finished chan finishedTransaction
 	bridge
@@ -163,7 +158,6 @@ func New(cfg Config) *Router {
 	r.shards = newShards(cfg, r.dir, r.leaders, func() { r.metrics.waits.Inc() })
 	r.follower = tableFollower{dir: r.dir, leaders: r.leaders, shards: r.shards, seeds: cfg.Seeds}
 	r.initOldPeer()
-	r.readiness.router = r
 	r.search = newAddressSearch(r.dir, cfg.Seeds)
 	r.streams.open = r.openWriteStream
 	r.metrics = newMetrics(cfg.Registerer, r)

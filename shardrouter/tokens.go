@@ -2,131 +2,117 @@ package shardrouter
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // tokenPause is how often a node is asked whether it knows a change of the tokens.
 const tokenPause = 10 * time.Millisecond
 
-// awaitEverywhere waits until the slot table has something, here and at all nodes that answer, at
-// most tableWait for each of the two.
-func (r *Router) awaitEverywhere(ctx context.Context, has func(*routingTable) bool) {
-	if !r.awaitTable(ctx, has) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, tableWait)
-	defer cancel()
-	table := r.routing().table
-	var asking sync.WaitGroup
-	for _, n := range table.Nodes {
-		asking.Go(func() {
-			for ctx.Err() == nil {
-				report, err := r.reportOf(ctx, n)
-				if err != nil || report.TableVersion >= table.Version {
-					return
-				}
-				sleep(ctx, tokenPause)
-			}
-		})
-	}
-	asking.Wait()
-}
-
-// changeToken has shard 0 create or revoke a token.
-func (r *Router) changeToken(ctx context.Context, change replica.TokenChange) error {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
-	defer cancel()
-	return finalError(r.write(ctx, 0, func(ctx context.Context, to target) error {
-		if to.local != nil {
-			return to.local.ChangeToken(ctx, change)
-		}
-		return r.ask(ctx, to, http.MethodPost, replica.PathTokens, change, nil)
-	}))
-}
-
 // TokenStore reads and changes the tokens in the slot table. It implements auth.Store.
-type TokenStore struct{ router *Router }
+type TokenStore struct {
+	dir     *Directory
+	shards  *Shards
+	timeout time.Duration // of a write
+}
 
 // TokenStore returns the tokens of the cluster.
-func (r *Router) TokenStore() *TokenStore { return &TokenStore{r} }
+func (r *Router) TokenStore() *TokenStore { return &TokenStore{r.dir, r.shards, r.cfg.RequestTimeout} }
 
 // Tokens returns the tokens and the version of the local table.
-func (f *TokenStore) Tokens() ([]wire.Token, uint64) {
-	t := &f.router.routing().table
-	return t.Tokens, t.Version
+func (s *TokenStore) Tokens() ([]wire.Token, uint64) {
+	table := &s.dir.Routing().Table
+	return table.Tokens, table.Version
 }
 
 // Changed is closed when a newer table is installed.
-func (f *TokenStore) Changed() <-chan struct{} { return f.router.tableChanged() }
+func (s *TokenStore) Changed() <-chan struct{} { return s.dir.Changed() }
 
 // Add has shard 0 store a token.
-func (f *TokenStore) Add(ctx context.Context, token wire.Token) error {
-	return f.change(ctx, token.ID, replica.TokenChange{Token: token})
+func (s *TokenStore) Add(ctx context.Context, token wire.Token) error {
+	return s.change(ctx, token.ID, kv.TokenChange{Token: token})
 }
 
 // Remove has shard 0 revoke a token.
-func (f *TokenStore) Remove(ctx context.Context, token wire.Token) error {
-	return f.change(ctx, token.ID, replica.TokenChange{Token: wire.Token{Name: token.Name}, Revoke: true})
+func (s *TokenStore) Remove(ctx context.Context, token wire.Token) error {
+	return s.change(ctx, token.ID, kv.TokenChange{Token: wire.Token{Name: token.Name}, Revoke: true})
 }
 
-func (f *TokenStore) change(ctx context.Context, id string, change replica.TokenChange) error {
-	r := f.router
-	if err := r.changeToken(ctx, change); err != nil {
-		return err
+// change waits until the slot table has the change, here and at all nodes that answer, at most
+// tableWait for each of the two.
+func (s *TokenStore) change(ctx context.Context, id string, change kv.TokenChange) error {
+	writing, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	err := s.shards.Write(writing, 0, func(ctx context.Context, to kv.Target) error { return to.Admin.ChangeToken(ctx, change) })
+	hasChange := func(r *kv.Routing) bool {
+		return slices.ContainsFunc(r.Table.Tokens, func(t wire.Token) bool { return t.ID == id }) != change.Revoke
 	}
-	r.awaitEverywhere(ctx, func(t *routingTable) bool {
-		return slices.ContainsFunc(t.table.Tokens, func(t wire.Token) bool { return t.ID == id }) != change.Revoke
+	if err != nil || !s.dir.Await(ctx, hasChange) {
+		return kv.FinalError(err)
+	}
+	table := s.dir.Routing().Table
+	callNodes(ctx, table.Nodes, func(ctx context.Context, n wire.Node) {
+		for ctx.Err() == nil {
+			if version, ok := s.versionAt(ctx, n); !ok || version >= table.Version {
+				return
+			}
+			await.Sleep(ctx, tokenPause)
+		}
 	})
 	return nil
 }
 
 // Confirm reads the table from shard 0. It does not wait for an election.
-func (f *TokenStore) Confirm(ctx context.Context) error {
-	r := f.router
-	var table wire.Table
-	reached, err := r.askInOrder(ctx, 0, r.readOrder(0, false), func(ctx context.Context, to target) (err error) {
-		if to.local != nil {
-			table, err = to.local.ConfirmedTable(ctx)
-			return err
+func (s *TokenStore) Confirm(ctx context.Context) error {
+	return s.shards.ReadOnce(ctx, 0, func(ctx context.Context, to kv.Target) error {
+		table, err := to.Admin.ConfirmedTable(ctx)
+		if err == nil {
+			s.dir.Install(table)
 		}
-		return r.ask(ctx, to, http.MethodGet, replica.PathConfirmed, nil, &table)
+		return err
 	})
-	if err != nil || !reached {
-		return r.gaveUpError(0, err)
-	}
-	r.install(table)
-	return nil
 }
 
 // Compare takes the newest table that any node has. Each was committed by shard 0.
-func (f *TokenStore) Compare(ctx context.Context) (majority bool) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	r := f.router
-	nodes := r.routing().table.Nodes
+func (s *TokenStore) Compare(ctx context.Context) (majority bool) {
+	nodes := s.dir.Routing().Table.Nodes
 	var answers atomic.Int32
-	var asking sync.WaitGroup
-	for _, n := range nodes {
-		asking.Go(func() {
-			report, err := r.reportOf(ctx, n)
-			if err == nil && report.TableVersion > r.routing().table.Version {
-				var table wire.Table
-				if err = r.ask(ctx, r.nodeTarget(n), http.MethodGet, replica.PathTable, nil, &table); err == nil {
-					r.install(table)
-				}
+	callNodes(ctx, nodes, func(ctx context.Context, n wire.Node) {
+		version, ok := s.versionAt(ctx, n)
+		if !ok {
+			return
+		}
+		if version > s.dir.Routing().Table.Version {
+			table, err := s.dir.Node(n).Table(ctx)
+			if err != nil {
+				return
 			}
-			if err == nil {
-				answers.Add(1)
-			}
-		})
-	}
-	asking.Wait()
+			s.dir.Install(table)
+		}
+		answers.Add(1)
+	})
 	return 2*int(answers.Load()) > len(nodes)
+}
+
+// versionAt returns the version of a node's table. A node with another disk does not count.
+func (s *TokenStore) versionAt(ctx context.Context, n wire.Node) (version uint64, ok bool) {
+	report, err := s.dir.Node(n).Report(ctx)
+	return report.TableVersion, err == nil && report.Disk == n.Disk
+}
+
+// callNodes calls all nodes at once, for at most tableWait.
+func callNodes(ctx context.Context, nodes []wire.Node, call func(context.Context, wire.Node)) {
+	ctx, cancel := context.WithTimeout(ctx, tableWait)
+	defer cancel()
+	var calls sync.WaitGroup
+	for _, n := range nodes {
+		calls.Go(func() { call(ctx, n) })
+	}
+	calls.Wait()
 }

@@ -43,7 +43,7 @@ func importRules() map[string]importRule {
 		"internal/auth":    {[]string{"internal/access", "internal/kv", "wire"}, none},
 		"internal/httpapi": {[]string{"internal/access", "internal/auth", "internal/budget", "internal/console", "internal/httpio", "internal/kv", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus"}},
 		// assembles all of them
-		"internal/node":         {[]string{"replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, nil},
+		"internal/node":         {[]string{"replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/await", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, nil},
 		"internal/httpserver":   {[]string{"internal/budget", "internal/network", "wire"}, none},
 		"internal/node/nodelog": {none, none},
 		"client":                {[]string{"internal/watchdog", "wire", "internal/network"}, none},

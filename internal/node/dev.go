@@ -184,7 +184,7 @@ func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 	}
 	stack := limits.stackConfig(peer.Identity{Cluster: "dev", Node: "router-dev"}, registry, &protection{})
 	stack.Router.Seeds, stack.Router.Addresses, stack.Router.ShardCount = d.Nodes[0].cfg.Join, d.Nodes[0].cfg.Addresses, uint32(cfg.Shards)
-	stack.Router.ReadyWhenAll = true
+	stack.health.needsAll = true
 	stack.API.Gatherer = gatherers
 	stack.API.HostsEverywhere = true // it may run in a container whose port is published on loopback
 	d.router = startRouter(limits, stack, front, &protection{})

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -20,6 +21,8 @@ type StackConfig struct {
 	Auth   auth.Config
 	// API needs only its own settings. NewStack adds the services, and what Router has, too.
 	API httpapi.Config
+
+	health healthConfig
 }
 
 // Stack is all that serves clients in a node, in a standalone router, and in front of a Dev.
@@ -35,18 +38,15 @@ type Stack struct {
 func NewStack(cfg StackConfig) *Stack {
 	s := &Stack{}
 	routing := cfg.Router.WithDefaults()
-	routing.NotReady = func() (reasons []string) {
-		if cfg.Router.NotReady != nil {
-			reasons = cfg.Router.NotReady()
-		}
-		return append(reasons, s.auth.NotReady()...)
-	}
+	health := &health{healthConfig: cfg.health, node: routing.Self.Node, started: time.Now()}
+	routing.NotReady = health.ofServer
 	s.Router = shardrouter.New(routing)
 	s.auth = auth.New(cfg.Auth, s.Router.TokenStore(), routing.Logger)
 	s.Service = s.auth.Wrap(s.Router)
+	health.dir, health.auth, health.shardStatus = s.Router.Directory(), s.auth, s.Router.ShardStatus
 
 	api := cfg.API
-	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router, s.Router.Health()
+	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
 	api.Old = s.Router
 	api.ClusterName, api.Node = routing.Self.Cluster, routing.Self.Node
 	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, routing.MaxValueBytes, maxRequests(api.MaxRequests)
@@ -73,11 +73,12 @@ func (c Config) stackConfig(self peer.Identity, registry *prometheus.Registry, t
 			Self: self, Seeds: c.Join, Addresses: c.Addresses, ShardCount: c.ShardCount, SlotFunction: c.SlotFunction,
 			MaxValueBytes: c.MaxValueBytes, Budget: c.Budget,
 			RequestTimeout: c.RequestTimeout, LeaderWait: c.Timing.LeaderWait, ReadAttempt: c.Timing.ReadAttempt,
-			Security: tls.peers, Dial: c.dial, NotReady: tls.notReady,
+			Security: tls.peers, Dial: c.dial,
 			Logger: c.Logger, Registerer: registry,
 		},
-		Auth: c.Security.authConfig(),
-		API:  httpapi.Config{MaxRequests: c.MaxRequests, AllowedHosts: c.AllowedHosts, OwnHosts: c.ownHosts()},
+		Auth:   c.Security.authConfig(),
+		API:    httpapi.Config{MaxRequests: c.MaxRequests, AllowedHosts: c.AllowedHosts, OwnHosts: c.ownHosts()},
+		health: healthConfig{notReady: tls.notReady},
 	}
 }
 

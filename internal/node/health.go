@@ -1,0 +1,192 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	// startupPeriod is for how long after its start a server is ready only with all its shards, so
+	// that whoever starts a cluster can wait for all of it.
+	startupPeriod = 5 * time.Second
+	// contactFresh is for how long it counts that a shard was reached.
+	contactFresh = time.Second
+	// probeTimeout is how long a replica may take to report its status.
+	probeTimeout = 500 * time.Millisecond
+)
+
+// health decides whether a server should get requests. Neither an election nor the loss of some
+// shards counts: they affect all servers alike, and would empty the pool of a load balancer.
+type health struct {
+	healthConfig
+	node        string
+	dir         *shardrouter.Directory
+	auth        *auth.Authorizer
+	shardStatus func(context.Context, uint32) wire.ShardStatus
+	started     time.Time
+	contact     await.Shared[bool] // see reachesAnyShard
+}
+
+// healthConfig is what differs between a node and a router. All fields are optional.
+type healthConfig struct {
+	replicas *replica.Set    // nil: a standalone router
+	waiting  func() string   // what the node waits for before it has joined; "": nothing
+	notReady func() []string // further reasons why the server should get no requests
+	// needsAll makes a router ready only when every replica is: kvorum dev starts all of them.
+	needsAll bool
+}
+
+func (h *health) locals() []*replica.Replica {
+	if h.replicas == nil {
+		return nil
+	}
+	return h.replicas.All()
+}
+
+// NotReady says why the server should get no requests; nil if it should.
+func (h *health) NotReady(ctx context.Context) []string {
+	if h.waiting != nil {
+		if reason := h.waiting(); reason != "" {
+			return []string{reason}
+		}
+	}
+	if len(h.locals()) == 0 && h.dir.Routing().Table.Version == 0 {
+		return []string{"the slot table is not known yet"}
+	}
+	isStarting := time.Since(h.started) < startupPeriod
+	reasons := reasonsOfEach(h.locals(), func(local *replica.Replica) []string { return h.ofReplica(ctx, local, isStarting) })
+	if h.replicas == nil && (isStarting || h.needsAll) {
+		reasons = reasonsOfEach(h.dir.Routing().Shards(), func(shard uint32) []string { return h.ofShard(ctx, shard) })
+	}
+	if reasons = append(reasons, h.ofServer()...); len(reasons) == 0 && !h.reachesAnyShard(ctx) {
+		return []string{"it reaches no shard with a majority of ready replicas: start the other nodes, or repair the network"}
+	}
+	return reasons
+}
+
+// ofServer gives the reasons that concern no single replica.
+func (h *health) ofServer() (reasons []string) {
+	if h.notReady != nil {
+		reasons = h.notReady()
+	}
+	return append(reasons, h.auth.NotReady()...)
+}
+
+func (h *health) ofReplica(ctx context.Context, local *replica.Replica, isStarting bool) []string {
+	reasons, shard := local.NotReady(), local.Controller().Shard()
+	if !isStarting && slices.Equal(reasons, []string{controller.NotCaughtUp}) &&
+		!h.anyMajority(ctx, []uint32{shard}, func(*wire.NodeStatus) bool { return true }) {
+		return nil // it cannot catch up, and no other node serves this shard either
+	}
+	if len(h.locals()) > 1 {
+		for i, reason := range reasons {
+			reasons[i] = fmt.Sprintf("shard %d: %s", shard, reason)
+		}
+	}
+	return reasons
+}
+
+// ofShard gives no reason if the shard has a leader and a majority of ready replicas.
+func (h *health) ofShard(ctx context.Context, shard uint32) []string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	status := h.shardStatus(ctx, shard)
+	ready := 0
+	for _, replica := range status.Replicas {
+		if replica.Status != nil && replica.Status.Ready {
+			ready++
+		}
+	}
+	switch {
+	case len(status.Replicas) == 0:
+		return []string{fmt.Sprintf("shard %d has not registered yet", shard)}
+	case status.Leader == "":
+		return []string{fmt.Sprintf("shard %d has no leader", shard)}
+	case 2*ready <= len(status.Replicas), h.needsAll && ready < len(status.Replicas):
+		return []string{fmt.Sprintf("shard %d has %d of %d replicas ready", shard, ready, len(status.Replicas))}
+	}
+	return nil
+}
+
+// reachesAnyShard reports whether some shard has a leader, or can elect one, as seen from here.
+func (h *health) reachesAnyShard(ctx context.Context) bool {
+	if slices.ContainsFunc(h.locals(), func(local *replica.Replica) bool { return local.Controller().Leader() != "" }) {
+		return true
+	}
+	reached, _ := h.contact.Get(ctx, contactFresh, func() (reached, keep bool) {
+		reached = h.anyMajority(ctx, h.dir.Routing().Shards(), func(s *wire.NodeStatus) bool { return s.Ready })
+		return reached, reached
+	})
+	return reached
+}
+
+// anyMajority reports whether most replicas of one of the shards answer with a status that counts.
+// It returns as soon as they have. The other calls end by themselves within probeTimeout:
+// cancelling them would close their connections.
+func (h *health) anyMajority(ctx context.Context, shards []uint32, counts func(*wire.NodeStatus) bool) bool {
+	var targets []kv.Target
+	missing := map[uint32]int{}
+	for _, shard := range shards {
+		replicas := h.dir.Targets(shard)
+		targets, missing[shard] = append(targets, replicas...), len(replicas)/2+1
+	}
+	counted := make(chan *kv.Target, len(targets)) // nil: one that does not count
+	for _, to := range targets {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+			defer cancel()
+			if status, err := to.Admin.Status(ctx); err == nil && counts(&status) {
+				counted <- &to
+			} else {
+				counted <- nil
+			}
+		}()
+	}
+	for range targets {
+		if to := <-counted; to != nil {
+			if missing[to.Shard]--; missing[to.Shard] == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// reasonsOfEach checks all items at once.
+func reasonsOfEach[T any](items []T, check func(T) []string) []string {
+	reasons := make([][]string, len(items))
+	var calls sync.WaitGroup
+	for i, item := range items {
+		calls.Go(func() { reasons[i] = check(item) })
+	}
+	calls.Wait()
+	return slices.Concat(reasons...)
+}
+
+// NotLeader says why the node does not lead the shard with this number, or any shard for "". A
+// leader must have applied an entry of its term.
+func (h *health) NotLeader(shard string) []string {
+	if h.replicas == nil {
+		return []string{"a router leads no shard"}
+	}
+	for _, local := range h.locals() {
+		c := local.Controller()
+		if c.Leading() && (shard == "" || shard == strconv.FormatUint(uint64(c.Shard()), 10)) {
+			return nil
+		}
+	}
+	return []string{fmt.Sprintf("node %s does not lead shard %s", h.node, cmp.Or(shard, "any"))}
+}
