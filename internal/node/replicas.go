@@ -102,7 +102,7 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 		return err
 	}
 	if first != nil {
-		cfg.Part, cfg.PartSince = first.snapshot, first.since
+		cfg.SplitSnapshot, cfg.SplitAt = first.snapshot, first.since
 	}
 	if h.member.HasMade(made.Shard, made.ID) {
 		if !raftstore.HasIdentity(cfg.DataDir) {
@@ -143,7 +143,7 @@ func (h *replicaHost) replicaConfig(made membership.Replica) (controller.Config,
 	cfg.Disks[h.cfg.Node] = h.member.Disk()
 	cfg.MemoryElsewhere = func() uint64 { return h.memoryUsed(made.Shard) }
 	cfg.Replicas = func() int { return len(h.replicas.All()) }
-	cfg.PartsChanged = h.noteSplit
+	cfg.SplitsChanged = h.noteSplit
 	return cfg, err
 }
 

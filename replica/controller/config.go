@@ -18,8 +18,8 @@ import (
 )
 
 // Config describes one replica. All fields are needed but ClusterID, ID, Joins, Locate, Disks,
-// Part, PartSince, PartsChanged, Logger, Registerer, MemoryQuota, MemoryElsewhere, Replicas,
-// Scheduler and Activity.
+// SplitSnapshot, SplitAt, SplitsChanged, Logger, Registerer, MemoryQuota, MemoryElsewhere,
+// Replicas, Scheduler and Activity.
 type Config struct {
 	Cluster   string
 	ClusterID string // see peer.Identity
@@ -41,17 +41,18 @@ type Config struct {
 	// of the shard. All members must know them before the first vote, so that one that comes back
 	// with another disk is refused (guard G11, wiped disk).
 	Disks map[string]string
-	// Part is the first state of a shard that was made by a split. It is needed while the replica
-	// has no snapshot of its own; nil otherwise.
-	Part *store.SplitSnapshot
-	// PartSince is when the other shard gave up the slots in Part, as far as this node knows.
-	PartSince time.Time
-	// PartsChanged, unless nil, is called when the shard has handed over slots or released a part:
-	// see store.View.Parts. It must not block.
-	PartsChanged func()
-	DataDir      string
-	Disk         *raftstore.Disk // that of DataDir, shared by all replicas of the node
-	MemoryQuota  uint64          // bytes, see MemoryUsed; puts beyond it get memory-quota; 0 = none
+	// SplitSnapshot is the first state of a shard that was made by a split. It is needed while the
+	// replica has no snapshot of its own; nil otherwise.
+	SplitSnapshot *store.SplitSnapshot
+	// SplitAt is when the other shard gave up the slots in SplitSnapshot, as far as this node
+	// knows.
+	SplitAt time.Time
+	// SplitsChanged, unless nil, is called when the shard has handed over slots or released a split
+	// snapshot: see store.View.SplitSnapshots. It must not block.
+	SplitsChanged func()
+	DataDir       string
+	Disk          *raftstore.Disk // that of DataDir, shared by all replicas of the node
+	MemoryQuota   uint64          // bytes, see MemoryUsed; puts beyond it get memory-quota; 0 = none
 	// MemoryElsewhere is what the other replicas of the node use of the same quota; nil: there are
 	// none.
 	MemoryElsewhere func() uint64
@@ -147,7 +148,7 @@ func (c *Controller) newRaftConfig() raftguard.Config {
 	config.BatchApplyCh = true
 	config.SnapshotInterval, config.SnapshotThreshold, config.TrailingLogs = t.SnapshotInterval, t.SnapshotThreshold, t.TrailingLogs
 	return raftguard.Config{
-		Raft: *config, FSM: c.fsm, Members: initialServers(c.cfg.Members), Joins: c.cfg.Joins, HasFirstState: c.fromPart,
+		Raft: *config, FSM: c.fsm, Members: initialServers(c.cfg.Members), Joins: c.cfg.Joins, HasFirstState: c.fromSplit,
 		DataDir: c.cfg.DataDir, Stores: c.stores, Log: timedLog{c.stores.Log, &c.fsm.stopwatch}, Disk: c.disk, DiskStallTimeout: t.DiskStallTimeout,
 		Dial: c.dialer.dialRaft, Refuse: c.slowLeader.refuse, RPCTimeout: t.RPCTimeout, RetryWindow: t.HeartbeatTimeout / staggerDivisor,
 		MaxRPCsInFlight: t.MaxRPCsInFlight, MaxMessageBytes: spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,

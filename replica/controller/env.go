@@ -14,10 +14,10 @@ import (
 )
 
 // env is the configuration and the resources that all components of a replica use. It has no
-// methods, refers to no component, and does not change once the replica is open.
+// methods, and does not change once the replica is open.
 type env struct {
 	cfg       Config
-	fromPart  bool // see Controller.FromPart
+	fromSplit bool // see Controller.FromSplit
 	shardText string
 	started   time.Time
 	ctx       context.Context // ends when Close begins

@@ -45,13 +45,13 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		responses[i] = f.apply(l)
 	}
 	// one view for all entries that were committed together, before any of them is answered
-	parts := f.machine.View().SplitSnapshots()
+	splits := f.machine.View().SplitSnapshots()
 	f.appliedAt.Store(int64(time.Since(f.started)))
 	f.machine.Publish()
 	if v := f.machine.View(); v.NextExpiryBound() < f.alarm.expiry.Load() || v.NextDeadlineBound() < f.alarm.deadline.Load() {
 		f.alarm.due.Send()
 	}
-	f.noteParts(parts)
+	f.noteSplits(splits)
 	f.checkIdentity(f.machine.View())
 	f.changed.Fire()
 	f.cfg.Activity.batches.Add(1)
@@ -100,7 +100,7 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 	f.stopwatch.noteEntries()
 	f.restoring.Store(true)
 	defer f.restoring.Store(false)
-	before, parts := f.machine.View().Index(), f.machine.View().SplitSnapshots()
+	before, splits := f.machine.View().Index(), f.machine.View().SplitSnapshots()
 	// The snapshot has a later time than the last entry that was applied. Readers see it before
 	// Restore returns, which may take long: so the count begins anew before and after.
 	f.appliedAt.Store(int64(time.Since(f.started)))
@@ -108,7 +108,7 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 		return err
 	}
 	f.appliedAt.Store(int64(time.Since(f.started)))
-	f.noteParts(parts)
+	f.noteSplits(splits)
 	f.metrics.restores.Inc()
 	f.restores.Add(1)
 	f.snapshots.note(f.machine.View().Index())
@@ -180,12 +180,12 @@ func (f *fsm) sinceApplied() time.Duration {
 	return time.Since(f.started) - time.Duration(f.appliedAt.Load())
 }
 
-// noteParts tells the node when the parts have changed since the view that had these.
-func (f *fsm) noteParts(before []*store.SplitSnapshot) {
+// noteSplits tells the node when the split snapshots have changed since the view that had these.
+func (f *fsm) noteSplits(before []*store.SplitSnapshot) {
 	after := f.machine.View().SplitSnapshots()
 	same := len(before) == len(after) && (len(after) == 0 || &before[0] == &after[0])
-	if !same && f.cfg.PartsChanged != nil {
-		f.cfg.PartsChanged()
+	if !same && f.cfg.SplitsChanged != nil {
+		f.cfg.SplitsChanged()
 	}
 }
 

@@ -67,7 +67,7 @@ func (l *leadership) startTerm(r *raft.Raft) {
 		}})
 	}
 	commands = append(commands, store.Command{Kind: store.CommandTermStart, Node: l.cfg.Node})
-	isFirst := l.fromPart && l.fsm.view().Index() == 1 // nothing but the first state is applied
+	isFirst := l.fromSplit && l.fsm.view().Index() == 1 // nothing but the first state is applied
 	entry := l.proposer.appendEntry(nil, store.Entry{Commands: commands})
 	future := r.ApplyLog(raftstore.WithCommitIndex(entry, l.fsm.view().Index()), l.cfg.Tuning.ElectionTimeout)
 	err := l.guard.Await(future, l.cfg.Tuning.ProposalTimeout)
@@ -80,7 +80,7 @@ func (l *leadership) startTerm(r *raft.Raft) {
 		l.role.readyAt.Store(int64(time.Since(l.started)))
 		l.role.readyTerm.Store(response.term)
 		if isFirst {
-			l.handover.Store(int64(time.Since(l.cfg.PartSince)))
+			l.handover.Store(int64(time.Since(l.cfg.SplitAt)))
 		}
 		l.fsm.changed.Fire() // some wait to hear that it leads, see WaitLeader
 		l.fsm.alarm.due.Send()

@@ -123,7 +123,7 @@ func (m *membership) checkChange(change MemberChange, id string) error {
 		// could not be elected any more.
 		return newError(wire.CodeConflict, "this replica leads shard "+m.shardText+": hand over the leadership first")
 	case change == RemoveMember && len(m.fsm.view().SplitSnapshots()) > 0:
-		// A restarted replica of the new shard needs the part of its neighbour.
+		// A restarted replica of the new shard needs the split snapshot of its neighbour.
 		return newError(wire.CodeConflict, "shard "+m.shardText+" has just split: its replicas stay until the new shard has snapshots")
 	case change == PromoteMember && !slices.Contains(m.fsm.view().Configuration().Learners, id) && !m.isDone(change, id):
 		return newError(wire.CodeConflict, id+" is no learner of shard "+m.shardText)

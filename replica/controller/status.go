@@ -23,14 +23,14 @@ func (c *Controller) Node() string { return c.cfg.Node }
 func (c *Controller) Shard() uint32 { return c.cfg.Shard }
 
 // HasSnapshot reports whether this replica has a snapshot on its disk. Until then a shard that was
-// made by a split depends on the part that its parent keeps.
+// made by a split depends on the split snapshot that its parent keeps.
 func (c *Controller) HasSnapshot() bool { return c.stores.Snapshots.Durable() }
 
 // HasCaughtUp reports whether the replica has once applied everything since it was opened.
 func (c *Controller) HasCaughtUp() bool { return c.life.caughtUp.Load() }
 
-// FromPart reports whether the replica was opened with a part, see Config.Part.
-func (c *Controller) FromPart() bool { return c.fromPart }
+// FromSplit reports whether the replica was opened with a split snapshot, see Config.SplitSnapshot.
+func (c *Controller) FromSplit() bool { return c.fromSplit }
 
 // CheckFiles returns an error if files of the replica were deleted or replaced since it was opened.
 func (c *Controller) CheckFiles() error { return c.stores.CheckInPlace() }

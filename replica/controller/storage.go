@@ -48,9 +48,9 @@ func MakeFolder(cfg Config) error {
 	return err
 }
 
-// Prepare makes all files of a replica whose first state will be a part, and closes them. So when
-// the parent splits, the replica starts without waiting for the disk. MakeFolder must have made the
-// folder. If the files are complete already, nothing is changed.
+// Prepare makes all files of a replica whose first state will be a split snapshot, and closes them.
+// So when the parent splits, the replica starts without waiting for the disk. MakeFolder must have
+// made the folder. If the files are complete already, nothing is changed.
 func Prepare(cfg Config) error {
 	if !raftstore.HasIdentity(cfg.DataDir) { // a new folder would have forgotten its votes
 		return fmt.Errorf("data folder %s is gone: bring it back, or %s", cfg.DataDir, raftstore.DamageAdvice)
@@ -82,7 +82,7 @@ func (c *Controller) openStorage() (err error) {
 	c.unobserve = c.disk.Observe(c.health.diskFailed)
 	c.stores, err = raftstore.Open(c.dialer.folder, raftstore.Options{
 		Disk: c.disk, Closed: c.ctx.Done(), CacheBytes: c.cfg.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
-		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.Part), Logger: raftguard.NewLogger(c.log).Named("snapshot"),
+		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.SplitSnapshot), Logger: raftguard.NewLogger(c.log).Named("snapshot"),
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()
@@ -113,16 +113,17 @@ func (c *Controller) makePrivate() {
 	}
 }
 
-// firstState is a part as the log of the new shard needs it; nil without a part.
-func firstState(part *store.SplitSnapshot) *raftstore.FirstState {
-	if part == nil {
+// firstState is a split snapshot as the log of the new shard needs it; nil without a split
+// snapshot.
+func firstState(split *store.SplitSnapshot) *raftstore.FirstState {
+	if split == nil {
 		return nil
 	}
 	var members []wire.Member
-	for _, id := range part.Members {
+	for _, id := range split.Members {
 		members = append(members, wire.Member{ID: id})
 	}
-	machine := store.NewFromSplitSnapshot(part) // takes no copy of the rows
+	machine := store.NewFromSplitSnapshot(split) // takes no copy of the rows
 	return &raftstore.FirstState{
 		Index: machine.View().Index(), Term: machine.View().Term(), Configuration: raft.Configuration{Servers: initialServers(members)},
 		Open: func() (io.ReadCloser, int64, error) { return openView(machine.View()) },

@@ -209,8 +209,8 @@ func TestFolderIsPrivate(t *testing.T) {
 	})
 }
 
-// partOf is what a shard with these voters hands to a new shard 1.
-func partOf(t *testing.T, voters ...string) *store.SplitSnapshot {
+// splitSnapshotOf is what a shard with these voters hands to a new shard 1.
+func splitSnapshotOf(t *testing.T, voters ...string) *store.SplitSnapshot {
 	t.Helper()
 	m := store.New()
 	m.Configure(1, 1, voters, nil)
@@ -229,9 +229,9 @@ func partOf(t *testing.T, voters ...string) *store.SplitSnapshot {
 // A shard that was split off works while one of its nodes is down, also if nobody has met that
 // node's replica yet.
 func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
-	part := partOf(t, "n0", "n1~a", "n2~b")
+	part := splitSnapshotOf(t, "n0", "n1~a", "n2~b")
 	s := &testShard{t: t, nodes: make([]*Controller, 3), change: func(i int, cfg *Config) {
-		cfg.Shard, cfg.Node, cfg.ID, cfg.Part, cfg.Disks = 1, NodeOf(part.Members[i]), part.Members[i], part, map[string]string{"n0": "d0", "n1": "d1", "n2": "d2"}
+		cfg.Shard, cfg.Node, cfg.ID, cfg.SplitSnapshot, cfg.Disks = 1, NodeOf(part.Members[i]), part.Members[i], part, map[string]string{"n0": "d0", "n1": "d1", "n2": "d2"}
 	}}
 	for i, id := range part.Members {
 		l := s.listen("127.0.0.1:0")
@@ -251,7 +251,7 @@ func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
 func TestFirstStateIsFreedAfterTheFirstSnapshot(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 1, func(_ int, cfg *Config) {
-			cfg.Shard, cfg.Part, cfg.Tuning.WatchHistoryBytes = 1, partOf(t, "n0"), 1
+			cfg.Shard, cfg.SplitSnapshot, cfg.Tuning.WatchHistoryBytes = 1, splitSnapshotOf(t, "n0"), 1
 		})
 		c := s.nodes[s.leader()]
 		first := func() weak.Pointer[byte] {
