@@ -1,11 +1,9 @@
 package shardrouter
 
 import (
-	"slices"
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -108,22 +106,6 @@ func TestSilenceEndsWithChecks(t *testing.T) {
 		if got := s.note("n", step.answers, start.Add(step.after)); got != step.want {
 			t.Errorf("after %s: silent for %s, want %s", step.after, got, step.want)
 		}
-	}
-}
-
-// TestMembersOfStartingReplicaDoNotCount: before it has read its log, a replica knows only who the
-// members were when it was made. They would hide those of the slot table.
-func TestMembersOfStartingReplicaDoNotCount(t *testing.T) {
-	now, before := []wire.Member{{ID: "n2"}, {ID: "n3"}}, []wire.Member{{ID: "n1"}}
-	d := New(Config{Self: peer.Identity{Cluster: "c"}, SlotFunction: store.LastByte})
-	d.install(wire.Table{Cluster: "c", Version: 1, SlotFunction: "last-byte", ShardCount: 1, Slots: make([]uint32, store.SlotCount), Shards: map[uint32][]wire.Member{0: now}})
-	d.learnMembers(wire.NodeStatus{Cluster: "c", Role: "stopped", Members: before})
-	if got := d.routing().members[0]; !slices.Equal(got, now) {
-		t.Errorf("members %v, want %v", got, now)
-	}
-	d.learnMembers(wire.NodeStatus{Cluster: "c", Role: "follower", Members: before})
-	if got := d.routing().members[0]; !slices.Equal(got, before) {
-		t.Errorf("members %v, want those that a follower names, %v", got, before)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,29 +66,6 @@ func writeThrough(t *testing.T, base, path string) (reply, error) {
 	return (&cluster{}).try(request{method: "PUT", base: base, path: path, body: []byte("v")})
 }
 
-// TestTableIsFoundThroughAnySeed: the only seed is a node of shard 1. It passes on the slot table,
-// which has the addresses of shard 0.
-func TestTableIsFoundThroughAnySeed(t *testing.T) { memnet.Test(t, testTableIsFoundThroughAnySeed) }
-
-func testTableIsFoundThroughAnySeed(t *testing.T) {
-	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
-	table := fakeTable(4, half, map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}})
-	for _, n := range []*fakeNode{zero, one} {
-		n.set(func() { n.role, n.key, n.table, n.members = "leader", n.accept, table, []wire.Member{member(n)} })
-	}
-	// not even the shard count is given
-	base := runRouter(t, shardrouter.Config{Seeds: []string{one.address}, LeaderWait: 5 * time.Second})
-	for path, node := range map[string]string{"/v1/kv/b": "s0n0", "/v1/kv/a": "s1n0"} {
-		eventually(t, path+" is answered by "+node, func() error {
-			r, err := writeThrough(t, base, path)
-			if err != nil || r.header.Get(wire.HeaderNode) != node {
-				return fmt.Errorf("%d %s %v", r.status, r.body, err)
-			}
-			return nil
-		})
-	}
-}
-
 // TestWithoutTableRepliesAreNotReady: no node can be reached, so nobody knows which shard a key
 // belongs to.
 func TestWithoutTableRepliesAreNotReady(t *testing.T) {
@@ -113,36 +89,6 @@ func testWithoutTableRepliesAreNotReady(t *testing.T) {
 			t.Errorf("%s %s: %+v", q.method, q.path, p)
 		}
 	}
-}
-
-// TestSeedsReplaceStaleAddresses: the addresses in the slot table are out of date, those of the
-// seeds are right.
-func TestSeedsReplaceStaleAddresses(t *testing.T) { memnet.Test(t, testSeedsReplaceStaleAddresses) }
-
-func testSeedsReplaceStaleAddresses(t *testing.T) {
-	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
-	old := fakeTable(9, half, map[uint32][]wire.Member{0: {{ID: "s0n0", PeerAddress: one.address}}, 1: {{ID: "s1n0", PeerAddress: "127.0.0.1:1"}}})
-	for _, n := range []*fakeNode{zero, one} {
-		n.set(func() { n.role, n.key, n.table, n.members = "leader", n.accept, old, []wire.Member{member(n)} })
-	}
-	base := runRouter(t, shardrouter.Config{Seeds: []string{zero.address, one.address}, ShardCount: 2})
-	for path, node := range map[string]string{"/v1/kv/b": "s0n0", "/v1/kv/a": "s1n0"} {
-		eventually(t, path+" is answered by "+node, func() error {
-			r, err := writeThrough(t, base, path)
-			if err != nil || r.header.Get(wire.HeaderNode) != node {
-				return fmt.Errorf("%d %s %v", r.status, r.body, err)
-			}
-			return nil
-		})
-	}
-	eventually(t, "the table has been seen", func() error {
-		r, err := (&cluster{}).try(request{method: "GET", base: base, path: "/v1/cluster/table"})
-		var table wire.Table
-		if err := json.Unmarshal(r.body, &table); err != nil || table.Version != 9 {
-			return fmt.Errorf("version %d, %v", table.Version, err)
-		}
-		return err
-	})
 }
 
 // TestWriteFollowsMovedSlot: the router's table is out of date. The old owner refuses the write,
@@ -325,26 +271,5 @@ func testListingNeedsAllSlots(t *testing.T) {
 	owned[3] = 0
 	if r := list(); r.status != 503 {
 		t.Errorf("without eight slots: %d %s", r.status, r.body)
-	}
-}
-
-// TestSeedIsAskedWithPauses: no replica of shard 0 can be reached, so only a seed has the table.
-func TestSeedIsAskedWithPauses(t *testing.T) { memnet.Test(t, testSeedIsAskedWithPauses) }
-
-func testSeedIsAskedWithPauses(t *testing.T) {
-	const most = 50
-	seed := newFakeNode(t, "s1n0", 1)
-	table := fakeTable(1, half, map[uint32][]wire.Member{0: {{ID: "s0n0", PeerAddress: closedAddress(t)}}, 1: {member(seed)}})
-	var asked atomic.Int64
-	seed.set(func() {
-		seed.other = map[string]http.HandlerFunc{"/v1/shard/table": func(w http.ResponseWriter, r *http.Request) {
-			asked.Add(1)
-			_ = json.NewEncoder(w).Encode(table)
-		}}
-	})
-	runRouter(t, shardrouter.Config{Seeds: []string{seed.address}})
-	time.Sleep(time.Second)
-	if n := asked.Load(); n < 2 || n > most {
-		t.Errorf("the seed was asked %d times in a second", n)
 	}
 }

@@ -75,8 +75,6 @@ type fakeNode struct {
 	other   map[string]http.HandlerFunc // by path
 
 	writes, reads atomic.Int64 // requests for keys that came
-	statuses      atomic.Int64 // requests for the node's status that came
-	onStatus      func(count int64)
 }
 
 func newFakeNode(t *testing.T, id string, shard uint32) *fakeNode {
@@ -106,9 +104,6 @@ func (n *fakeNode) stop() {
 }
 
 func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == "/v1/shard/status" {
-		n.countStatus()
-	}
 	n.mu.Lock()
 	role, term, members, table, key, batch, rows, other := n.role, n.term, n.members, n.table, n.key, n.batch, n.rows, n.other[r.URL.Path]
 	epoch := n.epoch
@@ -191,29 +186,6 @@ func ownedSlots(table wire.Table, shard uint32) (owned store.SlotSet) {
 		}
 	}
 	return owned
-}
-
-func (n *fakeNode) countStatus() {
-	count := n.statuses.Add(1)
-	n.mu.Lock()
-	hook := n.onStatus
-	n.mu.Unlock()
-	if hook != nil {
-		hook(count)
-	}
-}
-
-// afterStatuses calls then after so many more requests for the node's status. A request that waits
-// for a leader has asked in vain for as many rounds by then.
-func (n *fakeNode) afterStatuses(times int64, then func()) {
-	last := n.statuses.Load() + times
-	n.set(func() {
-		n.onStatus = func(count int64) {
-			if count == last {
-				then()
-			}
-		}
-	})
 }
 
 func (n *fakeNode) set(change func()) {

@@ -17,7 +17,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -37,13 +36,6 @@ type devNode struct{ *node.Node }
 
 // Controller is the controller of the node's replica.
 func (n devNode) Controller() *controller.Controller { return n.Replicas().All()[0].Controller() }
-
-// replicaSet is a node's set with one replica.
-func replicaSet(c *controller.Controller) *replica.Set {
-	set := &replica.Set{}
-	set.Add(replica.New(c, replica.Options{}))
-	return set
-}
 
 // cluster is a dev cluster, with a node for each replica. One with three shards of three replicas
 // is shared by all tests that do not break it.

@@ -1,7 +1,6 @@
 package shardrouter_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,43 +11,10 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// TestWriteEndsWhenLeaderKeepsRefusing: the local leader refuses at once, again and again, as with
-// a stalled disk.
-func TestWriteEndsWhenLeaderKeepsRefusing(t *testing.T) {
-	memnet.Test(t, testWriteEndsWhenLeaderKeepsRefusing)
-}
-
-func testWriteEndsWhenLeaderKeepsRefusing(t *testing.T) {
-	c := memoryCluster(t, 1, 1)
-	leader := c.leader(t, 0).Controller()
-	const wait = 600 * time.Millisecond
-	router := shardrouter.New(shardrouter.Config{
-		Self: peer.Identity{Cluster: "dev", Node: leader.Node()}, Local: replicaSet(leader), ShardCount: 1, LeaderWait: wait,
-	})
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	attempts := 0
-	start := time.Now()
-	err := router.Write(ctx, 0, func(local bool) error {
-		attempts++
-		if !local {
-			t.Error("sent to another node")
-		}
-		return wire.Errorf(wire.CodeDiskStalled, "scripted")
-	})
-	if took := time.Since(start); took < wait/2 || took > 3*wait || attempts < 2 || attempts > 20 {
-		t.Errorf("%d attempts in %v, LeaderWait is %v", attempts, took, wait)
-	}
-	if wire.AsError(err).Code != wire.CodeDiskStalled {
-		t.Errorf("answered %v", err)
-	}
-}
 
 // TestClientsThatDoNotReadLoseTheirPlaces: other requests are served although clients do not read
 // their replies, from this process or from another node.

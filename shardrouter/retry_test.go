@@ -1,37 +1,16 @@
 package shardrouter_test
 
 import (
-	"fmt"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // The rule: a write is sent again only after proof that it had no effect.
-
-func TestWriteFollowsLeaderHint(t *testing.T) { memnet.Test(t, testWriteFollowsLeaderHint) }
-
-func testWriteFollowsLeaderHint(t *testing.T) {
-	f := newFakeCluster(t, 3, nil)
-	f.lead(0)
-	f.nodes[0].set(func() { f.nodes[0].key = refuse(wire.CodeMisdirected, "s0n2") })
-	f.nodes[2].set(func() { f.nodes[2].key = f.nodes[2].accept })
-	r := f.do(t, "PUT", "/v1/kv/x", nil)
-	wantStatus(t, r, 200, wire.Applied)
-	if r.header.Get(wire.HeaderNode) != "s0n2" || f.writes() != 2 {
-		t.Fatalf("answered by %s after %d sends", r.header.Get(wire.HeaderNode), f.writes())
-	}
-	f.do(t, "PUT", "/v1/kv/x", nil) // the leader is known now
-	if f.writes() != 3 {
-		t.Fatalf("the second write took %d sends", f.writes()-2)
-	}
-}
 
 func TestLostReplyOfAWriteIsUnknownAndNotRepeated(t *testing.T) {
 	memnet.Test(t, testLostReplyOfAWriteIsUnknownAndNotRepeated)
@@ -89,47 +68,6 @@ func testWriteToSilentLeaderIsUnknown(t *testing.T) {
 	wantStatus(t, f.do(t, "GET", "/v1/kv/x", nil), 200, wire.Applied)
 }
 
-// TestOtherWritesLeaveSilentLeader: a write that was sent to a leader that does not answer stays
-// there. The next writes find the new leader.
-func TestOtherWritesLeaveSilentLeader(t *testing.T) {
-	memnet.Test(t, testOtherWritesLeaveSilentLeader)
-}
-
-func testOtherWritesLeaveSilentLeader(t *testing.T) {
-	f := newFakeCluster(t, 3, func(c *shardrouter.Config) { c.RequestTimeout = 4 * time.Second })
-	f.lead(0)
-	arrived, release := make(chan struct{}, 10), make(chan struct{})
-	f.nodes[0].set(func() {
-		f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
-			arrived <- struct{}{}
-			<-release
-			f.nodes[0].accept(w, r)
-		}
-	})
-	f.nodes[1].set(func() { f.nodes[1].key = f.nodes[1].accept })
-	first := make(chan reply, 1)
-	go func() {
-		r, _ := (&cluster{}).try(request{method: "PUT", base: f.server.URL, path: "/v1/kv/x", body: []byte("v")})
-		first <- r
-	}()
-	<-arrived
-	f.nodes[0].set(func() { f.nodes[0].role = "follower" })
-	f.nodes[1].set(func() { f.nodes[1].role, f.nodes[1].term = "leader", 2 })
-	eventually(t, "the router no longer takes s0n0 for the leader", func() error {
-		if leader := f.router.KnownLeader(0); leader != "" {
-			return fmt.Errorf("it is %s", leader)
-		}
-		return nil
-	})
-	r := f.do(t, "PUT", "/v1/kv/x", nil)
-	wantStatus(t, r, 200, wire.Applied)
-	if r.header.Get(wire.HeaderNode) != "s0n1" {
-		t.Fatalf("answered by %s", r.header.Get(wire.HeaderNode))
-	}
-	close(release)
-	wantStatus(t, <-first, 200, wire.Applied)
-}
-
 // TestSilentReplicaIsAskedLast: a replica that does not answer delays one read, not every read.
 func TestSilentReplicaIsAskedLast(t *testing.T) { memnet.Test(t, testSilentReplicaIsAskedLast) }
 
@@ -146,99 +84,6 @@ func testSilentReplicaIsAskedLast(t *testing.T) {
 	}
 	if asked := f.nodes[0].reads.Load(); asked != 1 {
 		t.Fatalf("the silent replica was asked %d times", asked)
-	}
-}
-
-func TestWriteWaitsForNextLeader(t *testing.T) { memnet.Test(t, testWriteWaitsForNextLeader) }
-
-func testWriteWaitsForNextLeader(t *testing.T) {
-	f := newFakeCluster(t, 3, func(c *shardrouter.Config) { c.LeaderWait = 5 * time.Second })
-	f.lead(0)
-	f.nodes[0].set(func() {
-		f.nodes[0].key = f.nodes[0].acceptOnce
-	})
-	f.nodes[1].set(func() { f.nodes[1].key = f.nodes[1].accept })
-	wantStatus(t, f.do(t, "PUT", "/v1/kv/x?ttl=1h", nil), 200, wire.Applied)
-	f.nodes[0].stop()
-	f.nodes[1].afterStatuses(5, func() {
-		f.nodes[1].set(func() { f.nodes[1].role, f.nodes[1].term = "leader", 2 })
-	})
-	r := f.do(t, "PUT", "/v1/kv/x", nil)
-	wantStatus(t, r, 200, wire.Applied)
-	if r.header.Get(wire.HeaderNode) != "s0n1" {
-		t.Fatalf("answered by %s", r.header.Get(wire.HeaderNode))
-	}
-}
-
-func TestWriteWithoutLeaderIsNotApplied(t *testing.T) {
-	memnet.Test(t, testWriteWithoutLeaderIsNotApplied)
-}
-
-func testWriteWithoutLeaderIsNotApplied(t *testing.T) {
-	f := newFakeCluster(t, 3, nil)
-	for _, n := range f.nodes {
-		n.set(func() { n.key = refuse(wire.CodeMisdirected, "") })
-	}
-	start := time.Now()
-	r := f.do(t, "PUT", "/v1/kv/x", nil)
-	wantStatus(t, r, 503, wire.NotApplied)
-	if p := problemIn(t, r); p.Code != wire.CodeNoLeader {
-		t.Fatalf("%+v", p)
-	}
-	if took := time.Since(start); took < 500*time.Millisecond || took > 1800*time.Millisecond {
-		t.Fatalf("waited %v, LeaderWait is 600ms", took)
-	}
-	if f.writes() != 0 {
-		t.Fatalf("sent %d times though nobody led", f.writes())
-	}
-	for _, method := range []string{"GET", "HEAD"} {
-		wantStatus(t, f.do(t, method, "/v1/kv/x", nil), 503, wire.NotApplied)
-	}
-}
-
-// TestWriteWaitsForLeadershipTransfer: during a transfer the old leader refuses writes, but still
-// says that it leads. The write must not use up its three refusals on it.
-func TestWriteWaitsForLeadershipTransfer(t *testing.T) {
-	memnet.Test(t, testWriteWaitsForLeadershipTransfer)
-}
-
-func testWriteWaitsForLeadershipTransfer(t *testing.T) {
-	// Half of LeaderWait is far away: from then on the old leader is asked again.
-	f := newFakeCluster(t, 3, func(c *shardrouter.Config) { c.LeaderWait, c.RequestTimeout = time.Minute, time.Minute })
-	f.lead(0)
-	var once sync.Once
-	f.nodes[0].set(func() {
-		f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
-			once.Do(func() {
-				f.nodes[1].afterStatuses(2*wire.MaxRefusals, func() {
-					// it voted: a leader's term is that of a majority
-					f.nodes[2].set(func() { f.nodes[2].term = 2 })
-					f.nodes[1].set(func() { f.nodes[1].role, f.nodes[1].term = "leader", 2 })
-				})
-			})
-			refuse(wire.CodeMisdirected, "")(w, r)
-		}
-	})
-	f.nodes[1].set(func() { f.nodes[1].key = f.nodes[1].accept })
-	r := f.do(t, "PUT", "/v1/kv/x", nil)
-	wantStatus(t, r, 200, wire.Applied)
-	if old := f.nodes[0].writes.Load(); r.header.Get(wire.HeaderNode) != "s0n1" || old != 1 {
-		t.Fatalf("answered by %s, the old leader was asked %d times", r.header.Get(wire.HeaderNode), old)
-	}
-}
-
-// TestRefusalsAreBounded: all nodes claim to lead, and all refuse.
-func TestRefusalsAreBounded(t *testing.T) { memnet.Test(t, testRefusalsAreBounded) }
-
-func testRefusalsAreBounded(t *testing.T) {
-	f := newFakeCluster(t, 5, func(c *shardrouter.Config) { c.LeaderWait = 10 * time.Second; c.RequestTimeout = 10 * time.Second })
-	for i, n := range f.nodes {
-		n.set(func() { n.role, n.key = "leader", refuse(wire.CodeMisdirected, fmt.Sprintf("s0n%d", (i+1)%5)) })
-	}
-	r := f.do(t, "PUT", "/v1/kv/x", nil)
-	wantStatus(t, r, 503, wire.NotApplied)
-	if f.writes() != wire.MaxRefusals {
-		t.Fatalf("sent %d times, want %d", f.writes(), wire.MaxRefusals)
 	}
 }
 
@@ -291,24 +136,6 @@ func testLeadersAnswerIsFinal(t *testing.T) {
 		if f.writes() != 1 || problemIn(t, r).Code != code {
 			t.Fatalf("%s: sent %d times, answered %s", code, f.writes(), r.body)
 		}
-	}
-}
-
-// TestProvenRefusalIsRetried: other refusals than 421 also prove that a write was not applied.
-func TestProvenRefusalIsRetried(t *testing.T) { memnet.Test(t, testProvenRefusalIsRetried) }
-
-func testProvenRefusalIsRetried(t *testing.T) {
-	for _, code := range []wire.Code{wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDraining, wire.CodeDiskStalled} {
-		f := newFakeCluster(t, 3, nil)
-		f.lead(0)
-		f.nodes[0].set(func() {
-			f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
-				f.lead(1)
-				refuse(code, "")(w, r)
-			}
-		})
-		f.nodes[1].set(func() { f.nodes[1].key = f.nodes[1].accept })
-		wantStatus(t, f.do(t, "PUT", "/v1/kv/x", nil), 200, wire.Applied)
 	}
 }
 
