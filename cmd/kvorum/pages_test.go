@@ -176,7 +176,7 @@ func TestConfigurationPageListsAllFlags(t *testing.T) {
 		if command.Name != "serve" && command.Name != "router" {
 			continue
 		}
-		for _, group := range command.AllFlags(true) {
+		for _, group := range command.AllFlags(false) {
 			for _, flag := range group {
 				documented, found := defaults[flag.Name]
 				if slices.Contains([]string{"help", "config", "version"}, flag.Name) {

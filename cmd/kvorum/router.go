@@ -12,16 +12,16 @@ type routerCmd struct {
 	Cluster string   `default:"kvorum" group:"identity" placeholder:"NAME" help:"Name of the cluster (default ${default})."`
 	Name    string   `group:"identity" placeholder:"NAME" help:"Name of this router among others. Default: random."`
 	Seeds   []string `required:"" group:"identity" placeholder:"HOST:PORT" help:"Peer addresses of some nodes, comma separated."`
-	Listen  string   `default:"127.0.0.1:8080" help:"Where clients connect (default ${default})."`
+	Listen  string   `default:"127.0.0.1:8080" help:"Where clients connect."`
 
 	HAProxySocket string `name:"haproxy-socket" group:"haproxy" placeholder:"SOCKET" help:"HAProxy's admin socket, a path or host:port: tell it where shards, replicas and leaders are."`
 
-	MaxValueBytes   byteSize      `default:"1MiB" group:"limits" help:"Largest value, at most 16MiB (default ${default})."`
-	RequestTimeout  time.Duration `default:"10s" group:"limits" help:"Time for one request (default ${default})."`
-	MaxRequests     int64         `default:"8192" group:"limits" help:"Requests in flight; more get 429 (default ${default})."`
-	MaxRequestBytes byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for requests, replies and connections of clients; more gets 429. Default: about an eighth of the memory, at most 1GiB."`
-	AllowedHosts    []string      `name:"allowed-hosts" group:"limits" placeholder:"NAME,..." help:"Host names with a dot that clients may use, such as that of a proxy. Web pages of these hosts may send requests. * allows any name. Default: any name; on loopback only localhost, addresses, names without a dot, and the machine's name."`
-	ShutdownGrace   time.Duration `default:"9s" group:"limits" help:"Time for a graceful stop (default ${default})."`
+	MaxValueBytes   byteSize      `default:"1MiB" group:"limits" help:"Largest value, at most 16MiB."`
+	RequestTimeout  time.Duration `default:"10s" group:"timing" help:"Time for one request."`
+	MaxRequests     int64         `default:"8192" group:"limits" help:"Requests in flight; more get 429."`
+	MaxRequestBytes byteSize      `hidden:"" placeholder:"SIZE" help:"Memory for requests, replies and connections of clients; more gets 429. Default: about an eighth of the memory, at most 1GiB."`
+	AllowedHosts    []string      `name:"allowed-hosts" group:"limits" placeholder:"NAME" help:"Host names that clients and web pages may use; * allows any. Default: any, but on loopback only local names."`
+	ShutdownGrace   time.Duration `default:"9s" group:"timing" help:"Time for a graceful stop (SIGTERM or Ctrl-C)."`
 
 	security `embed:""`
 	Timing   node.Timing `embed:"" prefix:""`

@@ -123,7 +123,7 @@ func (p program) prepare(args []string, hangups hangups) (command func() int) {
 		fmt.Fprintf(p.stderr, "kvorum: %s\nTry '%s %s--help'.\n", oneLine(err), programName(), line.name())
 		return exit(exitUsage)
 	}
-	if isServer(parsed) {
+	if isServer(parsed.Selected()) {
 		return func() int { return runServer(p, args, parsed, hangups) }
 	}
 	hangups.release()
@@ -179,7 +179,7 @@ func parse(c *commands, args []string, stdout, stderr io.Writer) (*kong.Context,
 func newParser(c *commands, stdout, stderr io.Writer) (*kong.Kong, error) {
 	parser, err := cli.NewParser(c, "kvorum", description, stdout, stderr, append(decoders(),
 		kong.PostBuild(nameVariables),
-		kong.ValueFormatter(withVariable),
+		kong.ValueFormatter(func(v *kong.Value) string { return v.Help }), // see hideVariables
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, NoAppDescFormat: true, WrapUpperBound: 120}),
 		kong.ExplicitGroups([]kong.Group{
 			{Key: "server", Title: "Servers:"},
@@ -191,12 +191,9 @@ func newParser(c *commands, stdout, stderr io.Writer) (*kong.Kong, error) {
 			{Key: "haproxy", Title: "HAProxy in front:"},
 			{Key: "security", Title: "Security:"},
 			{Key: "limits", Title: "Limits:"},
-			{Key: "timing", Title: "Times:"},
+			{Key: "timing", Title: "Timeouts:"},
 			{Key: "logging", Title: "Logging:"},
 			{Key: "raft", Title: "Raft:"},
-			{Key: "batch", Title: "Batching of writes:"},
-			{Key: "reads", Title: "Reads:"},
-			{Key: "disk", Title: "Disk:"},
 		}),
 	)...)
 	if err != nil {

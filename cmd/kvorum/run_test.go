@@ -126,7 +126,7 @@ func TestHelpOfEachCommand(t *testing.T) {
 		"--help":                {"Try it:", "kvorum dev", "Servers:", "Data:", "Exit codes", "import"},
 		"put --help":            {"--if-absent", "KVORUM_ENDPOINT", "Connection:"},
 		"watch --help":          {`--prefix=""`},
-		"serve --help":          {"--heartbeat-timeout", "Raft:", "--memory-quota", "KVORUM_SHARDS"},
+		"serve --help":          {"--heartbeat-timeout", "Raft:", "--memory-quota", "KVORUM_LOG_LEVEL"},
 		"import --help":         {"--progress", "--[no-]idempotency-keys", "all.progress"},
 	} {
 		stdout, stderr, code := kvorum(t, "", strings.Fields(args)...)
@@ -137,6 +137,16 @@ func TestHelpOfEachCommand(t *testing.T) {
 			if !strings.Contains(stdout, text) {
 				t.Errorf("%s does not mention %q:\n%s", args, text, stdout)
 			}
+		}
+	}
+}
+
+func TestHelpOfServersFitsTwoScreens(t *testing.T) {
+	t.Setenv("COLUMNS", "100")
+	for _, command := range []string{"serve", "dev", "router"} {
+		help, _, code := kvorum(t, "", command, "--help")
+		if lines := strings.Count(help, "\n"); code != exitOK || lines > 80 {
+			t.Errorf("%s: code %d, %d lines:\n%s", command, code, lines, help)
 		}
 	}
 }

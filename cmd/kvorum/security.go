@@ -14,20 +14,20 @@ import (
 
 // security says who may connect to a server.
 type security struct {
-	SecretFile   string `placeholder:"FILE" group:"security" help:"File with the cluster's secret, the same on all nodes ('kvorum secret new FILE' makes one). Nodes then prove to each other that they have it, over TLS, and clients need tokens."`
-	CreateSecret bool   `group:"security" help:"Make the file of --secret-file if it is missing, readable by its group, too. For nodes that share its folder."`
-	TLSCert      string `name:"tls-cert" placeholder:"FILE" group:"security" help:"Certificate for clients, in PEM format. It is read again when it changes. Default: one that is signed by the secret, for clients on other machines."`
+	SecretFile   string `placeholder:"FILE" group:"security" help:"The cluster's secret, the same on all nodes ('kvorum secret new FILE' makes one). Nodes then use TLS, and clients need tokens."`
+	CreateSecret bool   `group:"security" help:"Create --secret-file if it is missing, readable by its group, too."`
+	TLSCert      string `name:"tls-cert" placeholder:"FILE" group:"security" help:"PEM certificate for clients. Default: one that is signed by the secret."`
 	TLSKey       string `name:"tls-key" placeholder:"FILE" group:"security" help:"Key of --tls-cert."`
-	PlainHTTP    bool   `name:"plain-http" group:"security" help:"Do not use TLS with clients on other machines, because a proxy terminates TLS, or because the network is trusted."`
-	Anonymous    string `enum:"auto,none,read,write,admin" default:"auto" group:"security" help:"What clients without a token may do: none, read or write (all keys), or admin (everything). auto is admin without --secret-file and with --insecure, else none (default ${default})."`
-	Public       string `enum:"none,health,metrics,all" default:"health" group:"security" help:"What clients without any right may see: none, health, metrics, or all for both (default ${default})."`
-	PeerCert     string `name:"peer-cert" placeholder:"FILE" group:"security" help:"Own certificate for connections between nodes, in place of one that is derived from the secret."`
+	PlainHTTP    bool   `name:"plain-http" group:"security" help:"No TLS with clients: a proxy terminates it, or the network is trusted."`
+	Anonymous    string `enum:"auto,none,read,write,admin" default:"auto" group:"security" help:"What clients without a token may do: none, read, write or admin. auto is admin without --secret-file and with --insecure, else none."`
+	Public       string `enum:"none,health,metrics,all" default:"health" group:"security" help:"What clients without any permission may see: none, health, metrics or all."`
+	PeerCert     string `name:"peer-cert" placeholder:"FILE" group:"security" help:"Certificate between nodes. Default: one that is derived from the secret."`
 	PeerKey      string `name:"peer-key" placeholder:"FILE" group:"security" help:"Key of --peer-cert."`
 	PeerCA       string `name:"peer-ca" placeholder:"FILE" group:"security" help:"Authority that has signed the certificates of all nodes."`
-	LogPeerKeys  bool   `group:"security" help:"Write the keys of connections between nodes to standard error, so that Wireshark can decrypt them. Only for debugging: whoever has them can read the traffic."`
-	Insecure     bool   `group:"security" help:"Accept nodes without TLS, and clients without a token, also from other machines. With --secret-file, nodes still use TLS where both ends can."`
+	LogPeerKeys  bool   `hidden:"" help:"Write the keys of connections between nodes to standard error, so that Wireshark can decrypt them. Only for debugging: whoever has them can read the traffic."`
+	Insecure     bool   `group:"security" help:"Accept nodes without TLS and clients without a token, from any host."`
 
-	StrictRevocation bool `group:"security" help:"Refuse tokens after a minute without the leader of shard 0, which knows whether they were revoked. Default: go on with the newest tokens that any node in reach knows."`
+	StrictRevocation bool `group:"security" help:"Refuse tokens after a minute without the leader of shard 0."`
 }
 
 func (s *security) config() (node.Security, error) {

@@ -11,20 +11,20 @@ import (
 )
 
 type serveCmd struct {
-	Data    string   `required:"" placeholder:"DIR" help:"Folder of the node's data. No other node may use it."`
-	Join    []string `group:"cluster" placeholder:"HOST:PORT,..." help:"Peer addresses of the cluster's first nodes, this one included: the same list, in the same order, on every machine, also on one that comes later. 'kvorum cluster init' then creates the cluster. Without --join the node is a cluster of its own."`
-	Name    string   `group:"cluster" placeholder:"NAME" help:"Name of this node, unique in the cluster. Default: the machine's name."`
+	Data    string   `required:"" placeholder:"DIR" help:"Directory of this node's data."`
+	Join    []string `group:"cluster" placeholder:"HOST:PORT" help:"Peer addresses of the first nodes: the same list, in the same order, on all nodes. 'kvorum cluster init' then creates the cluster. Without --join the node is a cluster of its own."`
+	Name    string   `group:"cluster" placeholder:"NAME" help:"Unique name of this node. Default: the host name."`
 	Cluster string   `default:"kvorum" group:"cluster" placeholder:"NAME" help:"Name of the cluster, the same for all nodes (default ${default})."`
 
 	newCluster `embed:""`
 
-	Listen        string `default:"127.0.0.1:8080" help:"Where clients connect (default ${default})."`
-	PeerListen    string `default:"127.0.0.1:7080" help:"Where other nodes connect (default ${default})."`
+	Listen        string `default:"127.0.0.1:8080" help:"Where clients connect."`
+	PeerListen    string `default:"127.0.0.1:7080" help:"Where other nodes connect."`
 	AdvertiseAPI  string `name:"advertise-api" placeholder:"HOST:PORT" help:"Where clients reach this node, if not at --listen."`
-	AdvertisePeer string `name:"advertise-peer" placeholder:"HOST:PORT" help:"Where other nodes reach this node, if not at its address in --join or at --peer-listen."`
+	AdvertisePeer string `name:"advertise-peer" placeholder:"HOST:PORT" help:"Where nodes reach it, if not as in --join or --peer-listen."`
 
-	Zone         string        `group:"cluster" placeholder:"NAME" help:"Failure domain of this node, such as a rack. The replicas of a shard are spread over zones."`
-	ReplaceAfter time.Duration `default:"5m" group:"cluster" help:"How long a node may be silent before its replicas are created again on others (default ${default})."`
+	Zone         string        `group:"cluster" placeholder:"NAME" help:"Failure domain, such as a rack. Replicas are spread over zones."`
+	ReplaceAfter time.Duration `default:"5m" group:"cluster" help:"Replace the replicas of a node that is unreachable for this long."`
 
 	security `embed:""`
 	limits   `embed:""`
@@ -36,7 +36,7 @@ type serveCmd struct {
 // newCluster is chosen when a cluster is created. Later these flags have no effect.
 type newCluster struct {
 	Shards       uint32 `default:"3" group:"cluster" placeholder:"N" help:"Number of shards of a new cluster (default ${default})."`
-	SlotFunction string `default:"last-byte" enum:"last-byte,hash" group:"cluster" help:"How a new cluster spreads keys over slots: last-byte or hash (default ${default})."`
+	SlotFunction string `default:"last-byte" enum:"last-byte,hash" group:"cluster" help:"How a new cluster spreads keys over slots: last-byte or hash."`
 }
 
 // validate returns the slot function, or what is wrong with the flags.
@@ -53,15 +53,15 @@ func (c newCluster) validate() (node.SlotFunction, error) {
 
 // limits bound what clients may ask and how long a stop may take.
 type limits struct {
-	MaxValueBytes    byteSize      `default:"1MiB" group:"limits" help:"Largest value, at most 16MiB (default ${default})."`
-	MemoryQuota      byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for data and writes under way; puts that would need more get 507. Default: depends on the available memory, for example 48MiB of 256MiB and 157MiB of 768MiB."`
-	IdempotencyBytes byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for idempotency keys, beside --memory-quota. Chosen when the cluster is created. Default: up to 64MiB, depending on the available memory."`
-	RequestTimeout   time.Duration `default:"10s" group:"limits" help:"Time for one request (default ${default})."`
-	MaxRequests      int64         `default:"8192" group:"limits" help:"Requests in flight; more get 429 (default ${default})."`
-	MaxRequestBytes  byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for requests, replies and connections of clients; more gets 429. Default: about an eighth of the memory, at most 1GiB."`
-	AllowedHosts     []string      `name:"allowed-hosts" group:"limits" placeholder:"NAME,..." help:"Host names with a dot that clients may use, such as that of a proxy. Web pages of these hosts may send requests. * allows any name. Default: any name; on loopback only localhost, addresses, names without a dot, and the machine's name."`
-	DrainTime        time.Duration `default:"1500ms" group:"limits" help:"How long a node that is being stopped still serves while it says that it is not ready (default ${default})."`
-	ShutdownGrace    time.Duration `default:"9s" group:"limits" help:"Time for a graceful stop (SIGTERM or Ctrl-C), draining included; then the node stops at once. No acknowledged write is lost in either case (default ${default})."`
+	MaxValueBytes    byteSize      `default:"1MiB" group:"limits" help:"Largest value, at most 16MiB."`
+	MemoryQuota      byteSize      `group:"limits" placeholder:"SIZE" help:"Memory for data; puts get 507 beyond it. Default: a share of RAM."`
+	IdempotencyBytes byteSize      `hidden:"" placeholder:"SIZE" help:"Memory for idempotency keys, beside --memory-quota. Chosen when the cluster is created. Default: up to 64MiB, depending on the available memory."`
+	RequestTimeout   time.Duration `default:"10s" group:"timing" help:"Time for one request."`
+	MaxRequests      int64         `default:"8192" group:"limits" help:"Requests in flight; more get 429."`
+	MaxRequestBytes  byteSize      `hidden:"" placeholder:"SIZE" help:"Memory for requests, replies and connections of clients; more gets 429. Default: about an eighth of the memory, at most 1GiB."`
+	AllowedHosts     []string      `name:"allowed-hosts" group:"limits" placeholder:"NAME" help:"Host names that clients and web pages may use; * allows any. Default: any, but on loopback only local names."`
+	DrainTime        time.Duration `default:"1500ms" group:"timing" help:"How long a stopping node still serves, but is not ready."`
+	ShutdownGrace    time.Duration `default:"9s" group:"timing" help:"Time for a graceful stop (SIGTERM or Ctrl-C)."`
 }
 
 // leastQuota is less than any node needs: a smaller number lacks its unit.
@@ -84,8 +84,8 @@ func (l limits) config() node.Config {
 
 // logging chooses what is logged, on standard error.
 type logging struct {
-	LogLevel  string `default:"${log_level}" enum:"debug,info,warn,error,off" group:"logging" help:"debug, info, warn, error or off (default ${default})."`
-	LogFormat string `default:"text" enum:"text,json" group:"logging" help:"text or json (default ${default})."`
+	LogLevel  string `default:"${log_level}" enum:"debug,info,warn,error,off" group:"logging" help:"debug, info, warn, error or off."`
+	LogFormat string `default:"text" enum:"text,json" group:"logging" help:"text or json."`
 }
 
 func (c *serveCmd) config() (node.Config, error) {

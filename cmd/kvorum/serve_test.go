@@ -50,7 +50,7 @@ func TestFlagsReachTheNodesConfiguration(t *testing.T) {
 	if config.MaxValueBytes != 2<<20 || config.MemoryQuota != 2<<30 || config.IdempotencyBytes != 32<<20 || config.DrainTime != 3*time.Second || config.RequestTimeout != 10*time.Second {
 		t.Errorf("limits: %+v", config)
 	}
-	if timing := config.Timing; timing.LeaderWait != 4*time.Second || timing.IdleTimeout != 5*time.Minute || timing.ReadAttempt != 3*time.Second || timing.ReadHeaderTimeout != 10*time.Second {
+	if timing := config.Timing; timing.LeaderWait != 4*time.Second || timing.IdleTimeout != 5*time.Minute || timing.ReadAttempt != 3*time.Second {
 		t.Errorf("timing: %+v", timing)
 	}
 	if tuning := config.Tuning; tuning.HeartbeatTimeout != 500*time.Millisecond || tuning.TrailingLogs != 99 || tuning.SnapshotThreshold != 60 || tuning.BatchOperations != 512 {

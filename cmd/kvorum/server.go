@@ -49,9 +49,8 @@ func (s *server) metrics() []prometheus.Collector {
 }
 
 // isServer reports whether the command runs until it is told to end.
-func isServer(command *kong.Context) bool {
-	selected := command.Selected()
-	return selected != nil && selected.Group != nil && selected.Group.Key == "server"
+func isServer(command *kong.Node) bool {
+	return command != nil && command.Group != nil && command.Group.Key == "server"
 }
 
 // runServer runs a server command with outputs that never block it, and returns the exit code.

@@ -16,14 +16,13 @@ import (
 // would be dangerous: in the container of a node, KVORUM_SHARD would limit 'kvorum cluster
 // snapshot' to one shard.
 func isSetting(flag *kong.Flag, command *kong.Node) bool {
-	inGroup := func(group *kong.Group, key string) bool { return group != nil && group.Key == key }
 	switch {
 	case flag.Name == "help" || flag.Name == "version":
 		return false
 	case command.Type == kong.ApplicationNode:
 		return true
 	}
-	return inGroup(command.Group, "server") || inGroup(flag.Group, "connection")
+	return isServer(command) || flag.Group != nil && flag.Group.Key == "connection"
 }
 
 // nameVariables gives each setting its environment variable: KVORUM_ and its name. Other flags get
@@ -39,10 +38,20 @@ func nameVariables(k *kong.Kong) error {
 
 // hideVariables removes the names of the variables from the model, so that only the resolver reads
 // them. kong would accept an empty variable as a value, and an error could not say that the value
-// came from the environment.
+// came from the environment. The help names them: for each flag, or once for a server.
 func hideVariables(k *kong.Kong) error {
-	return eachFlag(k.Model.Node, func(_ *kong.Node, flag *kong.Flag) { flag.Tag.Envs = nil })
+	return eachFlag(k.Model.Node, func(command *kong.Node, flag *kong.Flag) {
+		flag.Tag.Envs = nil
+		if isServer(command) {
+			command.Detail = serverSettingsHelp
+		} else if len(flag.Envs) > 0 {
+			flag.Help = strings.TrimSuffix(flag.Help, ".") + " ($" + flag.Envs[0] + ")."
+		}
+	})
 }
+
+const serverSettingsHelp = "Each flag can also be set in the environment: --log-level as KVORUM_LOG_LEVEL. " +
+	"docs/configuration.md has the details, and the flags for tuning, which are not listed here."
 
 func variableOf(name string) string {
 	return "KVORUM_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
@@ -57,14 +66,6 @@ func eachFlag(app *kong.Node, do func(command *kong.Node, flag *kong.Flag)) erro
 		}
 		return next(nil)
 	})
-}
-
-// withVariable returns the help of a flag, including its environment variable.
-func withVariable(v *kong.Value) string {
-	if v.Flag == nil || len(v.Flag.Envs) == 0 {
-		return v.Help
-	}
-	return strings.TrimSuffix(v.Help, ".") + " ($" + v.Flag.Envs[0] + ")."
 }
 
 // BeforeResolve reads the settings. kong calls it after parsing the flags of the command line, and
@@ -87,7 +88,7 @@ func (c *commands) BeforeResolve(ctx *kong.Context) error {
 		}
 	}
 	ctx.AddResolver(resolver(file))
-	if command := ctx.Selected(); command != nil && command.Group != nil && command.Group.Key == "server" {
+	if isServer(ctx.Selected()) {
 		for _, warning := range misspeltVariables(os.Environ(), ctx.Model.Node) {
 			fmt.Fprintln(ctx.Stderr, "kvorum:", warning)
 		}

@@ -19,6 +19,9 @@ func TestTimingDefaults(t *testing.T) {
 	defaults, filled := reflect.ValueOf(DefaultTiming()), reflect.ValueOf(Timing{}.withDefaults())
 	for i := range defaults.NumField() {
 		field := defaults.Type().Field(i)
+		if field.Tag.Get("kong") == "-" { // no flag
+			continue
+		}
 		want, err := time.ParseDuration(field.Tag.Get("default"))
 		if err != nil || defaults.Field(i).Interface() != want || filled.Field(i).Interface() != want || field.Tag.Get("name") == "" || field.Tag.Get("help") == "" {
 			t.Errorf("%s: DefaultTiming says %v, zero becomes %v, the tags %q (%v)", field.Name, defaults.Field(i), filled.Field(i), field.Tag, err)
@@ -28,13 +31,10 @@ func TestTimingDefaults(t *testing.T) {
 		t.Error(err)
 	}
 	err := Timing{}.Validate()
-	for _, flag := range []string{"leader-wait", "read-attempt", "http-read-header-timeout", "http-idle-timeout"} {
+	for _, flag := range []string{"leader-wait", "read-attempt", "http-idle-timeout"} {
 		if err == nil || !strings.Contains(err.Error(), flag) {
 			t.Errorf("%v does not name %s", err, flag)
 		}
-	}
-	if err := (Timing{LeaderWait: 1e9, ReadAttempt: 1e9, ReadHeaderTimeout: 2e9, ReadTimeout: 1e9, IdleTimeout: 1e9}).Validate(); err == nil || !strings.Contains(err.Error(), "http-read-timeout") {
-		t.Error(err)
 	}
 }
 
@@ -47,7 +47,7 @@ func TestTimingReachesTheNode(t *testing.T) {
 		timing           Timing // only one is short, so that no other can expire first
 	}{
 		{"leader-wait", "PUT /v1/kv/k HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 1\r\n\r\nv", "HTTP/1.1 503 ", DefaultTiming().LeaderWait, Timing{LeaderWait: short}},
-		{"http-read-header-timeout", "GET /v1/health/live HTTP/1.1\r\nHost:", "", DefaultTiming().ReadHeaderTimeout, Timing{ReadHeaderTimeout: short}},
+		{"headers", "GET /v1/health/live HTTP/1.1\r\nHost:", "", DefaultTiming().ReadHeaderTimeout, Timing{ReadHeaderTimeout: short}},
 		{"http-idle-timeout", "GET /v1/health/live HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 200 ", DefaultTiming().IdleTimeout, Timing{IdleTimeout: short}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

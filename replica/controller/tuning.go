@@ -10,39 +10,39 @@ import (
 // name, default and help stand here once. DefaultTuning gives the same defaults to programs that
 // don't parse flags (a test compares them).
 type Tuning struct {
-	HeartbeatTimeout   time.Duration `name:"heartbeat-timeout" default:"1s" group:"raft" help:"A follower that hears nothing from a leader for this long starts an election."`
+	HeartbeatTimeout   time.Duration `name:"heartbeat-timeout" default:"1s" group:"raft" help:"A follower without a leader for this long starts an election."`
 	ElectionTimeout    time.Duration `name:"election-timeout" default:"1s" group:"raft" help:"A candidate that does not win within this time tries again."`
-	LeaderLeaseTimeout time.Duration `name:"leader-lease-timeout" default:"1s" group:"raft" help:"A leader that reaches no majority for this long steps down. At most heartbeat-timeout. Reads never rely on it."`
-	CommitTimeout      time.Duration `name:"commit-timeout" default:"100ms" group:"raft" help:"How soon an idle leader tells followers the newest commit index. Linearizable reads at a follower do not wait for it."`
-	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" group:"raft" help:"I/O deadline of one Raft message; snapshots get more, depending on their size."`
-	MaxAppendEntries   int           `name:"max-append-entries" default:"0" group:"raft" help:"Log entries in one Raft message, 1-1024. 0: 4 to 64, depending on the available memory."`
-	MaxRPCsInFlight    int           `name:"max-rpcs-in-flight" default:"2" group:"raft" help:"Raft messages on the way to one follower. More was measured to be slower."`
+	LeaderLeaseTimeout time.Duration `name:"leader-lease-timeout" default:"1s" group:"raft" help:"A leader that reaches no majority for this long steps down."`
+	CommitTimeout      time.Duration `name:"commit-timeout" default:"100ms" hidden:"" help:"How soon an idle leader tells followers the newest commit index. Linearizable reads at a follower do not wait for it."`
+	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" hidden:"" help:"I/O deadline of one Raft message; snapshots get more, depending on their size."`
+	MaxAppendEntries   int           `name:"max-append-entries" default:"0" hidden:"" help:"Log entries in one Raft message, 1-1024. 0: 4 to 64, depending on the available memory."`
+	MaxRPCsInFlight    int           `name:"max-rpcs-in-flight" default:"2" hidden:"" help:"Raft messages on the way to one follower. More was measured to be slower."`
 
-	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" group:"raft" help:"How often to check whether a snapshot is due (one to two times this, at random)."`
-	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" group:"raft" help:"A snapshot is due after this many new log entries. In a large shard it is multiplied by the number of full 256 MiB of data."`
-	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" group:"raft" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. After half of them it is taken when writes pause. In a large shard it is multiplied by the number of full 256 MiB of data."`
-	LogLeastBytes     uint64        `name:"log-least-bytes" default:"16777216" group:"raft" help:"The log may always grow to this size, however small the data is."`
-	SnapshotRetain    int           `name:"snapshot-retain" default:"2" group:"raft" help:"Snapshots to keep."`
-	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" group:"raft" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`
-	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" group:"raft" help:"Limit of trailing-logs in bytes. Half the size of the data is a limit, too."`
-	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" group:"raft" help:"Memory for the newest log entries on their way to followers. The replicas of a node share it. 0: up to 32 MiB, depending on the available memory."`
+	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" hidden:"" help:"How often to check whether a snapshot is due (one to two times this, at random)."`
+	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" hidden:"" help:"A snapshot is due after this many new log entries. In a large shard it is multiplied by the number of full 256 MiB of data."`
+	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" hidden:"" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. After half of them it is taken when writes pause. In a large shard it is multiplied by the number of full 256 MiB of data."`
+	LogLeastBytes     uint64        `name:"log-least-bytes" default:"16777216" hidden:"" help:"The log may always grow to this size, however small the data is."`
+	SnapshotRetain    int           `name:"snapshot-retain" default:"2" hidden:"" help:"Snapshots to keep."`
+	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" hidden:"" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`
+	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" hidden:"" help:"Limit of trailing-logs in bytes. Half the size of the data is a limit, too."`
+	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" hidden:"" help:"Memory for the newest log entries on their way to followers. The replicas of a node share it. 0: up to 32 MiB, depending on the available memory."`
 
-	BatchOperations int           `name:"batch-operations" default:"512" group:"batch" help:"Operations in one log entry."`
-	BatchBytes      int           `name:"batch-bytes" default:"262144" group:"batch" help:"Bytes of operations in one log entry (a larger single operation goes alone)."`
-	BatchesInFlight int           `name:"batches-in-flight" default:"4" group:"batch" help:"Log entries proposed and not yet applied."`
-	QueueOperations int           `name:"queue-operations" default:"16384" group:"batch" help:"Writes waiting to be proposed; more are refused with 429."`
-	QueueBytes      int           `name:"queue-bytes" default:"67108864" group:"batch" help:"Bytes of writes waiting to be proposed; more are refused with 429."`
-	ProposalTimeout time.Duration `name:"proposal-timeout" default:"10s" group:"batch" help:"A proposed entry that is not applied by then is reported as unknown."`
+	BatchOperations int           `name:"batch-operations" default:"512" hidden:"" help:"Operations in one log entry."`
+	BatchBytes      int           `name:"batch-bytes" default:"262144" hidden:"" help:"Bytes of operations in one log entry (a larger single operation goes alone)."`
+	BatchesInFlight int           `name:"batches-in-flight" default:"4" hidden:"" help:"Log entries proposed and not yet applied."`
+	QueueOperations int           `name:"queue-operations" default:"16384" hidden:"" help:"Writes waiting to be proposed; more are refused with 429."`
+	QueueBytes      int           `name:"queue-bytes" default:"67108864" hidden:"" help:"Bytes of writes waiting to be proposed; more are refused with 429."`
+	ProposalTimeout time.Duration `name:"proposal-timeout" default:"10s" hidden:"" help:"A proposed entry that is not applied by then is reported as unknown."`
 
-	ReadRoundsInFlight int           `name:"read-rounds-in-flight" default:"1" group:"reads" help:"ReadIndex rounds under way at once; later readers share the next. More shorten the wait where the network is slow, and cost messages."`
-	ConfirmTimeout     time.Duration `name:"confirm-timeout" default:"1s" group:"reads" help:"How long a ReadIndex round waits for a majority of voters."`
+	ReadRoundsInFlight int           `name:"read-rounds-in-flight" default:"1" hidden:"" help:"ReadIndex rounds under way at once; later readers share the next. More shorten the wait where the network is slow, and cost messages."`
+	ConfirmTimeout     time.Duration `name:"confirm-timeout" default:"1s" hidden:"" help:"How long a ReadIndex round waits for a majority of voters."`
 
-	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" group:"reads" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection."`
+	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" hidden:"" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection."`
 
-	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" group:"disk" help:"Time limit for a log write. After half of it a leader hands over; after all of it the node sends nothing until the write ends."`
-	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" group:"disk" help:"How often a full disk is tried again."`
-	DiskReserveBytes  int64         `name:"disk-reserve-bytes" default:"4194304" group:"disk" help:"Kept in a file and freed when the disk is full, so that votes and terms can still be stored."`
-	LogStore          string        `name:"log-store" default:"bolt" group:"disk" help:"Where new replicas keep their log: bolt, or wal, which is faster and tested less. A replica that exists keeps its store."`
+	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" hidden:"" help:"Time limit for a log write. After half of it a leader hands over; after all of it the node sends nothing until the write ends."`
+	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" hidden:"" help:"How often a full disk is tried again."`
+	DiskReserveBytes  int64         `name:"disk-reserve-bytes" default:"4194304" hidden:"" help:"Kept in a file and freed when the disk is full, so that votes and terms can still be stored."`
+	LogStore          string        `name:"log-store" default:"bolt" group:"raft" help:"Log of new replicas: bolt, or wal (faster, but tested less)."`
 }
 
 // DefaultTuning is what the flags default to.
