@@ -14,7 +14,6 @@ import (
 
 // Paths of the API between nodes, besides KeyPath.
 const (
-	PathRows       = "/v1/shard/kv"
 	PathBatch      = "/v1/shard/batch"
 	PathOperations = "/v1/shard/operations/"
 	PathStatus     = "/v1/shard/status"
@@ -30,14 +29,11 @@ func (r *Replica) routes() http.Handler {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
 	m.MatcherFunc(httpio.KeyRoute).HandlerFunc(r.serveKey)
 	m.Path(PathWrites).HandlerFunc(r.serveWrites)
-	m.Path(PathRows).Handler(r.serve("rows", http.MethodGet, r.serveRows))
 	m.Path(PathBatch).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.Path(PathPack).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.PathPrefix(PathOperations).Handler(r.serve("operation", http.MethodGet, r.serveOperations))
 	m.Path(PathTransaction).Handler(r.serve("transaction", http.MethodPost, r.serveTransaction))
-	m.Path(PathWatch).HandlerFunc(r.serveWatch)
 	m.Path(PathDeletePrefix).Handler(r.deletePrefixHandler())
-	r.backupRoutes(m)
 	m.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.ids.Name(w, req)
 		httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", kv.Quote(req.URL.Path)))

@@ -35,8 +35,8 @@ func rowsOfMachine(t *testing.T, rows, size int) (m *store.StateMachine, put fun
 	return m, put
 }
 
-func openRows(s *slowReplies, view *store.View) *Rows {
-	rows := &Rows{query: RowsQuery{}, left: 1000}
+func openRows(s *slowReplies, view *store.View) *viewRows {
+	rows := &viewRows{left: 1000}
 	rows.view.Store(view)
 	rows.reply = s.begin(&slowReply{view: view, drop: func() { rows.view.Store(nil) }})
 	return rows

@@ -5,55 +5,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// WatchQuery says which keys of a shard somebody watches: one key, or all with a prefix.
-type WatchQuery struct {
-	Key    []byte        `json:"key,omitempty"` // empty: by prefix
-	Prefix []byte        `json:"prefix,omitempty"`
-	Slots  store.SlotSet `json:"slots"` // only in these; the shard must own them all
-	// After is what the watcher has seen already, in the same slots; nil: everything until now.
-	After *store.Position `json:"after,omitempty"`
-	// NoPrevious leaves out the values before the changes. See WatchURL for how it is sent.
-	NoPrevious bool `json:"-"`
-}
-
-func (q *WatchQuery) keys() store.Keys {
-	if len(q.Key) > 0 {
-		return store.Keys{Start: q.Key}
-	}
-	return store.Keys{Start: q.Prefix, IsPrefix: true}
-}
-
-// needsMoreThan reports whether the watch asks for a value that a change does not have any more.
-func (q *WatchQuery) needsMoreThan(c *store.Change) bool { return !q.NoPrevious && c.LacksOldValue() }
-
-// KeyChange is a change of a key that is watched. It is read only.
-type KeyChange struct {
-	Kind             string     `json:"kind"` // put, deleted or expired
-	Slot             store.Slot `json:"slot"`
-	Revision         uint64     `json:"revision"`
-	Key              []byte     `json:"key"`
-	Value            []byte     `json:"value,omitempty"`             // after a put
-	TTL              uint64     `json:"ttl_ms,omitempty"`            // of a put: how long the key lives
-	Deadline         uint64     `json:"deadline,omitempty"`          // of a put: see store.Row
-	PreviousRevision uint64     `json:"previous_revision,omitempty"` // 0: the key was absent
-	PreviousValue    []byte     `json:"previous_value,omitempty"`
-	RestoredRows     *uint64    `json:"restored_rows,omitempty"` // see store.Change.RestoredRows
-}
-
-// WatchNews is what a watcher gets: a change, or one of the others.
-type WatchNews struct {
-	Change *KeyChange `json:"change,omitempty"`
-	// Position: the watcher has got all changes up to here.
-	Position *store.Position `json:"position,omitempty"`
-	// Err ends the watch. With CodeSlotMoved another shard has some of the slots, and the watcher
-	// can go on there after its position. With CodeWatchGap this replica does not have all changes.
-	Err *wire.Error `json:"error,omitempty"`
-}
 
 // watches tells watchers what changes in a shard. While there are any, one goroutine looks at each
 // new view, so that a change costs the same work however many watchers it does not concern.
@@ -76,26 +32,28 @@ type watches struct {
 	joined sync.WaitGroup
 }
 
+// watch is one watch of keys in this shard.
 type watch struct {
-	query WatchQuery
-	push  func(WatchNews)
+	query kv.ShardWatch
+	queue *kv.WatchQueue
 }
+
+// needsMoreThan reports whether the watch asks for a value that a change does not have any more.
+func (o *watch) needsMoreThan(c *store.Change) bool { return o.query.Previous && c.LacksOldValue() }
 
 func (w *watches) init(c *controller.Controller, notOwner func(store.Slot, store.Epoch, store.Shard) *wire.Error) {
 	w.controller, w.notOwner = c, notOwner
 	w.mu.byKey, w.mu.byStart, w.mu.lengths = map[string]map[*watch]struct{}{}, map[string]map[*watch]struct{}{}, map[int]int{}
 }
 
-// Watching is one watch of keys in this shard.
-type Watching struct {
+// subscription is the handle of a watch.
+type subscription struct {
 	all *watches
 	w   *watch
 }
 
-// Watch calls push for each later change, in the order of the log, until Stop is called or it has
-// pushed an error. push must not block, and must not call Watching. First come the changes since
-// query.After, then the present position.
-func (r *Replica) Watch(ctx context.Context, query WatchQuery, push func(WatchNews)) (*Watching, error) {
+// Watch implements kv.Replica.
+func (r *Replica) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.WatchQueue) (kv.Subscription, error) {
 	// so that this replica has everything that the watcher may have seen at another one
 	view, _, err := r.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
@@ -104,17 +62,17 @@ func (r *Replica) Watch(ctx context.Context, query WatchQuery, push func(WatchNe
 	if _, known := view.Identity(); !known {
 		return nil, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	watching, err := r.watches.begin(query, push)
+	watching, err := r.watches.begin(query, queue)
 	if err != nil && wire.AsError(err).Code == wire.CodeWatchGap {
 		// The missing changes may be of other keys only. This reads all watched rows, so it is done
 		// only now, and outside of the mutex.
-		query.After = view.SkipUnchanged(query.After, query.keys())
-		return r.watches.begin(query, push)
+		query.After = view.SkipUnchanged(query.After, query.Keys)
+		return r.watches.begin(query, queue)
 	}
 	return watching, err
 }
 
-func (w *watches) begin(query WatchQuery, push func(WatchNews)) (*Watching, error) {
+func (w *watches) begin(query kv.ShardWatch, queue *kv.WatchQueue) (kv.Subscription, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.closed {
@@ -128,26 +86,26 @@ func (w *watches) begin(query WatchQuery, push func(WatchNews)) (*Watching, erro
 	if err := w.ownsAll(view, query.Slots); err != nil {
 		return nil, err
 	}
+	added := &watch{query, queue}
 	if query.After != nil {
 		changes, complete := view.ChangesSince(query.After, query.Slots)
-		if !complete || slices.ContainsFunc(changes, func(c *store.Change) bool { return query.needsMoreThan(c) && query.keys().Has(c.Key()) }) {
+		if !complete || slices.ContainsFunc(changes, func(c *store.Change) bool { return added.needsMoreThan(c) && query.Keys.Has(c.Key()) }) {
 			return nil, errWatchGap()
 		}
 		for _, c := range changes {
-			if query.keys().Has(c.Key()) {
-				push(WatchNews{Change: w.change(c, query.NoPrevious)})
+			if query.Keys.Has(c.Key()) {
+				queue.Push(kv.WatchUpdate{Change: w.change(c, query.Previous)})
 			}
 		}
 	}
-	push(WatchNews{Position: view.Position(query.Slots)})
-	query.After = nil // it is large, and not needed any more
-	added := &watch{query, push}
+	queue.Push(kv.WatchUpdate{Position: view.Position(query.Slots)})
+	added.query.After = nil // it is large, and not needed any more
 	w.add(added)
 	if !w.mu.running {
 		w.mu.running = true
 		w.joined.Go(w.run)
 	}
-	return &Watching{w, added}, nil
+	return subscription{w, added}, nil
 }
 
 func errClosing() *wire.Error {
@@ -158,63 +116,63 @@ func errWatchGap() *wire.Error {
 	return wire.Errorf(wire.CodeWatchGap, "this position is too old, or of other data: the changes since then are not kept; begin anew without it")
 }
 
-// Stop ends the watch. It may be called twice.
-func (o *Watching) Stop() {
+func (o subscription) Close() {
 	o.all.mu.Lock()
 	defer o.all.mu.Unlock()
 	o.all.remove(o.w)
 }
 
-// TellPosition pushes the present position, behind all changes up to it.
-func (o *Watching) TellPosition() {
+// RequestPosition pushes the present position, behind all changes up to it.
+func (o subscription) RequestPosition() {
 	o.all.mu.Lock()
 	defer o.all.mu.Unlock()
 	o.all.passOn()
-	if _, there := o.all.sameTarget(o.w)[o.w]; there {
-		o.w.push(WatchNews{Position: o.all.mu.seen.Position(o.w.query.Slots)})
+	if o.all.has(o.w) {
+		o.w.queue.Push(kv.WatchUpdate{Position: o.all.mu.seen.Position(o.w.query.Slots)})
 	}
 }
 
-// sameTarget returns the watches with the same key or prefix. The caller holds mu, as for all
-// methods below.
-func (w *watches) sameTarget(of *watch) map[*watch]struct{} {
-	if len(of.query.Key) > 0 {
-		return w.mu.byKey[string(of.query.Key)]
-	}
-	return w.mu.byStart[string(of.query.Prefix)]
-}
-
+// add registers a watch. The caller holds mu, as for all methods below that do not lock it.
 func (w *watches) add(added *watch) {
-	group := w.sameTarget(added)
-	if group == nil {
-		group = map[*watch]struct{}{}
-		if key := added.query.Key; len(key) > 0 {
-			w.mu.byKey[string(key)] = group
-		} else {
-			w.mu.byStart[string(added.query.Prefix)] = group
-			w.mu.lengths[len(added.query.Prefix)]++
+	keys := added.query.Keys
+	groups := w.groupsOf(keys)
+	if groups[string(keys.Start)] == nil {
+		groups[string(keys.Start)] = map[*watch]struct{}{}
+		if keys.IsPrefix {
+			w.mu.lengths[len(keys.Start)]++
 		}
 	}
-	group[added] = struct{}{}
+	groups[string(keys.Start)][added] = struct{}{}
 	w.mu.count++
 }
 
+func (w *watches) groupsOf(keys store.Keys) map[string]map[*watch]struct{} {
+	if keys.IsPrefix {
+		return w.mu.byStart
+	}
+	return w.mu.byKey
+}
+
+func (w *watches) has(o *watch) bool {
+	_, there := w.groupsOf(o.query.Keys)[string(o.query.Keys.Start)][o]
+	return there
+}
+
 func (w *watches) remove(gone *watch) {
-	group := w.sameTarget(gone)
-	if _, there := group[gone]; !there {
+	if !w.has(gone) {
 		return
 	}
-	delete(group, gone)
+	groups, start := w.groupsOf(gone.query.Keys), string(gone.query.Keys.Start)
+	delete(groups[start], gone)
 	w.mu.count--
-	if len(group) > 0 {
+	if len(groups[start]) > 0 {
 		return
 	}
-	if len(gone.query.Key) > 0 {
-		delete(w.mu.byKey, string(gone.query.Key))
+	delete(groups, start)
+	if !gone.query.Keys.IsPrefix {
 		return
 	}
-	delete(w.mu.byStart, string(gone.query.Prefix))
-	length := len(gone.query.Prefix)
+	length := len(start)
 	if w.mu.lengths[length]--; w.mu.lengths[length] == 0 {
 		delete(w.mu.lengths, length)
 	}
@@ -224,7 +182,7 @@ func (w *watches) remove(gone *watch) {
 func (w *watches) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	w.joined.Go(func() { w.keepConfirmed(ctx) })
+	w.joined.Go(func() { w.confirmLoop(ctx) })
 	for {
 		changed := w.controller.Changed()
 		w.mu.Lock()
@@ -267,7 +225,7 @@ func (w *watches) endIf(f func(*watch) *wire.Error) {
 	w.each(func(o *watch) {
 		if reason := f(o); reason != nil {
 			w.remove(o)
-			o.push(WatchNews{Err: reason})
+			o.queue.Push(kv.WatchUpdate{Err: reason})
 		}
 	})
 }
@@ -313,31 +271,31 @@ func (w *watches) refreshPositions() {
 		if shared[o.query.Slots] == nil {
 			shared[o.query.Slots] = w.mu.seen.Position(o.query.Slots)
 		}
-		o.push(WatchNews{Position: shared[o.query.Slots]})
+		o.queue.Push(kv.WatchUpdate{Position: shared[o.query.Slots]})
 	})
 }
 
 func (w *watches) passOnChange(c *store.Change) {
 	key := c.Key()
-	var whole, noPrevious *KeyChange // all watchers share these two
+	var whole, noPrevious *kv.KeyChange // all watchers share these two
 	tell := func(group map[*watch]struct{}) {
 		for o := range group {
 			if !o.query.Slots.Has(c.Slot) {
 				continue
 			}
-			if o.query.needsMoreThan(c) {
+			if o.needsMoreThan(c) {
 				w.remove(o)
-				o.push(WatchNews{Err: errWatchGap()})
+				o.queue.Push(kv.WatchUpdate{Err: errWatchGap()})
 				continue
 			}
 			change := &whole
-			if o.query.NoPrevious {
+			if !o.query.Previous {
 				change = &noPrevious
 			}
 			if *change == nil {
-				*change = w.change(c, o.query.NoPrevious)
+				*change = w.change(c, o.query.Previous)
 			}
-			o.push(WatchNews{Change: *change})
+			o.queue.Push(kv.WatchUpdate{Change: *change})
 		}
 	}
 	tell(w.mu.byKey[string(key)])
@@ -348,8 +306,8 @@ func (w *watches) passOnChange(c *store.Change) {
 	}
 }
 
-func (w *watches) change(c *store.Change, noPrevious bool) *KeyChange {
-	change := &KeyChange{Slot: c.Slot, Revision: uint64(c.Revision), Key: c.Key()}
+func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
+	change := &kv.KeyChange{Slot: c.Slot, Revision: uint64(c.Revision), Key: c.Key()}
 	switch c.Kind {
 	case store.Stored:
 		change.Kind = "put"
@@ -364,7 +322,7 @@ func (w *watches) change(c *store.Change, noPrevious bool) *KeyChange {
 			change.TTL = uint64(w.controller.ExpiresIn(row.Expires).Milliseconds())
 		}
 	}
-	if before, present := c.Before(); present && !noPrevious {
+	if before, present := c.Before(); present && withPrevious {
 		change.PreviousValue, change.PreviousRevision = before.Value, uint64(before.Revision)
 	}
 	if rows, restoring := c.RestoredRows(); restoring {

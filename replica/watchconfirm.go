@@ -17,8 +17,8 @@ const (
 	maxUnconfirmed = 10 * time.Second
 )
 
-// keepConfirmed runs until ctx ends. Its cost does not depend on the number of watches.
-func (w *watches) keepConfirmed(ctx context.Context) {
+// confirmLoop runs until ctx ends. Its cost does not depend on the number of watches.
+func (w *watches) confirmLoop(ctx context.Context) {
 	ticker := time.NewTicker(confirmInterval)
 	defer ticker.Stop()
 	for confirmed := time.Now(); ; {

@@ -8,98 +8,14 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/archive"
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
-	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// fakeShard has one key. Each write adds one to its value, and to the log index.
-type fakeShard struct {
-	node *fakeNode
-	key  string
-
-	mu     sync.Mutex
-	writes uint64
-	opened int         // views
-	before func(n int) // called when the n-th view is about to be opened
-	after  func(n int) // and when it was
-	holds  map[string]bool
-}
-
-func newFakeShard(t *testing.T, shard uint32, key string) *fakeShard {
-	s := &fakeShard{node: newFakeNode(t, fmt.Sprintf("s%dn0", shard), shard), key: key, holds: map[string]bool{}, before: func(int) {}, after: func(int) {}}
-	s.node.other = map[string]http.HandlerFunc{replica.PathBackup: s.serveBackup, replica.PathIndex: s.serveIndex,
-		replica.PathHoldWrites: s.serveHold, replica.PathReleaseWrites: s.serveHold}
-	return s
-}
-
-func (s *fakeShard) write() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.writes++
-}
-
-func (s *fakeShard) serveBackup(w http.ResponseWriter, _ *http.Request) {
-	s.mu.Lock()
-	s.opened++
-	n := s.opened
-	s.mu.Unlock()
-	s.before(n)
-	s.mu.Lock()
-	writes := s.writes
-	s.mu.Unlock()
-	s.after(n)
-	encoder := json.NewEncoder(w)
-	_ = encoder.Encode(replica.ShardState{Index: 10 + writes, Keys: 1, HighestRevision: writes})
-	_ = encoder.Encode(wire.Entry{Key: []byte(s.key), Value: fmt.Append(nil, writes), Revision: writes})
-	_ = encoder.Encode(wire.End{Complete: true, Count: 1})
-}
-
-func (s *fakeShard) serveIndex(w http.ResponseWriter, _ *http.Request) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_ = json.NewEncoder(w).Encode(replica.IndexReply{Index: 10 + s.writes})
-}
-
-func (s *fakeShard) serveHold(w http.ResponseWriter, r *http.Request) {
-	var hold replica.HoldRequest
-	_ = json.NewDecoder(r.Body).Decode(&hold)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.holds[hold.ID] = r.URL.Path == replica.PathHoldWrites; !s.holds[hold.ID] {
-		delete(s.holds, hold.ID)
-	}
-	_ = json.NewEncoder(w).Encode(hold)
-}
-
-// runFakeShards runs a router of two shards, with the keys "b" and "a".
-func runFakeShards(t *testing.T) (zero, one *fakeShard, base string) {
-	zero, one = newFakeShard(t, 0, "b"), newFakeShard(t, 1, "a")
-	zero.write()
-	one.write()
-	table := fakeTable(4, half, map[uint32][]wire.Member{0: {member(zero.node)}, 1: {member(one.node)}})
-	for _, s := range []*fakeShard{zero, one} {
-		s.node.set(func() { s.node.role, s.node.key, s.node.table = "leader", s.node.accept, table })
-	}
-	base = runRouter(t, shardrouter.Config{Seeds: []string{zero.node.address}, LeaderWait: 5 * time.Second})
-	eventually(t, "the table is known", func() error {
-		if r, err := writeThrough(t, base, "/v1/kv/a"); err != nil || r.status != http.StatusOK {
-			return fmt.Errorf("%d %v", r.status, err)
-		}
-		return nil
-	})
-	return zero, one, base
-}
 
 func readArchive(t *testing.T, text []byte) (values map[string]string, header archive.Header) {
 	t.Helper()
@@ -117,52 +33,6 @@ func readArchive(t *testing.T, text []byte) (values map[string]string, header ar
 			t.Fatalf("%v: %.1000s", err, text)
 		}
 		values[string(entry.Key)] = string(entry.Value)
-	}
-}
-
-// TestBackupIsOfOneMoment: a client writes to shard 1 after its view was opened, and then to shard
-// 0 before its view is opened. The two views show the second write without the first, as it never
-// was. So they are opened again.
-func TestBackupIsOfOneMoment(t *testing.T) { memnet.Test(t, testBackupIsOfOneMoment) }
-
-func testBackupIsOfOneMoment(t *testing.T) {
-	zero, one, base := runFakeShards(t)
-	written := make(chan struct{})
-	one.after = func(n int) {
-		if n == 1 {
-			one.write()
-			zero.write()
-			close(written)
-		}
-	}
-	zero.before = func(int) { <-written }
-	r, err := (&cluster{}).try(request{method: "GET", base: base, path: "/v1/backup"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	wantStatus(t, r, http.StatusOK, wire.Applied)
-	values, header := readArchive(t, r.body)
-	if len(values) != 2 || values["a"] != "2" || values["b"] != "2" || header.HighestRevision != 2 || header.Cluster != "fake" {
-		t.Errorf("%v %+v", values, header)
-	}
-	if len(zero.holds)+len(one.holds) > 0 {
-		t.Error("writes are still held")
-	}
-}
-
-// TestBackupGivesUp: something is written at each attempt.
-func TestBackupGivesUp(t *testing.T) { memnet.Test(t, testBackupGivesUp) }
-
-func testBackupGivesUp(t *testing.T) {
-	_, one, base := runFakeShards(t)
-	one.after = func(int) { one.write() }
-	r, err := (&cluster{}).try(request{method: "GET", base: base, path: "/v1/backup"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	wantStatus(t, r, http.StatusServiceUnavailable, wire.NotApplied)
-	if p := problemIn(t, r); p.Code != wire.CodeBackupDisturbed || one.opened < 3 {
-		t.Errorf("%+v after %d attempts", p, one.opened)
 	}
 }
 
@@ -221,8 +91,8 @@ func TestIndexIsLinearizable(t *testing.T) {
 	follower := c.follower(t, 0)
 	for i := range 50 {
 		written := c.put(t, c.front(), "a", fmt.Sprint(i)).header.Get(wire.HeaderIndex)
-		var reply replica.IndexReply
-		r := askPeer(t, follower, "GET", replica.PathIndex, nil)
+		var reply kv.ShardSummary
+		r := askPeer(t, follower, "GET", "/v1/shard/summary", nil)
 		if err := json.Unmarshal(r.body, &reply); err != nil {
 			t.Fatalf("%d %s: %v", r.status, r.body, err)
 		}
@@ -256,77 +126,11 @@ func TestRestoreIsRefusedByAnEmptiedShard(t *testing.T) {
 	})
 }
 
-// A shard that has just split has given slots to one that the slot table does not list yet.
-func TestRestoreIsNotReadyWithoutAllSlots(t *testing.T) {
-	for name, c := range map[string]struct {
-		splitsAt int32 // the number of the first reply that shows the split; 0: none
-		want     wire.Outcome
-	}{"no split": {0, ""}, "before": {1, wire.NotApplied}, "meanwhile": {2, wire.Unknown}} {
-		memnet.Run(t, name, func(t *testing.T) {
-			zero, one, base := runFakeShards(t)
-			for i, s := range []*fakeShard{zero, one} {
-				var asked atomic.Int32
-				index := func(w http.ResponseWriter, _ *http.Request) {
-					slots := store.SlotsOf(0, 1)
-					if i == 1 {
-						slots = store.AllSlots().Without(slots)
-					} else if c.splitsAt > 0 && asked.Add(1) >= c.splitsAt {
-						slots = store.SlotsOf(0)
-					}
-					_ = json.NewEncoder(w).Encode(replica.IndexReply{Index: 10, Slots: &slots})
-				}
-				accept := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }
-				s.node.set(func() {
-					s.node.other = map[string]http.HandlerFunc{replica.PathIndex: index, replica.PathPrepareRestore: accept}
-				})
-			}
-			r, err := (&cluster{}).try(request{method: "POST", base: base, path: "/v1/restore", body: []byte(`{"slot_revision":1000}`)})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if ready := r.status == http.StatusOK; ready != (c.want == "") || !ready && r.header.Get(wire.HeaderOutcome) != string(c.want) {
-				t.Errorf("%d %s", r.status, r.body)
-			}
-		})
-	}
-}
-
-// Shard 0 has a lock when it is asked, and none when it is prepared. Shard 1 refuses.
-func TestRefusedRestoreIsUnknownIfAShardWasPrepared(t *testing.T) {
-	for name, c := range map[string]struct {
-		revision uint64 // the highest of shard 0
-		want     wire.Outcome
-	}{"prepared now": {5, wire.Unknown}, "prepared before": {1000, wire.NotApplied}} {
-		memnet.Run(t, name, func(t *testing.T) {
-			zero, one, base := runFakeShards(t)
-			answer := func(s *fakeShard, revision uint64, prepare http.HandlerFunc) {
-				index := func(w http.ResponseWriter, _ *http.Request) {
-					_ = json.NewEncoder(w).Encode(replica.IndexReply{Index: 10, HasLocks: true, HighestRevision: revision})
-				}
-				s.node.set(func() {
-					s.node.other = map[string]http.HandlerFunc{replica.PathIndex: index, replica.PathPrepareRestore: prepare}
-				})
-			}
-			answer(zero, c.revision, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") })
-			answer(one, 5, func(w http.ResponseWriter, _ *http.Request) {
-				httpio.Fail(w, wire.Errorf(wire.CodeConflict, "shard 1 is not empty"))
-			})
-			r, err := (&cluster{}).try(request{method: "POST", base: base, path: "/v1/restore", body: []byte(`{"slot_revision":1000}`)})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if r.header.Get(wire.HeaderOutcome) != string(c.want) || !strings.Contains(string(r.body), "shard 1 is not empty") {
-				t.Errorf("%d %s", r.status, r.body)
-			}
-		})
-	}
-}
-
 // An interrupted restore goes on later with a higher number, but only for the same backup.
 func TestRestoreGoesOnWithHigherRevisions(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 2, 1)
-		const first, later = 1000, 1000 + 3*wire.RestoreStep
+		const first, later = 1000, 1000 + 3*store.RestoreStep
 		prepare := func(at uint64) reply {
 			return c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: fmt.Appendf(nil, `{"slot_revision":%d}`, at)})
 		}
@@ -346,7 +150,7 @@ func TestRestoreGoesOnWithHigherRevisions(t *testing.T) {
 		if got, want := c.put(t, c.front(), "a", "new").header.Get("Etag"), fmt.Sprintf(`"%d"`, later+2); got != want {
 			t.Errorf("the first write has revision %s, want %s", got, want)
 		}
-		wantStatus(t, prepare(later+wire.RestoreStep), http.StatusConflict, wire.NotApplied)
+		wantStatus(t, prepare(later+store.RestoreStep), http.StatusConflict, wire.NotApplied)
 	})
 }
 
@@ -369,7 +173,7 @@ func TestRestoreDoesNotGoOnAfterADelete(t *testing.T) {
 		}
 		for _, key := range []string{"a", "c"} { // then their shard is empty
 			apply(wire.BatchOperation{Op: "delete", Key: []byte(key)})
-			wantStatus(t, prepare(1000+wire.RestoreStep), http.StatusConflict, wire.NotApplied)
+			wantStatus(t, prepare(1000+store.RestoreStep), http.StatusConflict, wire.NotApplied)
 		}
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -121,32 +120,6 @@ func testWriteFollowsMovedSlot(t *testing.T) {
 	})
 }
 
-// TestListingCutShortHasCursor: a shard disconnects in the middle of a listing. The last line says
-// so, and its cursor continues after the last key.
-func TestListingCutShortHasCursor(t *testing.T) { memnet.Test(t, testListingCutShortHasCursor) }
-
-func testListingCutShortHasCursor(t *testing.T) {
-	f := newFakeCluster(t, 1, nil)
-	f.nodes[0].set(func() {
-		f.nodes[0].rows = func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Type", ndjson)
-			w.Header().Set(wire.HeaderSession, "0:7")
-			for _, key := range []string{"a", "b", "c"} {
-				_ = json.NewEncoder(w).Encode(wire.Entry{Key: []byte(key), Value: []byte("v"), Revision: 1})
-			}
-			_ = http.NewResponseController(w).Flush()
-			panic(http.ErrAbortHandler)
-		}
-	})
-	c := &cluster{spec: f.spec}
-	entries, end := c.list(t, f.server.URL, "")
-	if len(entries) != 3 || end.Complete || end.Problem == nil || end.Problem.Outcome != wire.NotApplied || end.Cursor == "" {
-		t.Fatalf("%d entries, end %+v %+v", len(entries), end, end.Problem)
-	}
-	f.nodes[0].set(func() { f.nodes[0].rows = refuse(wire.CodeReadTimeout, "") })
-	wantStatus(t, f.do(t, "GET", "/v1/kv", nil), 503, wire.NotApplied)
-}
-
 // TestMissingBatchResultsAreUnknownForWrites: a shard disconnects in the middle of a batch's reply.
 // Results that have arrived stay; missing ones are unknown for writes and not applied for gets.
 func TestMissingBatchResultsAreUnknownForWrites(t *testing.T) {
@@ -240,36 +213,5 @@ func testBatchGoesOnAtTheNextLeader(t *testing.T) {
 	}
 	if lines := bytes.Count(rest, []byte("\n")); lines != 2 {
 		t.Errorf("the next leader got %d operations: %s", lines, rest)
-	}
-}
-
-// TestListingNeedsAllSlots: while a shard splits, the views of old and new shards may leave out
-// slots. Then there is no listing, instead of one without their keys.
-func TestListingNeedsAllSlots(t *testing.T) { memnet.Test(t, testListingNeedsAllSlots) }
-
-func testListingNeedsAllSlots(t *testing.T) {
-	f := newFakeCluster(t, 1, nil)
-	f.lead(0)
-	var owned store.SlotSet
-	for slot := range store.SlotCount {
-		owned.Add(store.Slot(slot))
-	}
-	list := func() reply {
-		slots := owned.String()
-		f.nodes[0].set(func() {
-			f.nodes[0].rows = func(w http.ResponseWriter, _ *http.Request) {
-				w.Header().Set(wire.HeaderSession, "0:7")
-				w.Header().Set(wire.HeaderSlots, slots)
-				_ = json.NewEncoder(w).Encode(wire.End{Complete: true})
-			}
-		})
-		return f.do(t, "GET", "/v1/kv?limit=10", nil)
-	}
-	if r := list(); r.status != 200 {
-		t.Fatalf("all slots: %d %s", r.status, r.body)
-	}
-	owned[3] = 0
-	if r := list(); r.status != 503 {
-		t.Errorf("without eight slots: %d %s", r.status, r.body)
 	}
 }

@@ -126,7 +126,7 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(table)
 	case r.URL.Path == "/v1/shard/batch" && batch != nil:
 		batch(w, r)
-	case r.URL.Path == "/v1/shard/kv" && rows != nil:
+	case r.URL.Path == "/v1/shard/scan" && rows != nil:
 		rows(w, r)
 	case len(r.URL.Path) > 7 && r.URL.Path[:7] == "/v1/kv/" && key != nil:
 		if r.Method == "PUT" || r.Method == "DELETE" {

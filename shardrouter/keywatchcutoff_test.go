@@ -12,7 +12,6 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -68,7 +67,7 @@ func TestGapIsReportedAlthoughReplicasHang(t *testing.T) {
 		for _, n := range nodes {
 			n.set(func() {
 				n.key, n.table = n.accept, fakeTable(4, func(int) uint32 { return 0 }, members)
-				n.other = map[string]http.HandlerFunc{replica.PathWatch: answer}
+				n.other = map[string]http.HandlerFunc{"/v1/shard/watch": answer}
 			})
 		}
 		base := runRouter(t, shardrouter.Config{Seeds: []string{nodes[0].address}})

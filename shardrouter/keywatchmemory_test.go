@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -23,8 +23,8 @@ func routerWithChanges(t *testing.T, memory *budget.Budget) (base string) {
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		for i := range uint64(changesOfNode) {
-			change := &replica.KeyChange{Kind: wire.EventPut, Revision: i + 1, Key: []byte("k"), Value: []byte(strings.Repeat("x", 20_000))}
-			_ = json.NewEncoder(w).Encode(replica.WatchNews{Change: change})
+			change := &kv.KeyChange{Kind: wire.EventPut, Revision: i + 1, Key: []byte("k"), Value: []byte(strings.Repeat("x", 20_000))}
+			_ = json.NewEncoder(w).Encode(kv.WatchUpdate{Change: change})
 			_ = http.NewResponseController(w).Flush()
 			time.Sleep(time.Second / changesOfNode) // virtual time
 		}
@@ -33,7 +33,7 @@ func routerWithChanges(t *testing.T, memory *budget.Budget) (base string) {
 	n := newFakeNode(t, "a", 0)
 	n.set(func() {
 		n.key, n.table = n.accept, fakeTable(4, func(int) uint32 { return 0 }, map[uint32][]wire.Member{0: {member(n)}})
-		n.other = map[string]http.HandlerFunc{replica.PathWatch: answer}
+		n.other = map[string]http.HandlerFunc{"/v1/shard/watch": answer}
 	})
 	base = runRouter(t, shardrouter.Config{Seeds: []string{n.address}, Budget: memory})
 	eventually(t, "the table is known", func() error {

@@ -3,6 +3,7 @@ package shardrouter
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -141,4 +142,15 @@ func (s *lineStream) close() {
 		s.body.Close()
 	}
 	s.held.Close()
+}
+
+// endOf recognises the last line of a stream.
+func endOf(line []byte) (wire.End, bool) {
+	const start = `{"complete":`
+	if len(line) < len(start) || string(line[:len(start)]) != start {
+		return wire.End{}, false
+	}
+	var end wire.End
+	err := json.Unmarshal(line, &end)
+	return end, err == nil
 }

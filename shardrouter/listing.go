@@ -4,198 +4,173 @@ import (
 	"bytes"
 	"container/heap"
 	"context"
-	"errors"
-	"net/http"
-	"sync"
+	"hash/crc32"
+	"math"
 
-	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// serveListing merges the rows of all shards in key order. The rows of one shard are from one view;
-// those of different shards are from different moments. A failure before the first line is an
-// ordinary reply; a later one is in the last line.
-func (r *Router) serveListing(w http.ResponseWriter, req *http.Request) error {
-	query, limit, err := r.parseListing(req)
+// Scan implements kv.Service.
+func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, error) {
+	routing := r.dir.Routing()
+	page := &listing{scope: cursorScope{routing.Fingerprint, crc32.ChecksumIEEE(query.Prefix)}, left: query.Limit, session: query.Session}
+	after, err := page.scope.parseCursor(query.Cursor)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	held := r.cfg.Budget.Holder()
-	defer held.Close()
-	if err := httpio.TakeMemory(held, httpio.StreamBytes); err != nil {
-		return err
+	if len(routing.Table.Slots) == 0 {
+		return nil, kv.ErrNoTable
 	}
-	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
+	if err := r.checkSession(ctx, query.Session); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
-	m, seen, err := r.openAllShards(ctx, query)
-	if err != nil {
-		return err
-	}
-	defer m.close()
-	r.setSession(w, query.Session.Merge(seen))
-	m.stream(httpio.NewStream(w), limit, r.listingOf(query.Prefix))
-	return nil
-}
-
-// openAllShards opens the rows of shards that together have each slot once.
-func (r *Router) openAllShards(ctx context.Context, query replica.RowsQuery) (m *merge, seen kv.Session, err error) {
-	if len(r.routing().table.Slots) == 0 {
-		return nil, nil, errNoTable
-	}
-	err = r.whileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
-		m, seen, err = r.openMerge(ctx, shards, query)
-		if err != nil || m.coversAllSlots() {
+	// One row more than the client wants shows whether a next page exists.
+	scan := kv.ShardScan{Prefix: query.Prefix, After: after, Limit: min(query.Limit, math.MaxInt-1) + 1, Consistency: query.Consistency, MaxStale: query.MaxStale}
+	err = r.shards.WhileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
+		page.rows, err = openMerge(ctx, r.shards, shards, scan, query.Session)
+		if err != nil || page.rows.coversAllSlots() {
 			return true, err
 		}
-		m.close()
+		page.Close()
 		return false, nil
 	})
-	return m, seen, err
-}
-
-// parseListing reads the request. The query for the shards has one row more than the client wants,
-// to find out whether there are more.
-func (r *Router) parseListing(req *http.Request) (query replica.RowsQuery, limit int, err error) {
-	values, err := httpio.ParseQuery(req.URL.RawQuery, "a listing", "prefix", "limit", "cursor", "consistency", "max_stale")
 	if err != nil {
-		return query, 0, err
+		return nil, err
 	}
-	if limit, err = httpio.ParseLimit(values, wire.MaxListLimit); err != nil {
-		return query, 0, err
-	}
-	query.Prefix, query.Limit = []byte(values.Get("prefix")), limit+1
-	if err := callerOf(req.Context()).mayRead(query.Prefix); err != nil {
-		return query, 0, err
-	}
-	if query.After, err = r.listingOf(query.Prefix).parseCursor(values); err != nil {
-		return query, 0, err
-	}
-	if query.Consistency, query.MaxStale, err = httpio.ParseConsistency(values); err != nil {
-		return query, 0, err
-	}
-	query.Session, err = r.sessionOf(req.Context(), req.Header)
-	return query, limit, err
+	return page, nil
 }
 
-// head is the next row of one source.
-type head struct {
-	entry  wire.Entry
-	source rowSource
+// listing implements kv.Listing.
+type listing struct {
+	rows    *merge
+	scope   cursorScope
+	session kv.Session // of the query
+	left    int        // how many more rows the page may have
+	last    []byte     // the last key that was returned; nil: no rows follow it
 }
 
-// merge is a heap of the next rows of all sources, least key first.
+func (l *listing) Next() (wire.Entry, bool, error) {
+	row, more, err := l.rows.next()
+	if err != nil || more && l.left == 0 {
+		return wire.Entry{}, false, err
+	}
+	l.last = row.Key
+	l.left--
+	return row, more, nil
+}
+
+// Cursor is valid also after an error, as no key up to the last one was left out.
+func (l *listing) Cursor() string {
+	if l.last == nil {
+		return ""
+	}
+	return l.scope.formatCursor(l.last)
+}
+
+func (l *listing) Session() kv.Session {
+	session := l.session
+	for _, source := range l.rows.sources {
+		session = session.With(source.shard, source.header.Index)
+	}
+	return session
+}
+
+func (l *listing) Close() { l.rows.close() }
+
+// merge returns the rows of several shards in key order.
 type merge struct {
-	heads   []head
 	sources []rowSource
+	heads   sourceHeap // those that have a next row
+	taken   *rowSource // its head was returned, and its next row was not read yet
 }
 
-func (m *merge) Len() int { return len(m.heads) }
-func (m *merge) Less(i, j int) bool {
-	return bytes.Compare(m.heads[i].entry.Key, m.heads[j].entry.Key) < 0
-}
-func (m *merge) Swap(i, j int) { m.heads[i], m.heads[j] = m.heads[j], m.heads[i] }
-func (m *merge) Push(x any)    { m.heads = append(m.heads, x.(head)) }
-func (m *merge) Pop() any {
-	last := m.heads[len(m.heads)-1]
-	m.heads = m.heads[:len(m.heads)-1]
-	return last
+// rowSource is the open scan of one shard.
+type rowSource struct {
+	shard  store.Shard
+	header kv.ScanHeader
+	rows   kv.Rows // nil: it could not be opened
+	head   wire.Entry
 }
 
-// openMerge opens the rows of all shards at once, and reads the first row of each.
-func (r *Router) openMerge(ctx context.Context, shards []uint32, query replica.RowsQuery) (*merge, kv.Session, error) {
-	sources, sessions, errs := make([]rowSource, len(shards)), make([]kv.Session, len(shards)), make([]error, len(shards))
-	var opening sync.WaitGroup
-	for i, shard := range shards {
-		opening.Go(func() { sources[i], sessions[i], errs[i] = r.openRows(ctx, shard, query) })
-	}
-	opening.Wait()
-	m := &merge{}
-	var seen kv.Session
-	err := errors.Join(errs...)
-	for i, source := range sources {
-		if errs[i] != nil {
-			continue
-		}
-		m.sources = append(m.sources, source)
-		seen = seen.Merge(sessions[i])
-		if err == nil {
-			err = m.pull(source)
-		}
+// openMerge scans these shards at once, each at any replica, and reads the first row of each.
+func openMerge(ctx context.Context, s *Shards, shards []uint32, scan kv.ShardScan, session kv.Session) (*merge, error) {
+	m := &merge{sources: make([]rowSource, len(shards))}
+	options := ReadOptions{Spread: scan.Consistency != wire.Linearizable}
+	err := await.All(shards, func(i int, shard uint32) error {
+		source, scan := &m.sources[i], scan
+		source.shard, scan.MinIndex = store.Shard(shard), session.Index(store.Shard(shard))
+		return s.ReadWith(ctx, shard, options, func(ctx context.Context, to kv.Target) (err error) {
+			ctx, cancel := context.WithTimeout(ctx, s.readAttempt)
+			defer cancel()
+			source.rows, source.header, err = to.Replica.Scan(ctx, scan)
+			return err
+		})
+	})
+	for i := 0; i < len(m.sources) && err == nil; i++ {
+		err = m.pull(&m.sources[i])
 	}
 	if err != nil {
 		m.close()
-		return nil, nil, listingError(err)
+		return nil, kv.ReadError(err)
 	}
-	return m, seen, nil
+	return m, nil
 }
 
 func (m *merge) coversAllSlots() bool {
 	var sets []store.SlotSet
 	for _, source := range m.sources {
-		sets = append(sets, source.slots())
+		sets = append(sets, source.header.Slots)
 	}
-	return coversAllSlots(sets)
+	return store.CoversAllSlots(sets)
 }
 
-// pull adds the next row of a source to the heap.
-func (m *merge) pull(source rowSource) error {
-	entry, more, err := source.next()
-	if more {
-		heap.Push(m, head{entry, source})
+// pull reads the next row of a source, and adds the source to the heap if it has one.
+func (m *merge) pull(source *rowSource) error {
+	row, more, err := source.rows.Next()
+	if source.head = row; more {
+		heap.Push(&m.heads, source)
 	}
 	return err
 }
 
-// stream writes at most limit rows, and the last line. No key is left out up to the last one that
-// was written, so the cursor can be used also after a failure.
-func (m *merge) stream(out *httpio.Stream, limit int, of listing) {
-	end := wire.End{Complete: true}
-	var last []byte
-	for len(m.heads) > 0 {
-		if end.Count == limit {
-			end.Cursor = of.cursorAfter(last)
-			break
-		}
-		next := m.heads[0]
-		if out.Line(next.entry) != nil {
-			return // the client has disconnected
-		}
-		end.Count++
-		last = next.entry.Key
-		heap.Pop(m)
-		if err := m.pull(next.source); err != nil {
-			end.Complete, end.Problem = false, wire.AsError(listingError(err)).Problem()
-			end.Cursor = of.cursorAfter(last)
-			break
-		}
-	}
-	_ = out.End(end)
-}
-
-// next returns the row with the smallest key, and false after the last one.
+// next returns the row with the smallest key, and false after the last one. Its source is read only
+// by the next call, as a row of another node counts in the memory budget only until then.
 func (m *merge) next() (wire.Entry, bool, error) {
+	if m.taken != nil {
+		if err := m.pull(m.taken); err != nil {
+			return wire.Entry{}, false, kv.ReadError(err)
+		}
+		m.taken = nil
+	}
 	if len(m.heads) == 0 {
 		return wire.Entry{}, false, nil
 	}
-	next := heap.Pop(m).(head)
-	return next.entry, true, m.pull(next.source)
-}
-
-// listingError is the error when a shard's rows do not come. A listing changes nothing, so it is
-// never unknown.
-func listingError(err error) error {
-	var noReply *transportError
-	if errors.As(err, &noReply) {
-		return wire.Errorf(wire.CodeUnreachable, "%v: try again", noReply)
-	}
-	return wire.AsError(err)
+	m.taken = heap.Pop(&m.heads).(*rowSource)
+	return m.taken.head, true, nil
 }
 
 func (m *merge) close() {
 	for _, source := range m.sources {
-		source.close()
+		if source.rows != nil {
+			source.rows.Close()
+		}
 	}
+}
+
+// sourceHeap has the source with the least key first.
+type sourceHeap []*rowSource
+
+func (h sourceHeap) Len() int           { return len(h) }
+func (h sourceHeap) Less(i, j int) bool { return bytes.Compare(h[i].head.Key, h[j].head.Key) < 0 }
+func (h sourceHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *sourceHeap) Push(x any)        { *h = append(*h, x.(*rowSource)) }
+func (h *sourceHeap) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
 }

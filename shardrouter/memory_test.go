@@ -12,9 +12,10 @@ import (
 
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -58,8 +59,9 @@ func testBudgetIsFreeAfterRequests(t *testing.T) {
 	f.lead(0)
 	f.nodes[0].set(func() {
 		f.nodes[0].key = f.nodes[0].accept
-		f.nodes[0].other = map[string]http.HandlerFunc{replica.PathRows: func(w http.ResponseWriter, _ *http.Request) {
+		f.nodes[0].other = map[string]http.HandlerFunc{"/v1/shard/scan": func(w http.ResponseWriter, _ *http.Request) {
 			stream := httpio.NewStream(w)
+			_ = stream.Line(kv.ScanHeader{Slots: store.AllSlots()})
 			for i, size := range []int{10, 1 << 20, 10, 4 << 20, 10} {
 				// one fits into the buffer only with the budget's help, one not at all
 				_ = stream.Line(wire.Entry{Key: []byte{byte('a' + i)}, Value: bytes.Repeat([]byte("v"), size), Revision: 1})

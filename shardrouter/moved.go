@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -20,20 +19,6 @@ func (r *Router) followMove(shard uint32, key []byte, err error) bool {
 	}
 	r.learnMove(shard, r.routing().function.Slot(key), refusal.MovedTo)
 	return true
-}
-
-// coversAllSlots reports whether each slot is in exactly one of the sets. Otherwise views of
-// different shards were taken before and after a split.
-func coversAllSlots(sets []store.SlotSet) bool {
-	var all store.SlotSet
-	count := 0
-	for _, set := range sets {
-		for slot := range set.All() {
-			all.Add(slot)
-			count++
-		}
-	}
-	return count == store.SlotCount && all.Len() == store.SlotCount
 }
 
 // followMove reports whether err says which shard has the key's slot now, and there is time to go

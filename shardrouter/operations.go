@@ -103,7 +103,7 @@ func (r *Router) lookUp(ctx context.Context, key string, slot int, session kv.Se
 				}
 			}
 		}
-		return coversAllSlots(slots), err
+		return store.CoversAllSlots(slots), err
 	})
 	return found, receipt, failed
 }

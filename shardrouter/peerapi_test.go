@@ -79,8 +79,8 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 	}
 
 	// Lines of the listing are only this shard's, and the batch's results say which keys are not.
-	r := askPeer(t, follower, "GET", replica.PathRows+"?prefix=strict/", nil)
-	if lines := bytes.Count(r.body, []byte("\n")); r.status != 200 || lines != 2 {
+	r := askPeer(t, follower, "POST", "/v1/shard/scan", []byte(`{"prefix":"c3RyaWN0Lw==","limit":9,"consistency":"linearizable"}`))
+	if lines := bytes.Count(r.body, []byte("\n")); r.status != 200 || lines != 3 { // the header, one row of "strict/", the end
 		t.Errorf("rows of one shard: %d lines: %s", lines, r.body)
 	}
 	r = askPeer(t, leader, "POST", replica.PathBatch, []byte(`{"op":"put","key":"strict/b","value":"w"}`+"\n"+`{"op":"get","key":"strict/b"}`))

@@ -118,7 +118,6 @@ type Router struct {
 	ids      *httpio.RequestIDs
 	metrics  *metrics
 	peers    *rpc.Client
-	watches  remoteWatches
 	streams  writeStreams
 	dir      *Directory
 	shards   *Shards
@@ -148,7 +147,7 @@ func New(cfg Config) *Router {
 		started:  time.Now(),
 		finished: make(chan finishedTransaction, maxFinished),
 	}
-	r.peers = rpc.NewClient(rpc.ClientConfig{Self: cfg.Self, IsNode: cfg.Waiting != nil, Seeds: cfg.Seeds, Security: cfg.Security, Dial: cfg.Dial, Logger: cfg.Logger})
+	r.peers = rpc.NewClient(rpc.ClientConfig{Self: cfg.Self, IsNode: cfg.Waiting != nil, Seeds: cfg.Seeds, Security: cfg.Security, Dial: cfg.Dial, Budget: cfg.Budget, MaxValueBytes: cfg.MaxValueBytes, Logger: cfg.Logger})
 	var local kv.LocalReplicas
 	if cfg.Local != nil {
 		local = cfg.Local

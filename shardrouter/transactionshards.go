@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
@@ -301,7 +302,7 @@ func (r *Router) finishTransaction(ctx context.Context, id store.TransactionID, 
 			return done, nil
 		}
 		steps := make([]replica.TransactionStep, len(shards))
-		err := forAll(shards, func(i int, shard uint32) (err error) {
+		err := await.All(shards, func(i int, shard uint32) (err error) {
 			steps[i], err = r.step(ctx, shard, store.Command{Kind: store.CommandFinish, Key: keys[0], Transaction: &store.Transaction{ID: id, Decision: d, Keys: byShard[shard]}})
 			return err
 		})

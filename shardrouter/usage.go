@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -48,15 +48,15 @@ func (r *Router) serveUsage(w http.ResponseWriter, req *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
 	defer cancel()
-	rows, _, err := r.openAllShards(ctx, replica.RowsQuery{Prefix: u.Prefix, Limit: math.MaxInt, Consistency: wire.Linearizable})
+	rows, err := r.Scan(ctx, kv.ScanQuery{Prefix: u.Prefix, Limit: math.MaxInt, Consistency: wire.Linearizable})
 	if err != nil {
 		return err
 	}
-	defer rows.close()
+	defer rows.Close()
 	for end := time.Now().Add(r.cfg.RequestTimeout / 2); !u.Complete && ctx.Err() == nil && time.Now().Before(end); {
-		entry, more, err := rows.next()
+		entry, more, err := rows.Next()
 		if err != nil {
-			return listingError(err)
+			return err
 		}
 		if u.Complete = !more; more {
 			u.add(entry)

@@ -79,3 +79,17 @@ func (set SlotSet) All() func(yield func(Slot) bool) {
 		}
 	}
 }
+
+// CoversAllSlots reports whether each slot is in exactly one of the sets. Otherwise views of
+// different shards were taken before and after a split.
+func CoversAllSlots(sets []SlotSet) bool {
+	var all SlotSet
+	count := 0
+	for _, set := range sets {
+		for slot := range set.All() {
+			all.Add(slot)
+			count++
+		}
+	}
+	return count == SlotCount && all.Len() == SlotCount
+}

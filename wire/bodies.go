@@ -59,7 +59,8 @@ type PrefixDeleted struct {
 }
 
 // RestoreRequest is the body of POST /v1/restore. It makes an empty cluster ready for the keys of a
-// backup: whatever is written afterwards gets revisions above SlotRevision.
+// backup: whatever is written afterwards gets revisions above SlotRevision. An interrupted restore
+// can go on with the same number, or with one that is higher by a multiple of store.RestoreStep.
 type RestoreRequest struct {
 	SlotRevision uint64 `json:"slot_revision"`
 }
@@ -67,10 +68,6 @@ type RestoreRequest struct {
 // MaxSlotRevision bounds RestoreRequest.SlotRevision, so that JSON holds all later revisions
 // exactly.
 const MaxSlotRevision = 1 << 52
-
-// RestoreStep: an interrupted restore can go on with the same RestoreRequest.SlotRevision, or with
-// one that is higher by a multiple of this number.
-const RestoreStep = 1 << 20
 
 // BatchResult is one line of the reply to POST /v1/batch, in the order of the operations.
 type BatchResult struct {

@@ -39,10 +39,6 @@ const (
 	// hexadecimal digits, see store.SlotSet.
 	HeaderSlots = "Kvorum-Slots"
 
-	// HeaderPosition, between nodes, is where the changes begin that a listing does not show, as
-	// JSON of a store.Position.
-	HeaderPosition = "Kvorum-Position"
-
 	// HeaderLeader names, on a reply 421 between nodes, the node that the sender takes for the
 	// leader. May be absent.
 	HeaderLeader = "Kvorum-Leader"

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/internal/cli"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -173,7 +174,7 @@ func (c *backupVerifyCmd) Run(p *program) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
-	if r.Header.HighestRevision > wire.MaxSlotRevision-wire.RestoreStep {
+	if r.Header.HighestRevision > wire.MaxSlotRevision-store.RestoreStep {
 		return fmt.Errorf("%s is undamaged, but cannot be restored: %w", c.File, errRevisionsTooHigh)
 	}
 	if r.Header.Loss.IsPartial() {

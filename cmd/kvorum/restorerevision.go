@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -28,7 +29,7 @@ func slotRevisionFor(header *archive.Header, sha256 string, now time.Time, above
 	if err != nil {
 		return 0, err
 	}
-	const limit = wire.MaxSlotRevision - wire.RestoreStep
+	const limit = wire.MaxSlotRevision - store.RestoreStep
 	clock := uint64(now.UnixMicro())
 	if clock > limit {
 		clock = 0
@@ -41,13 +42,13 @@ func slotRevisionFor(header *archive.Header, sha256 string, now time.Time, above
 		return 0, fmt.Errorf("this machine's clock (%s) does not fit the backup (%s, revisions up to %d), so fencing tokens could repeat: correct the clock, or give --revisions-above; nothing was restored",
 			now.UTC().Format(time.RFC3339), header.Time.Format(time.RFC3339), header.HighestRevision)
 	}
-	return lowest + (sum-lowest)%wire.RestoreStep, nil
+	return lowest + (sum-lowest)%store.RestoreStep, nil
 }
 
 // awaitClock waits about a second at most, until the clock has passed a revision that was taken
 // from it. Otherwise the next restore could get a lower one.
 func awaitClock(ctx context.Context, revision uint64) {
-	if ahead := time.Until(time.UnixMicro(int64(revision))); ahead <= wire.RestoreStep*time.Microsecond {
+	if ahead := time.Until(time.UnixMicro(int64(revision))); ahead <= store.RestoreStep*time.Microsecond {
 		select {
 		case <-time.After(ahead):
 		case <-ctx.Done():

@@ -19,6 +19,7 @@ func importRules() map[string]importRule {
 	none := []string{}
 	return map[string]importRule{
 		"wire":                  {none, none},
+		"internal/backup":       {[]string{"internal/archive", "internal/await", "internal/kv", "store", "wire"}, none},
 		"internal/archive":      {[]string{"wire"}, none},
 		"internal/network":      {none, none},
 		"internal/access":       {none, none},
@@ -41,9 +42,9 @@ func importRules() map[string]importRule {
 		"internal/membership":   {[]string{"internal/peer", "internal/placement", "replica/raftstore", "store", "wire"}, none},
 		// the front end
 		"internal/auth":    {[]string{"internal/access", "internal/kv", "wire"}, none},
-		"internal/httpapi": {[]string{"internal/access", "internal/auth", "internal/budget", "internal/console", "internal/httpio", "internal/kv", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus"}},
+		"internal/httpapi": {[]string{"internal/archive", "internal/backup", "internal/access", "internal/auth", "internal/budget", "internal/console", "internal/httpio", "internal/kv", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus"}},
 		// assembles all of them
-		"internal/node":         {[]string{"replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/await", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, nil},
+		"internal/node":         {[]string{"replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/await", "internal/backup", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, nil},
 		"internal/httpserver":   {[]string{"internal/budget", "internal/network", "wire"}, none},
 		"internal/node/nodelog": {none, none},
 		"client":                {[]string{"internal/watchdog", "wire", "internal/network"}, none},
@@ -53,7 +54,7 @@ func importRules() map[string]importRule {
 		"client/election": {[]string{"client", "client/lock", "wire"}, none},
 		"client/queue":    {[]string{"client", "client/lock", "wire"}, none},
 		"examples":        {[]string{"client", "client/lease", "client/lock", "client/queue", "wire"}, none},
-		"cmd/kvorum":      {[]string{"internal/access", "internal/archive", "internal/diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "internal/node", "internal/node/nodelog", "client", "client/lock", "wire", "internal/network"}, nil},
+		"cmd/kvorum":      {[]string{"store", "internal/access", "internal/archive", "internal/diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "internal/node", "internal/node/nodelog", "client", "client/lock", "wire", "internal/network"}, nil},
 		"cmd/lincheck":    {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, nil},
 		"linearizability": {none, []string{"github.com/anishathalye/porcupine"}},
 		// it shares the file formats

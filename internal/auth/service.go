@@ -1,6 +1,10 @@
 package auth
 
-import "github.com/kvorum/kvorum/internal/kv"
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/internal/kv"
+)
 
 // Wrap returns a service that checks the caller's permissions before it calls inner. The context of
 // each call must come from Authenticate.
@@ -15,4 +19,36 @@ func (a *Authorizer) Wrap(inner kv.Service) kv.Service {
 type service struct {
 	auth  *Authorizer
 	inner kv.Service
+}
+
+func (s *service) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, error) {
+	if err := s.auth.CheckRead(ctx, query.Prefix); err != nil {
+		return nil, err
+	}
+	return s.inner.Scan(ctx, query)
+}
+
+// Watch returns a watch that ends when the caller's token is revoked.
+func (s *service) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, error) {
+	ctx, end := s.auth.WhileValid(ctx) // before the check: a revocation in between is not missed
+	watch := revocableWatch{end: end}
+	err := s.auth.CheckRead(ctx, query.Keys().Start)
+	if err == nil {
+		watch.Watch, err = s.inner.Watch(ctx, query)
+	}
+	if err != nil {
+		end()
+		return nil, err
+	}
+	return watch, nil
+}
+
+type revocableWatch struct {
+	kv.Watch
+	end func() // of WhileValid
+}
+
+func (w revocableWatch) Close() {
+	w.Watch.Close()
+	w.end()
 }

@@ -68,6 +68,9 @@ type route struct {
 func (s *Server) routes() []route {
 	old := s.cfg.Old.Bridge(s.stopping, s.cfg.Auth, s.limiter, s.fail, s.metrics.countKey, s.metrics.countOther, s.metrics.watches, noteChange)
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
+	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.sessions}
+	watch := watchHandler{s.cfg.Service, s.cfg.Budget, s.metrics.watches, s.stopping}
+	backups := backupHandlers{s.cfg.Backup, s.cfg.Auth, s.cfg.Budget, s.bodies}
 	health := healthHandlers{s.cfg.Health, s.cfg.Node}
 	scrape := metricsHandler{s.cfg.Gatherer, s.cfg.Budget}
 	return []route{
@@ -79,10 +82,10 @@ func (s *Server) routes() []route {
 		{path: pathOperations, methods: "GET", operation: "operation", permission: auth.Any, handle: old("serveOperation")},
 		{path: pathListing, methods: "DELETE", operation: "delete-prefix", permission: auth.PerKey, handle: old("serveDeletePrefix")},
 		// Streams.
-		{path: pathListing, methods: "GET", operation: "list", permission: auth.PerKey, handle: old("serveListing")},
-		{path: wire.PathWatch, methods: "GET", operation: "watch", permission: auth.PerKey, raw: old("serveWatch")},
-		{path: pathBackup, methods: "GET", operation: "backup", permission: auth.ReadAll, handle: old("serveBackup")},
-		{path: pathRestore, methods: "POST", operation: "restore", permission: auth.Admin, handle: old("servePrepareRestore")},
+		{path: pathListing, methods: "GET", operation: "list", permission: auth.PerKey, handle: listing.serve},
+		{path: wire.PathWatch, methods: "GET", operation: "watch", permission: auth.PerKey, stream: watch.serve},
+		{path: pathBackup, methods: "GET", operation: "backup", permission: auth.ReadAll, handle: backups.backup},
+		{path: pathRestore, methods: "POST", operation: "restore", permission: auth.Admin, handle: backups.prepareRestore},
 		// The cluster.
 		{path: pathCluster, methods: "GET", operation: "cluster", permission: auth.Admin, handle: old("serveCluster")},
 		{path: pathInit, methods: "POST", operation: "init", permission: auth.Admin, handle: old("serveInit")},

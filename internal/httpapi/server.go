@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/backup"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -18,6 +19,7 @@ import (
 // Config describes a Server. Only the fields for host names and Gatherer are optional.
 type Config struct {
 	Service kv.Service // wrapped by Auth
+	Backup  *backup.Coordinator
 
 	Auth *auth.Authorizer
 

@@ -152,20 +152,6 @@ func ReadQuery(consistency wire.Consistency, maxStale time.Duration) url.Values 
 	return values
 }
 
-// ParseLimit reads the parameter limit of a listing, from 1 to most. The default is
-// wire.DefaultListLimit.
-func ParseLimit(values url.Values, most int) (int, error) {
-	if !values.Has("limit") {
-		return wire.DefaultListLimit, nil
-	}
-	text := values.Get("limit")
-	limit, err := strconv.Atoi(text)
-	if err != nil || limit < 1 || limit > most {
-		return 0, wire.Invalid("limit %s is not a number from 1 to %d", kv.Quote(text), most)
-	}
-	return limit, nil
-}
-
 // ParsePollQuery reads the parameters of a long poll: after (a version or term) and wait (a
 // duration).
 func ParsePollQuery(req *http.Request, what string) (after uint64, wait time.Duration, err error) {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -66,6 +67,23 @@ func (s *Stream) Result(result *wire.BatchResult) (err error) {
 		_, err = s.out.Write(s.results.AppendLine(s.out.AvailableBuffer(), result))
 	}
 	return err
+}
+
+// Rows writes a line for each row, until the reader disconnects. It returns the line for End.
+func (s *Stream) Rows(rows kv.Rows) (end wire.End) {
+	for ; ; end.Count++ {
+		row, more, err := rows.Next()
+		if more {
+			err = s.Line(row)
+		}
+		if err != nil {
+			end.Problem = wire.AsError(err).Problem()
+			return end
+		}
+		if end.Complete = !more; end.Complete {
+			return end
+		}
+	}
 }
 
 // Flush sends everything that was written so far.

@@ -32,6 +32,15 @@ type ReplicaAdmin interface {
 	Register(ctx context.Context, registration Registration) error
 	ChangeNode(ctx context.Context, change NodeChange) error
 	ChangeToken(ctx context.Context, change TokenChange) error
+
+	// Summary is a linearizable read: it includes each write that was acknowledged before the call.
+	Summary(context.Context) (ShardSummary, error)
+	// HoldWrites makes the leader keep new writes waiting, until ReleaseWrites with the same id or
+	// for a second.
+	HoldWrites(ctx context.Context, id string) error
+	ReleaseWrites(ctx context.Context, id string) error
+	// PrepareRestore makes the leader propose store.CommandPrepareRestore.
+	PrepareRestore(ctx context.Context, slotRevision store.Revision) error
 }
 
 // Leadership is the shard's leader as this replica knows it, and the term

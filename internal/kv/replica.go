@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"context"
+
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -8,6 +10,15 @@ import (
 // or forwards a call. An error is a *wire.Error if the replica has answered, and a *TransportError
 // if not.
 type Replica interface {
+	// Scan opens rows of one view. They must be closed.
+	Scan(context.Context, ShardScan) (Rows, ScanHeader, error)
+	// Dump opens all rows of one linearizable view. They must be closed. Only with acceptLocks may
+	// transactions hold keys in that view.
+	Dump(ctx context.Context, acceptLocks bool) (Rows, DumpHeader, error)
+	// Watch pushes the changes since ShardWatch.After, the present position, and then each later
+	// change in the order of the log, until it is closed or has pushed an error. The context limits
+	// only the call. It may also fail with ErrTooManyWatches.
+	Watch(context.Context, ShardWatch, *WatchQueue) (Subscription, error)
 }
 
 // LocalReplica is what only a replica in this process can say. No method blocks.

@@ -80,3 +80,13 @@ func FinalError(err error) error {
 	}
 	return wire.Errorf(wire.CodeUnknownOutcome, "%v: the write may or may not take effect; read the key, or repeat the write under its Idempotency-Key", noReply)
 }
+
+// ReadError is FinalError for a read. That changes nothing, so a lost reply does not make its
+// outcome unknown.
+func ReadError(err error) *wire.Error {
+	var noReply *TransportError
+	if errors.As(err, &noReply) {
+		return wire.Errorf(wire.CodeUnreachable, "%v: try again", noReply)
+	}
+	return wire.AsError(err)
+}

@@ -53,23 +53,23 @@ var memberCalls = []memberCall{
 	{"POST", replica.PathPack, `{"op":"increment","key":"$","by":#}` + "\n" + `{"op":"get","key":"$"}`},
 	{"POST", replica.PathTransaction + "?waits", ""}, // see transactionStep
 	{"POST", replica.PathDeletePrefix, `{"prefix":"^","above":"^","slots":"@"}`},
-	{"POST", replica.PathWatch, `{"key":"^","prefix":"^","slots":"@","after":{"slots":"@","revisions":[#,#],"restored":{"#":#}}}`},
-	{"POST", replica.PathPrepareRestore, `{"slot_revision":#}`},
-	{"POST", replica.PathHoldWrites, `{"id":"$"}`},
-	{"POST", replica.PathReleaseWrites, `{"id":"$"}`},
+	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"slots":"@","after":{"slots":"@","revisions":[#,#],"restored":{"#":#}}}`},
+	{"POST", "/v1/shard/prepare-restore", `#`},
+	{"POST", "/v1/shard/hold-writes", `"$"`},
+	{"POST", "/v1/shard/release-writes", `"$"`},
 	{"POST", replica.PathTransfer, `{"to":"$"}`},
 	{"POST", replica.PathSnapshot, ""},
 	{"PUT", "/v1/kv/$?ttl=#ms", "$"},
 	{"GET", "/v1/kv/$?consistency=bounded&max_stale=#s", ""},
-	{"GET", replica.PathRows + "?prefix=$&after=$&limit=#&position", ""},
+	{"POST", "/v1/shard/scan", `{"prefix":"^","after":"^","limit":#,"consistency":"bounded","max_stale":#,"position":!}`},
 	{"GET", replica.PathOperations + "$", ""},
 	{"GET", replica.PathTable + "?after=#&wait=#s", ""},
 	{"GET", replica.PathLeader + "?after=#&wait=#s", ""},
 	{"GET", replica.PathConfirmed, ""},
 	{"GET", replica.PathMembers, ""},
 	{"GET", replica.PathStatus, ""},
-	{"GET", replica.PathBackup, ""},
-	{"GET", replica.PathIndex, ""},
+	{"POST", "/v1/shard/dump", "!"},
+	{"GET", "/v1/shard/summary", ""},
 	{"GET", "/v1/node", ""},
 	{"GET", "/v1/node/report", ""},
 	{"GET", "/v1/node/plan", ""},
@@ -175,7 +175,7 @@ func (c *virtualCluster) sendAsMember(call memberCall, shard byte) {
 		return conn, err
 	}}
 	wait := time.Minute // a call that is left behind may hold a mutex, which stops virtual time
-	if call.path == replica.PathWatch || strings.Contains(call.path, "wait=") {
+	if call.path == "/v1/shard/watch" || strings.Contains(call.path, "wait=") {
 		wait = time.Second
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), wait)

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/backup"
 	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -48,6 +49,7 @@ func NewStack(cfg StackConfig) *Stack {
 	api := cfg.API
 	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
 	api.Old = s.Router
+	api.Backup = &backup.Coordinator{Shards: s.Router.Shards(), Directory: s.Router.Directory(), RequestTimeout: routing.RequestTimeout, ReadAttempt: routing.ReadAttempt}
 	api.ClusterName, api.Node = routing.Self.Cluster, routing.Self.Node
 	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, routing.MaxValueBytes, maxRequests(api.MaxRequests)
 	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, routing.Logger

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 
+	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 )
@@ -19,6 +20,9 @@ type ClientConfig struct {
 	Security *peer.Security // nil: no TLS
 	Dial     peer.DialFunc  // default: network.Dial
 	Logger   *slog.Logger
+
+	Budget        *budget.Budget // for replies that are streamed
+	MaxValueBytes int64          // largest value that this node takes
 }
 
 // Client implements kv.Peers. It keeps the connections to other nodes.
@@ -26,12 +30,15 @@ type Client struct {
 	dialer     dialer
 	transports [poolCount]*http.Transport
 	watches    remoteWatches
+
+	budget        *budget.Budget
+	maxValueBytes int64
 }
 
 // NewClient returns a client without connections.
 func NewClient(cfg ClientConfig) *Client {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	c := &Client{dialer: dialer{cfg: cfg}}
+	c := &Client{dialer: dialer{cfg: cfg}, budget: cfg.Budget, maxValueBytes: cfg.MaxValueBytes}
 	c.dialer.adopt(cfg.Self.ClusterID)
 	for pool := range c.transports {
 		c.transports[pool] = newTransport(&c.dialer)

@@ -81,8 +81,8 @@ func ofFeatures() []Protocol {
 		Protocol{Name: "backup", UsedBy: []string{"backups", "atomic-backups"}}.with(
 			clientCall("GET /v1/backup", "backup-server"),
 			call("hold", "POST /v1/shard/hold-writes", "backup-server", "write-holder"),
-			call("view", "GET /v1/shard/backup", "backup-server", ""),
-			call("index", "GET /v1/shard/index", "backup-server", ""),
+			call("view", "POST /v1/shard/dump", "backup-server", ""),
+			call("index", "GET /v1/shard/summary", "backup-server", ""),
 			call("release", "POST /v1/shard/release-writes", "backup-server", "write-holder"),
 		),
 		Protocol{Name: "restore", UsedBy: []string{"restore"}}.with(

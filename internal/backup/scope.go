@@ -1,17 +1,19 @@
-package shardrouter
+package backup
 
 import (
 	"context"
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// backupScope says what one attempt at a backup must have.
-type backupScope struct {
-	table *routingTable
+// scope says what one attempt at a backup must have.
+type scope struct {
+	routing *kv.Routing
 	// leftOut are the shards that did not answer a partial backup.
 	leftOut []uint32
 	// acceptsUnfinished: splits and transactions may wait for a lost shard for ever. So the last
@@ -21,13 +23,13 @@ type backupScope struct {
 
 // unavailableShards returns the shards that do not answer a linearizable read. It waits long enough
 // for an election, or for one replica that hangs. It returns an error if none answers.
-func (r *Router) unavailableShards(ctx context.Context) (unavailable []uint32, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt*3/2)
+func (c *Coordinator) unavailableShards(ctx context.Context) (unavailable []uint32, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.ReadAttempt*3/2)
 	defer cancel()
-	shards := r.routing().shards()
+	shards := c.Directory.Routing().Shards()
 	errs := make([]error, len(shards))
-	err = forAll(shards, func(i int, shard uint32) error {
-		_, errs[i] = r.shardIndex(ctx, shard)
+	err = await.All(shards, func(i int, shard uint32) error {
+		_, errs[i] = c.summary(ctx, shard)
 		return errs[i]
 	})
 	for i, shard := range shards {
@@ -41,21 +43,21 @@ func (r *Router) unavailableShards(ctx context.Context) (unavailable []uint32, e
 	return unavailable, nil
 }
 
-func (s backupScope) isPartial() bool { return len(s.leftOut) > 0 }
+func (s scope) isPartial() bool { return len(s.leftOut) > 0 }
 
-func (s backupScope) shards() []uint32 {
-	return slices.DeleteFunc(slices.Clone(s.table.shards()), func(shard uint32) bool { return slices.Contains(s.leftOut, shard) })
+func (s scope) shards() []uint32 {
+	return slices.DeleteFunc(slices.Clone(s.routing.Shards()), func(shard uint32) bool { return slices.Contains(s.leftOut, shard) })
 }
 
 // check returns an error if the views were opened during a split or a transaction that can end.
-func (s backupScope) check(parts []backupPart) error {
+func (s scope) check(dumps []dump) error {
 	mayLack := func(shard uint32) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
-	loss := lossOf(s.table.table, parts)
+	loss := lossOf(s.routing.Table, dumps)
 	slots := len(loss.MissingSlots)
-	for _, p := range parts {
-		slots += p.rows.slots().Len()
-		for _, lock := range p.state.Locks {
-			if home, err := s.table.shardOf(lock.Primary); err != nil || !mayLack(home) {
+	for _, d := range dumps {
+		slots += d.header.Slots.Len()
+		for _, lock := range d.header.Locks {
+			if primary, err := s.routing.ShardOf(lock.Primary); err != nil || !mayLack(primary) {
 				return errWritten()
 			}
 		}
@@ -67,12 +69,12 @@ func (s backupScope) check(parts []backupPart) error {
 }
 
 // lossOf says what these views lack.
-func lossOf(table wire.Table, parts []backupPart) (loss archive.Loss) {
+func lossOf(table wire.Table, dumps []dump) (loss archive.Loss) {
 	missing := store.AllSlots()
 	positions := map[store.TransactionID]int{}
-	for _, p := range parts {
-		missing = missing.Without(p.rows.slots())
-		for _, lock := range p.state.Locks {
+	for _, d := range dumps {
+		missing = missing.Without(d.header.Slots)
+		for _, lock := range d.header.Locks {
 			at, known := positions[lock.ID]
 			if !known {
 				at = len(positions)

@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// PrepareRestore makes all shards ready for the rows of a backup: later writes get revisions above
+// slotRevision. It can be repeated. It fails with wire.CodeConflict if the cluster has other data,
+// and with wire.CodeUnknownOutcome if only some shards may be prepared.
+func (c *Coordinator) PrepareRestore(ctx context.Context, slotRevision store.Revision) error {
+	if slotRevision == 0 || slotRevision > wire.MaxSlotRevision {
+		return wire.Invalid("slot_revision is missing, or above %d: give one that is far above all revisions in the backup", uint64(wire.MaxSlotRevision))
+	}
+	if len(c.Directory.Routing().Table.Slots) == 0 {
+		return kv.ErrNoTable
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.RequestTimeout)
+	defer cancel()
+	changed := false
+	err := c.Shards.WhileSplitting(ctx, func(shards []uint32) (bool, error) {
+		before, err := c.surveyShards(ctx, shards, slotRevision)
+		if err != nil || !before.hasAllSlots {
+			return false, err
+		}
+		// Shards that are likely to refuse come first: then a cluster in use stays as it is.
+		if _, err := c.prepareShards(ctx, before.raised, slotRevision); err != nil {
+			return false, err
+		}
+		for _, group := range [][]uint32{before.used, before.empty, before.resumed} {
+			some, err := c.prepareShards(ctx, group, slotRevision)
+			if changed = changed || some; err != nil {
+				return false, err
+			}
+		}
+		after, err := c.surveyShards(ctx, shards, slotRevision) // a shard may have split meanwhile
+		return after.hasAllSlots, err
+	})
+	if err != nil && changed {
+		return wire.Errorf(wire.CodeUnknownOutcome, "only some shards may be prepared, which raises their revisions: %s", wire.AsError(err).Detail)
+	}
+	return err
+}
+
+// shardSurvey is what a restore needs to know about shards.
+type shardSurvey struct {
+	raised      []uint32 // with a revision as high as that of the restore: they refuse
+	used        []uint32 // others with keys or locks: they refuse, unless those go meanwhile
+	empty       []uint32 // they refuse if clients have deleted the rows of this backup
+	resumed     []uint32 // prepared for this backup, and not written to since
+	hasAllSlots bool     // no other shard has slots
+}
+
+// surveyShards asks shards for their state after all acknowledged writes.
+func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, slotRevision store.Revision) (survey shardSurvey, err error) {
+	summaries := make([]kv.ShardSummary, len(shards))
+	err = await.All(shards, func(i int, shard uint32) (err error) {
+		summaries[i], err = c.summary(ctx, shard)
+		return err
+	})
+	var slots []store.SlotSet
+	for i, summary := range summaries {
+		switch {
+		case slotRevision.Continues(summary.Restoring):
+			survey.resumed = append(survey.resumed, shards[i])
+		case summary.HighestRevision >= slotRevision:
+			survey.raised = append(survey.raised, shards[i])
+		case summary.InUse:
+			survey.used = append(survey.used, shards[i])
+		default:
+			survey.empty = append(survey.empty, shards[i])
+		}
+		slots = append(slots, summary.Slots)
+	}
+	survey.hasAllSlots = store.CoversAllSlots(slots)
+	return survey, err
+}
+
+// prepareShards prepares shards. some says that one of them was prepared, or may have been.
+func (c *Coordinator) prepareShards(ctx context.Context, shards []uint32, slotRevision store.Revision) (some bool, err error) {
+	prepared := make([]bool, len(shards))
+	err = await.All(shards, func(i int, shard uint32) error {
+		err := kv.FinalError(c.Shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) error {
+			return to.Admin.PrepareRestore(ctx, slotRevision)
+		}))
+		prepared[i] = err == nil || wire.AsError(err).Outcome() != wire.NotApplied
+		return err
+	})
+	return slices.Contains(prepared, true), err
+}

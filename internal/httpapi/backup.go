@@ -1,0 +1,65 @@
+package httpapi
+
+import (
+	"io"
+	"net/http"
+
+	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/backup"
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+type backupHandlers struct {
+	coordinator *backup.Coordinator
+	auth        *auth.Authorizer
+	budget      *budget.Budget
+	bodies      jsonBodies
+}
+
+func (h backupHandlers) backup(w http.ResponseWriter, req *http.Request) error {
+	query, err := httpio.ParseQuery(req.URL.RawQuery, "a backup", "partial")
+	if err != nil {
+		return err
+	}
+	partial := query.Get("partial") == "true"
+	if query.Has("partial") && !partial && query.Get("partial") != "false" {
+		return wire.Invalid("partial must be true or false")
+	}
+	held := h.budget.Holder()
+	defer held.Close()
+	if err := httpio.TakeMemory(held, archive.WriterBytes); err != nil {
+		return err
+	}
+	taken, err := h.coordinator.Open(req.Context(), partial)
+	if err != nil {
+		return err
+	}
+	defer taken.Close()
+	header := w.Header()
+	header["Content-Type"] = []string{httpio.ContentTypeNDJSON}
+	header[wire.HeaderOutcome] = []string{string(wire.Applied)}
+	if req.Method == http.MethodHead {
+		return nil
+	}
+	// an error: the client has gone away, and nobody is left to tell
+	_ = httpio.SendBody(w, -1, func(out io.Writer) error { return taken.WriteArchive(out, h.auth.MaySeeTokens(req.Context())) })
+	return nil
+}
+
+func (h backupHandlers) prepareRestore(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a restore"); err != nil {
+		return err
+	}
+	var request wire.RestoreRequest
+	if err := h.bodies.read(w, req, &request); err != nil {
+		return err
+	}
+	if err := h.coordinator.PrepareRestore(req.Context(), store.Revision(request.SlotRevision)); err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, request)
+}

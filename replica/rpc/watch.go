@@ -1,0 +1,147 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// pathWatch takes a kv.ShardWatch. The reply has one kv.WatchUpdate on each line.
+const pathWatch = "/v1/shard/watch"
+
+func (s *replicaServer) serveWatch(w http.ResponseWriter, req *http.Request) {
+	start, held, queue := time.Now(), s.cfg.Budget.Holder(), kv.NewWatchQueue(s.cfg.Budget)
+	defer held.Close()
+	defer queue.Close()
+	subscription, err := s.beginWatch(w, req, held, queue)
+	s.finish(w, "watch", start, err)
+	if err == nil {
+		defer subscription.Close()
+		sendUpdates(req.Context(), httpio.NewStream(w), subscription, queue)
+	}
+}
+
+// beginWatch is the only part of a watch that counts as a request in flight.
+func (s *replicaServer) beginWatch(w http.ResponseWriter, req *http.Request, held *budget.Holder, queue *kv.WatchQueue) (kv.Subscription, error) {
+	if err := s.limiter.Enter(); err != nil {
+		return nil, err
+	}
+	defer s.limiter.Leave()
+	var query kv.ShardWatch
+	if err := httpio.ReadJSON(w, req, s.cfg.Budget, &query); err != nil {
+		return nil, err
+	}
+	if err := httpio.TakeMemory(held, httpio.StreamBytes); err != nil {
+		return nil, err
+	}
+	ctx, cancel := s.bounded(req)
+	defer cancel()
+	return s.replica.Watch(ctx, query, queue)
+}
+
+// sendUpdates returns when the watch has ended, or the other node has disconnected.
+func sendUpdates(ctx context.Context, stream *httpio.Stream, subscription kv.Subscription, queue *kv.WatchQueue) {
+	for requested := time.Now(); stream.Flush() == nil; {
+		updates, ok := queue.Wait(ctx.Done(), kv.HeartbeatInterval)
+		if !ok {
+			return
+		}
+		if time.Since(requested) >= kv.BusyPositionInterval {
+			requested = time.Now()
+			subscription.RequestPosition()
+		}
+		for i := range updates {
+			if stream.Line(&updates[i]) != nil || updates[i].Err != nil {
+				_ = stream.Flush()
+				return
+			}
+		}
+	}
+}
+
+func (c replicaClient) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.WatchQueue) (kv.Subscription, error) {
+	if !c.client.watches.enter(c.node) {
+		return nil, kv.ErrTooManyWatches
+	}
+	stream, err := c.openLines(ctx, poolOfWatches, pathWatch, query)
+	if err != nil {
+		c.client.watches.leave(c.node)
+		return nil, err
+	}
+	s := &remoteSubscription{body: stream.body}
+	s.reading.Go(func() {
+		defer c.client.watches.leave(c.node)
+		defer stream.Close()
+		receiveUpdates(stream, queue)
+	})
+	return s, nil
+}
+
+// receiveUpdates reads until the stream ends, which is an error for the watcher.
+func receiveUpdates(stream *lineStream, queue *kv.WatchQueue) {
+	for {
+		var update kv.WatchUpdate
+		err := stream.decode(&update)
+		if err == nil && update == (kv.WatchUpdate{}) {
+			err = stream.from.lost(errors.New("an update is empty"))
+		}
+		if err != nil {
+			update = kv.WatchUpdate{Err: wire.Errorf(wire.CodeUnreachable, "%v", err)}
+		}
+		queue.PushCopy(update)
+		if update.Err != nil {
+			return
+		}
+	}
+}
+
+// remoteSubscription is a watch at another node.
+type remoteSubscription struct {
+	body    io.Closer
+	reading sync.WaitGroup
+}
+
+// RequestPosition does nothing, as sendUpdates requests positions by itself.
+func (s *remoteSubscription) RequestPosition() {}
+
+func (s *remoteSubscription) Close() {
+	_ = s.body.Close() // ends the reader
+	s.reading.Wait()
+}
+
+// remoteWatches counts the watches at each other node. One that finds no connection must not wait
+// for it, as watches may never end.
+type remoteWatches struct {
+	mu     sync.Mutex
+	byNode map[string]int // guarded by mu
+}
+
+// enter reports whether there is a connection for one more watch. Then leave must follow.
+func (w *remoteWatches) enter(node string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byNode[node] == maxConnections {
+		return false
+	}
+	if w.byNode == nil {
+		w.byNode = map[string]int{}
+	}
+	w.byNode[node]++
+	return true
+}
+
+func (w *remoteWatches) leave(node string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byNode[node]--; w.byNode[node] == 0 {
+		delete(w.byNode, node)
+	}
+}

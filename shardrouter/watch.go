@@ -1,0 +1,298 @@
+package shardrouter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"hash/crc32"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// keyWatch implements kv.Watch. WATCHES.md describes the protocol.
+type keyWatch struct {
+	ctx     context.Context // ends the watch
+	shards  *Shards
+	budget  *budget.Budget
+	timeout time.Duration // for opening the rows, or the subscriptions
+
+	keys     store.Keys
+	slots    store.SlotSet // that may have the keys
+	previous bool          // the client wants the values before, too
+	scope    cursorScope   // of its event ids
+
+	rows       *merge         // the present rows; nil: none are left
+	feed       watchFeed      // the changes after them
+	seen       store.Position // what the client has been told; Slots: where that is known
+	catchingUp store.SlotSet  // whose shards have not yet sent what there was
+	ready      bool           // the event ready was sent
+	wrote      time.Time      // when something was sent last
+	requested  time.Time      // when positions were requested last
+}
+
+// Watch implements kv.Service.
+func (r *Router) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, error) {
+	routing, keys := r.dir.Routing(), query.Keys()
+	if len(routing.Table.Slots) == 0 {
+		return nil, kv.ErrNoTable
+	}
+	k := &keyWatch{
+		ctx: ctx, shards: r.shards, budget: r.cfg.Budget, timeout: r.cfg.RequestTimeout,
+		keys: keys, slots: store.AllSlots(), previous: query.Previous,
+		scope: cursorScope{routing.Fingerprint, crc32.ChecksumIEEE(keys.Start)},
+	}
+	if !keys.IsPrefix {
+		k.slots, k.scope.keys = store.SlotsOf(routing.Function.Slot(keys.Start)), ^k.scope.keys
+	}
+	if err := k.begin(query); err != nil {
+		k.Close() // those of some shards may be open
+		return nil, err
+	}
+	return k, nil
+}
+
+func (k *keyWatch) begin(query kv.WatchQuery) error {
+	k.catchingUp, k.requested = k.slots, time.Now()
+	switch {
+	case query.After != "":
+		k.seen.Slots = k.slots
+		if err := k.scope.parseEventID(query.After, &k.seen); err != nil {
+			return err
+		}
+	case !query.FromNow:
+		return k.openRows()
+	}
+	return k.subscribe()
+}
+
+// openRows opens the present rows, and sets the position after which changes are missing.
+func (k *keyWatch) openRows() error {
+	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
+	defer cancel()
+	scan := kv.ShardScan{Prefix: k.keys.Start, Limit: math.MaxInt, Consistency: wire.Linearizable, WithPosition: true}
+	if !k.keys.IsPrefix {
+		scan.Limit = 1 // of all keys with this prefix it is the first one
+	}
+	return k.shards.WhileSplitting(ctx, func([]uint32) (bool, error) {
+		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().SlotsByShard(k.slots)))
+		rows, err := openMerge(ctx, k.shards, shards, scan, nil)
+		if err != nil {
+			return true, err
+		}
+		k.seen = store.Position{}
+		for _, source := range rows.sources {
+			k.seen.Learn(source.header.Position, k.slots)
+		}
+		if k.seen.Slots != k.slots {
+			rows.close()
+			return false, nil
+		}
+		k.rows = rows
+		return true, nil
+	})
+}
+
+// subscribe watches all shards anew, after what the client has seen. During a split it waits for
+// the new slot table.
+func (k *keyWatch) subscribe() error {
+	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
+	defer cancel()
+	return k.shards.FollowMoves(ctx, func() error {
+		k.Close()
+		k.feed.queue = kv.NewWatchQueue(k.budget)
+		slotsOf := k.shards.dir.Routing().SlotsByShard(k.slots)
+		for _, shard := range slices.Sorted(maps.Keys(slotsOf)) {
+			query := kv.ShardWatch{Keys: k.keys, Slots: slotsOf[shard], Previous: k.previous}
+			if query.Slots.Without(k.seen.Slots) == (store.SlotSet{}) {
+				query.After = &k.seen // it does not change before the shard has replied
+			}
+			if err := k.feed.add(ctx, k.shards, shard, query); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Next subscribes to the changes after the last row. No changes queue up while the rows are read.
+func (k *keyWatch) Next() (wire.Entry, bool, error) {
+	for k.rows != nil {
+		row, more, err := k.rows.next()
+		switch {
+		case err != nil:
+			return wire.Entry{}, false, err
+		case k.ctx.Err() != nil:
+			return wire.Entry{}, false, context.Cause(k.ctx)
+		case !more:
+			return wire.Entry{}, false, k.subscribe()
+		case k.keys.Has(row.Key):
+			return row, true, nil
+		}
+	}
+	return wire.Entry{}, false, nil
+}
+
+func (k *keyWatch) Receive(send func(kv.Event) error) error {
+	updates, _ := k.feed.queue.Wait(k.ctx.Done(), kv.HeartbeatInterval)
+	if k.ctx.Err() != nil {
+		return k.end(nil, send)
+	}
+	if time.Since(k.requested) >= kv.BusyPositionInterval {
+		k.requested = time.Now()
+		k.feed.requestPositions()
+	}
+	for _, update := range updates {
+		var err error
+		switch {
+		case update.Err != nil: // the last one in its queue
+			err = k.resume(update.Err, send)
+		case update.Position != nil:
+			err = k.sendPosition(update.Position, send)
+		default:
+			err = k.sendChange(update.Change, send)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resume goes on after a replica has ended, or another shard has got some of the slots.
+func (k *keyWatch) resume(reason *wire.Error, send func(kv.Event) error) error {
+	if reason.Code == wire.CodeWatchSlow {
+		return k.end(reason, send)
+	}
+	if err := k.subscribe(); err != nil {
+		return k.end(err, send)
+	}
+	return nil
+}
+
+// end returns why the watch ends. First it sends the present id, as that of the last heartbeat may
+// be too old to resume after it.
+func (k *keyWatch) end(reason error, send func(kv.Event) error) error {
+	if k.ready {
+		_ = send(kv.Event{ID: k.eventID()})
+	}
+	return cmp.Or(context.Cause(k.ctx), reason)
+}
+
+func (k *keyWatch) sendPosition(p *store.Position, send func(kv.Event) error) error {
+	k.seen.Learn(p, k.slots)
+	k.catchingUp = k.catchingUp.Without(p.Slots)
+	if k.catchingUp != (store.SlotSet{}) || k.ready && time.Since(k.wrote) < kv.HeartbeatInterval {
+		return nil
+	}
+	event := kv.Event{ID: k.eventID()}
+	if !k.ready {
+		event.Kind = wire.EventReady
+	}
+	k.ready, k.wrote = true, time.Now()
+	return send(event)
+}
+
+func (k *keyWatch) sendChange(c *kv.KeyChange, send func(kv.Event) error) error {
+	k.wrote = time.Now()
+	k.note(c)
+	change := wire.KeyEvent{Entry: wire.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, TTL: c.TTL, ExpiresAt: wire.DeadlineAt(c.Deadline)}, HasValue: c.Kind == wire.EventPut}
+	if c.PreviousRevision > 0 {
+		change.Previous = &wire.Entry{Value: c.PreviousValue, Revision: c.PreviousRevision}
+	}
+	return send(kv.Event{Kind: c.Kind, ID: k.eventID(), Change: change})
+}
+
+// note moves the client's position behind a change.
+func (k *keyWatch) note(c *kv.KeyChange) {
+	k.seen.Note(c.Slot, store.Revision(c.Revision))
+	if c.RestoredRows != nil {
+		k.seen.SetRestored(c.Slot, *c.RestoredRows)
+	}
+}
+
+// eventID is "" until the position is known in all slots.
+func (k *keyWatch) eventID() string {
+	if k.seen.Slots != k.slots {
+		return ""
+	}
+	return k.scope.formatEventID(&k.seen)
+}
+
+func (k *keyWatch) Close() {
+	if k.rows != nil {
+		k.rows.close()
+		k.rows = nil
+	}
+	k.feed.close()
+}
+
+// watchFeed collects the updates of several shards in one queue.
+type watchFeed struct {
+	queue         *kv.WatchQueue
+	subscriptions []kv.Subscription
+}
+
+// gapTimeout is how long a replica may take when another has said that it lacks changes. Most
+// likely all lack them, and the client must learn this before it gives up and asks again.
+const gapTimeout = 400 * time.Millisecond
+
+// add watches one shard at any replica that has all changes since the position.
+func (f *watchFeed) add(ctx context.Context, s *Shards, shard uint32, query kv.ShardWatch) error {
+	var gap error
+	tried, replicas, timeout := 0, len(s.dir.Targets(shard)), s.readAttempt
+	full := map[string]bool{} // nodes to which no connection is left
+	err := s.Read(ctx, shard, func(ctx context.Context, to kv.Target) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		tried++
+		subscription, err := to.Replica.Watch(ctx, query, f.queue)
+		if err == nil {
+			f.subscriptions = append(f.subscriptions, subscription)
+			return nil
+		}
+		if errors.Is(err, kv.ErrTooManyWatches) {
+			if full[to.Node] = true; len(full) < replicas {
+				return wire.Errorf(wire.CodeNotReady, "%v: %v", to, err)
+			}
+			return wire.Errorf(wire.CodeOverloaded, "this node has no replica of shard %d, and no connection left for one more watch there: watch at a node that has a replica, or try again later", shard)
+		}
+		if wire.AsError(err).Code == wire.CodeWatchGap {
+			if gap == nil {
+				tried = 1 // those that were tried before may have failed for a moment only
+			}
+			gap, timeout = err, min(timeout, gapTimeout)
+			err = wire.Errorf(wire.CodeNotReady, "%v", err) // another replica may have them
+		}
+		if gap != nil && tried >= replicas {
+			return gap
+		}
+		return err
+	})
+	if err != nil && gap != nil {
+		return gap
+	}
+	return err
+}
+
+func (f *watchFeed) requestPositions() {
+	for _, subscription := range f.subscriptions {
+		subscription.RequestPosition()
+	}
+}
+
+func (f *watchFeed) close() {
+	for _, subscription := range f.subscriptions {
+		subscription.Close()
+	}
+	f.subscriptions = nil
+	if f.queue != nil {
+		f.queue.Close()
+	}
+}
