@@ -14,15 +14,14 @@ import (
 
 // Paths of the API between nodes, besides KeyPath.
 const (
-	PathBatch      = "/v1/shard/batch"
-	PathOperations = "/v1/shard/operations/"
-	PathStatus     = "/v1/shard/status"
-	PathTransfer   = "/v1/shard/transfer-leader"
-	PathSnapshot   = "/v1/shard/snapshot"
-	PathTable      = "/v1/shard/table"
-	PathConfirmed  = "/v1/shard/table/confirmed"
-	PathRegister   = "/v1/shard/register"
-	PathLeader     = "/v1/shard/leader"
+	PathBatch     = "/v1/shard/batch"
+	PathStatus    = "/v1/shard/status"
+	PathTransfer  = "/v1/shard/transfer-leader"
+	PathSnapshot  = "/v1/shard/snapshot"
+	PathTable     = "/v1/shard/table"
+	PathConfirmed = "/v1/shard/table/confirmed"
+	PathRegister  = "/v1/shard/register"
+	PathLeader    = "/v1/shard/leader"
 )
 
 func (r *Replica) routes() http.Handler {
@@ -31,9 +30,6 @@ func (r *Replica) routes() http.Handler {
 	m.Path(PathWrites).HandlerFunc(r.serveWrites)
 	m.Path(PathBatch).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.Path(PathPack).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
-	m.PathPrefix(PathOperations).Handler(r.serve("operation", http.MethodGet, r.serveOperations))
-	m.Path(PathTransaction).Handler(r.serve("transaction", http.MethodPost, r.serveTransaction))
-	m.Path(PathDeletePrefix).Handler(r.deletePrefixHandler())
 	m.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.ids.Name(w, req)
 		httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", kv.Quote(req.URL.Path)))

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
@@ -46,7 +47,7 @@ func TestForwardedWriteWaitsForTransaction(t *testing.T) {
 		c := memoryCluster(t, 3, 3)
 		key := []byte("forwarded-locked-b")
 		locked := store.Transaction{ID: store.TransactionID{24}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
-		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Transact(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, false); err != nil {
+		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, kv.FailAtLocks); err != nil {
 			t.Fatal(err)
 		}
 		wantStatus(t, c.put(t, c.front(), string(key), "v"), http.StatusCreated, wire.Applied)

@@ -2,52 +2,43 @@ package shardrouter_test
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
-	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// refuseWrites makes the shard answer all kinds of writes with a code.
-func (s *machineShard) refuseWrites(code wire.Code) {
-	s.node.set(func() {
-		s.node.key = refuse(code, "")
-		s.node.other = map[string]http.HandlerFunc{replica.PathTransaction: s.node.key, replica.PathBatch: s.node.key, replica.PathPack: s.node.key}
-	})
-}
-
-// The home shard's first reply is lost. The next attempt begins at the other shard, which refuses.
-func TestRepeatedTransactionAlwaysAsksItsHomeShard(t *testing.T) {
-	const homeInSecondShard = `{"then":[{"op":"increment","key":"a"},{"op":"increment","key":"b"}]}`
-	for _, code := range []wire.Code{wire.CodeMemoryQuota, wire.CodeOverloaded, wire.CodeTransactionConflict} {
-		memnet.Run(t, string(code), func(t *testing.T) {
-			shards, base := runMachineShards(t)
-			var prepares atomic.Int32
-			shards[1].after = func(step store.Command) {
-				if step.Kind == store.CommandPrepare && prepares.Add(1) == 2 {
-					panic(http.ErrAbortHandler)
-				}
-			}
-			(&cluster{}).transact(t, base, homeInSecondShard, "Idempotency-Key", "i")
-			shards[0].refuseWrites(code)
-			if r, done := (&cluster{}).transact(t, base, homeInSecondShard, "Idempotency-Key", "i"); !done.Replayed {
-				t.Errorf("%d %s", r.status, r.body)
-			}
+// runRefusingShards runs a router of two shards that answer all kinds of writes with a code.
+func runRefusingShards(t *testing.T, code wire.Code) (base string) {
+	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
+	table := fakeTable(4, half, map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}})
+	for _, n := range []*fakeNode{zero, one} {
+		n.set(func() {
+			n.role, n.table, n.key = "leader", table, refuse(code, "")
+			n.other = map[string]http.HandlerFunc{pathTransaction: n.key, replica.PathBatch: n.key, replica.PathPack: n.key}
 		})
 	}
+	base = runRouter(t, shardrouter.Config{Seeds: []string{zero.address}, LeaderWait: 5 * time.Second})
+	eventually(t, "the table is known", func() error {
+		if r, err := writeThrough(t, base, "/v1/kv/a"); err != nil || strings.Contains(string(r.body), string(wire.CodeNotReady)) {
+			return fmt.Errorf("%s %v", r.body, err)
+		}
+		return nil
+	})
+	return base
 }
 
 func TestRefusedRepetitionIsUnknown(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeMemoryQuota, wire.CodeDiskFull, wire.CodeOverloaded, wire.CodeNoLeader, wire.CodeLocked} {
 		memnet.Run(t, string(code), func(t *testing.T) {
-			shards, base := runMachineShards(t)
-			shards[0].refuseWrites(code)
+			base := runRefusingShards(t, code)
 			for key, want := range map[string]wire.Outcome{"": wire.NotApplied, "i": wire.Unknown} {
 				header, line := map[string]string{}, `{"op":"delete","key":"b"}`
 				if key != "" {
@@ -74,8 +65,7 @@ func TestRefusedRepetitionIsUnknown(t *testing.T) {
 
 func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		shards, base := runMachineShards(t)
-		shards[0].refuseWrites(wire.CodeMemoryQuota)
+		base := runRefusingShards(t, wire.CodeMemoryQuota)
 		for _, endpoint := range []string{base, "http://127.0.0.1:1"} { // nobody listens at the second
 			kv, err := client.New(client.Config{Endpoints: []string{endpoint}, Dial: fakeNetwork.Dial, AutoIdempotency: true, Retry: client.RetryPolicy{MaxAttempts: 2}})
 			if err != nil {
@@ -102,11 +92,7 @@ func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
 // The shard has split, but the slot table does not say so, as when shard 0 has no majority.
 func TestRepeatedTransactionIsUnknownDuringASplit(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		shards, base := runMachineShards(t)
-		(&cluster{}).transact(t, base, incrementBoth, "Idempotency-Key", "i")
-		for _, s := range shards {
-			s.refuseWrites(wire.CodeSlotMoved)
-		}
+		base := runRefusingShards(t, wire.CodeSlotMoved)
 		r, _ := (&cluster{}).transact(t, base, incrementBoth, "Idempotency-Key", "i")
 		wantStatus(t, r, http.StatusServiceUnavailable, wire.Unknown)
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/rpc"
+	"github.com/kvorum/kvorum/shardrouter/txn"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -132,9 +133,8 @@ type Router struct {
 	started      time.Time
 	search       *addressSearch
 
-	commitDeadlines commitDeadlines
+	transactions *txn.Coordinator
 
-	finished chan finishedTransaction
 	bridge
 }
 
@@ -143,9 +143,8 @@ func New(cfg Config) *Router {
 	cfg = cfg.WithDefaults()
 	r := &Router{
 		cfg: cfg, log: cfg.Logger,
-		ids:      httpio.NewRequestIDs(),
-		started:  time.Now(),
-		finished: make(chan finishedTransaction, maxFinished),
+		ids:     httpio.NewRequestIDs(),
+		started: time.Now(),
 	}
 	r.peers = rpc.NewClient(rpc.ClientConfig{Self: cfg.Self, IsNode: cfg.Waiting != nil, Seeds: cfg.Seeds, Security: cfg.Security, Dial: cfg.Dial, Budget: cfg.Budget, MaxValueBytes: cfg.MaxValueBytes, Logger: cfg.Logger})
 	var local kv.LocalReplicas
@@ -155,6 +154,7 @@ func New(cfg Config) *Router {
 	r.dir = newDirectory(cfg, local, r.peers)
 	r.leaders = newLeaders(r.dir, cfg.Seeds)
 	r.shards = newShards(cfg, r.dir, r.leaders, func() { r.metrics.waits.Inc() })
+	r.transactions = txn.New(r.shards, r.dir, cfg.RequestTimeout)
 	r.follower = tableFollower{dir: r.dir, leaders: r.leaders, shards: r.shards, seeds: cfg.Seeds}
 	r.initOldPeer()
 	r.search = newAddressSearch(r.dir, cfg.Seeds)
@@ -174,6 +174,11 @@ func (r *Router) Leaders() *Leaders { return r.leaders }
 
 // NodeRouting answers the routers of other nodes.
 func (r *Router) NodeRouting() kv.NodeRouting { return r.search }
+
+// Transact implements kv.Service.
+func (r *Router) Transact(ctx context.Context, t *kv.Transaction) (kv.TransactionReply, error) {
+	return r.transactions.Transact(ctx, t)
+}
 
 // checkSession refuses a token that names a shard which does not exist. The index in it can only be
 // checked by the shard itself.

@@ -22,13 +22,12 @@ const (
 func (r *Router) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	running.Go(func() { r.follower.run(ctx) })
-	running.Go(func() { r.forgetFinished(ctx) })
+	running.Go(func() { r.transactions.Run(ctx) })
 	if r.cfg.Local != nil {
 		running.Go(func() { r.keepRegistered(ctx) })
 		running.Go(func() { r.search.run(ctx) })
 		running.Go(func() { r.keepSplitting(ctx) })
 		running.Go(func() { r.keepBalanced(ctx) })
-		running.Go(func() { r.keepTransactions(ctx) })
 		running.Go(func() { r.keepTimingFindings(ctx) })
 	}
 	running.Wait()

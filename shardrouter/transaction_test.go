@@ -3,6 +3,7 @@ package shardrouter_test
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -110,7 +112,7 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 		txn := store.Transaction{ID: store.TransactionID{1, byte(decision)}}
 		step := func(kind store.CommandKind, at string, txn store.Transaction) {
 			leader := c.leader(t, uint32(at[len(at)-1])%3)
-			if _, err := leader.Replicas().All()[0].Transact(t.Context(), store.Command{Kind: kind, Key: []byte(a), Transaction: &txn}, false); err != nil {
+			if _, err := leader.Replicas().All()[0].Propose(t.Context(), store.Command{Kind: kind, Key: []byte(a), Transaction: &txn}, kv.FailAtLocks); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -152,7 +154,7 @@ func TestBatchWaitsForTransaction(t *testing.T) {
 		c := memoryCluster(t, 3, 3)
 		key := []byte("batch-locked-b")
 		locked := store.Transaction{ID: store.TransactionID{2}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
-		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Transact(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, false); err != nil {
+		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, kv.FailAtLocks); err != nil {
 			t.Fatal(err)
 		}
 		results := c.batch(t, c.front(), []wire.BatchOperation{{Op: "put", Key: key, Value: []byte("1")}, {Op: "increment", Key: []byte("batch-free-b"), By: 1}})
@@ -258,4 +260,46 @@ func TestOperationSaysWhetherTransactionSucceeded(t *testing.T) {
 			}
 		}
 	}
+}
+
+const (
+	pathTransaction = "/v1/shard/transaction"
+	incrementBoth   = `{"then":[{"op":"increment","key":"b"},{"op":"increment","key":"a"}]}`
+)
+
+func TestCommitTakesOneEntry(t *testing.T) { memnet.Test(t, testCommitTakesOneEntry) }
+
+func testCommitTakesOneEntry(t *testing.T) {
+	c := memoryCluster(t, 2, 3)
+	primary := c.leader(t, 'b'%2).Replicas().All()[0]
+	eventually(t, "a transaction to take one entry in its primary shard", func() error {
+		before := primary.Controller().View().Index()
+		if r, _ := c.transact(t, c.front(), incrementBoth); r.status != http.StatusOK {
+			t.Fatalf("%d %s", r.status, r.body)
+		}
+		if entries := primary.Controller().View().Index() - before; entries != 1 {
+			return fmt.Errorf("it took %d", entries)
+		}
+		return nil
+	})
+}
+
+// TestStepWithWrongNumberOfResultsIsUnknown: a node also finishes transactions outside of any
+// request, where a panic would end the process.
+func TestStepWithWrongNumberOfResultsIsUnknown(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t, 1, nil)
+		f.lead(0)
+		n := f.nodes[0]
+		n.set(func() {
+			n.other = map[string]http.HandlerFunc{pathTransaction: func(w http.ResponseWriter, _ *http.Request) {
+				_, _ = io.WriteString(w, `{"result":{"Code":1,"Transaction":{"Decision":1,"Then":[{},{}]}}}`)
+			}}
+		})
+		r, err := (&cluster{}).try(request{method: "POST", base: f.server.URL, path: "/v1/txn", body: []byte(`{"then":[{"op":"delete","key":"k"}]}`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantStatus(t, r, http.StatusGatewayTimeout, wire.Unknown)
+	})
 }

@@ -1,17 +1,19 @@
 package shardrouter_test
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 )
 
 // TestUnreachableShardDelaysNoOtherTransactions: nodes have failed in the middle of many
-// transactions, and the shard that decides about them is down. Another transaction, whose home
+// transactions, and the shard that decides about them is down. Another transaction, whose primary
 // shard is up, has many keys. They are unlocked soon, and together.
 func TestUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
 	memnet.Test(t, testUnreachableShardDelaysNoOtherTransactions)
@@ -26,20 +28,22 @@ func testUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	home, holder := c.leader(t, 'b'%3).Controller(), c.leader(t, 'c'%3)
-	lock := func(id store.TransactionID, homeKey string, keys ...string) {
+	primary, holder := c.leader(t, 'b'%3).Controller(), c.leader(t, 'c'%3)
+	lock := func(id store.TransactionID, primaryKey string, keys ...string) {
 		txn := store.Transaction{ID: id}
 		for _, key := range keys {
 			txn.Then = append(txn.Then, store.Command{Kind: store.CommandDelete, Key: []byte(key)})
 		}
-		step, err := holder.Replicas().All()[0].Transact(t.Context(), store.Command{Kind: store.CommandPrepare, Key: []byte(homeKey), Transaction: &txn}, false)
+		step, err := holder.Replicas().All()[0].Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: []byte(primaryKey), Transaction: &txn}, kv.FailAtLocks)
 		if err != nil || step.Result.Code != store.OK {
 			t.Errorf("locking %s: %v %v", keys[0], step.Result.Code, err)
 		}
 	}
 	var locking sync.WaitGroup
 	for i := range blocked {
-		locking.Go(func() { lock(store.TransactionID{1, byte(i), byte(i >> 8)}, "home-a", fmt.Sprintf("blocked%d-c", i)) })
+		locking.Go(func() {
+			lock(store.TransactionID{1, byte(i), byte(i >> 8)}, "primary-a", fmt.Sprintf("blocked%d-c", i))
+		})
 	}
 	locking.Wait()
 	eventually(t, "the holder looks after old locks", func() error {
@@ -53,15 +57,45 @@ func testUnreachableShardDelaysNoOtherTransactions(t *testing.T) {
 	for i := range keys {
 		free = append(free, fmt.Sprintf("free%d-c", i))
 	}
-	before := home.View().Index()
-	lock(store.TransactionID{2}, "home-b", free...)
+	before := primary.View().Index()
+	lock(store.TransactionID{2}, "primary-b", free...)
 	eventually(t, "the other transaction has ended", func() error {
 		if left := len(holder.Controller().View().Locks()); left != blocked {
 			return fmt.Errorf("%d keys are locked, want %d", left, blocked)
 		}
 		return nil
 	})
-	if entries := home.View().Index() - before; entries > keys/10 {
-		t.Errorf("the home shard wrote %d log entries to end one transaction", entries)
+	if entries := primary.View().Index() - before; entries > keys/10 {
+		t.Errorf("the primary shard wrote %d log entries to end one transaction", entries)
+	}
+}
+
+// TestLockOfFailedLeaderIsEnded: the node that has locked a key also led its shard. Others must not
+// wait for the election, and then as long as for a new lock.
+func TestLockOfFailedLeaderIsEnded(t *testing.T) {
+	for delay := time.Duration(0); delay < 500*time.Millisecond; delay += 200 * time.Millisecond {
+		memnet.Run(t, fmt.Sprint("after ", delay), func(t *testing.T) {
+			c := memoryCluster(t, 1, 3)
+			c.put(t, c.front(), "k", "old")
+			time.Sleep(delay) // virtual time; nodes look for locks at intervals
+			leader, survivor, key := c.leader(t, 0), c.follower(t, 0), []byte("k")
+			txn := store.Transaction{ID: store.TransactionID{1}, Keys: [][]byte{key}, Then: []store.Command{{Kind: store.CommandDelete, Key: key}}}
+			replica := leader.Replicas().All()[0]
+			if _, err := replica.Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &txn}, kv.FailAtLocks); err != nil {
+				t.Fatal(err)
+			}
+			noTime, end := context.WithCancel(t.Context())
+			end()
+			failed := time.Now()
+			_ = replica.Controller().Close(noTime) // so that it does not hand over
+			_ = leader.Close(noTime)
+			c.leader(t, 0)
+			election := time.Since(failed)
+			c.put(t, c.base(survivor), "k", "new")
+			// Rarely an election needs a second round.
+			if waited := time.Since(failed); waited > max(2*time.Second, election+400*time.Millisecond) {
+				t.Errorf("a write waited for %v, of which the election took %v", waited, election)
+			}
+		})
 	}
 }

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -56,10 +58,10 @@ func testOperationLookUpNeedsAllShards(t *testing.T) {
 	for _, n := range []*fakeNode{zero, one} {
 		n.set(func() {
 			n.role, n.table = "leader", fakeTable(1, half, shards)
-			n.other = map[string]http.HandlerFunc{replica.PathOperations + "twice": func(w http.ResponseWriter, r *http.Request) {
-				n.accept(w, &http.Request{Method: "HEAD"})
-				w.Header().Set("Content-Type", "application/json")
-				_ = json.NewEncoder(w).Encode(replica.ShardOperations{Operations: []wire.IdempotencyResult{{IdempotencyKey: "twice", Outcome: wire.Applied, Status: 201, Revision: 1, Shard: n.shard, Slot: uint8(n.shard)}}})
+			n.other = map[string]http.HandlerFunc{"/v1/shard/operations": func(w http.ResponseWriter, r *http.Request) {
+				row := store.IdempotencyRow{Slot: store.Slot(n.shard), Result: store.Result{Code: store.Created, Revision: 1}}
+				receipt := kv.Receipt{Node: "n", Shard: store.Shard(n.shard), Epoch: 1, Term: 1, Index: 1, Consistency: "linearizable; leader"}
+				_ = json.NewEncoder(w).Encode(map[string][]kv.OperationRecord{"Found": {{IdempotencyRow: row, Receipt: receipt}}})
 			}}
 		})
 	}

@@ -37,7 +37,7 @@ func importRules() map[string]importRule {
 		"replica":               {[]string{"internal/kv", "internal/httpio", "internal/budget", "replica/controller", "store", "wire"}, nil},
 		"internal/await":        {none, none},
 		"replica/rpc":           {[]string{"internal/budget", "internal/httpio", "internal/kv", "internal/peer", "internal/watchdog", "store", "wire"}, nil},
-		"shardrouter":           {[]string{"internal/await", "replica/rpc", "internal/kv", "internal/access", "internal/archive", "internal/console", "internal/diagnosis", "internal/httpio", "internal/budget", "internal/watchdog", "internal/placement", "replica", "replica/controller", "store", "internal/peer", "wire", "internal/network"}, nil},
+		"shardrouter":           {[]string{"shardrouter/txn", "internal/await", "replica/rpc", "internal/kv", "internal/access", "internal/archive", "internal/console", "internal/diagnosis", "internal/httpio", "internal/budget", "internal/watchdog", "internal/placement", "replica", "replica/controller", "store", "internal/peer", "wire", "internal/network"}, nil},
 		"shardrouter/proxysync": {[]string{"internal/atomicfile", "shardrouter", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang"}},
 		"internal/membership":   {[]string{"internal/peer", "internal/placement", "replica/raftstore", "store", "wire"}, none},
 		// the front end
@@ -87,6 +87,7 @@ func importRules() map[string]importRule {
 		"internal/budget":              {none, none},
 		"internal/testkit/browsertest": {none, []string{"github.com/chromedp"}},
 		"internal/watchdog":            {none, none},
+		"shardrouter/txn":              {[]string{"internal/await", "internal/kv", "store", "wire"}, none},
 		"internal/testkit/testcluster": {[]string{"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/node", "replica/controller"}, none},
 		"internal/testkit/memdir":      {none, none},
 		"internal/testkit/memnet":      {none, none},

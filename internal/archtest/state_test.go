@@ -36,7 +36,6 @@ func readOnlyTables() map[string]string {
 		"shardrouter.errNoTable":                      "a sentinel of another make",
 		"replica.errNoTable":                          "a sentinel of another make",
 		"shardrouter.forwardedHeaders":                "a list of header names",
-		"shardrouter.receiptHeaders":                  "a list of header names",
 		"shardrouter.connectionHeaders":               "a set of header names",
 		"shardrouter.retryableCodes":                  "a list of problem codes",
 		"cmd/kvorum.builtFrom":                        "set by the linker",

@@ -21,6 +21,27 @@ type service struct {
 	inner kv.Service
 }
 
+func (s *service) Transact(ctx context.Context, t *kv.Transaction) (kv.TransactionReply, error) {
+	if err := s.auth.CheckTransaction(ctx, t); err != nil {
+		return kv.TransactionReply{}, err
+	}
+	return s.inner.Transact(ctx, t)
+}
+
+func (s *service) DeletePrefix(ctx context.Context, prefix []byte) (uint64, error) {
+	if err := s.auth.CheckWrite(ctx, prefix); err != nil {
+		return 0, err
+	}
+	return s.inner.DeletePrefix(ctx, prefix)
+}
+
+func (s *service) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.OperationRecord, error) {
+	if err := s.auth.Check(ctx, Any); err != nil {
+		return nil, err
+	}
+	return s.inner.FindOperation(ctx, q)
+}
+
 func (s *service) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, error) {
 	if err := s.auth.CheckRead(ctx, query.Prefix); err != nil {
 		return nil, err

@@ -68,6 +68,7 @@ type route struct {
 func (s *Server) routes() []route {
 	old := s.cfg.Old.Bridge(s.stopping, s.cfg.Auth, s.limiter, s.fail, s.metrics.countKey, s.metrics.countOther, s.metrics.watches, noteChange)
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
+	transactions := transactionHandlers{s.cfg.Service, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes}
 	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.sessions}
 	watch := watchHandler{s.cfg.Service, s.cfg.Budget, s.metrics.watches, s.stopping}
 	backups := backupHandlers{s.cfg.Backup, s.cfg.Auth, s.cfg.Budget, s.bodies}
@@ -78,9 +79,9 @@ func (s *Server) routes() []route {
 		{path: httpio.KeyPath, operation: "key", permission: auth.PerKey, raw: old("serveKey")},
 		{path: pathBatch, methods: "POST", operation: "batch", permission: auth.Any, handle: old("serveBatch")},
 		// Transactions and other writes of many keys.
-		{path: pathTransact, methods: "POST", operation: "transaction", permission: auth.Any, handle: old("serveTransaction")},
-		{path: pathOperations, methods: "GET", operation: "operation", permission: auth.Any, handle: old("serveOperation")},
-		{path: pathListing, methods: "DELETE", operation: "delete-prefix", permission: auth.PerKey, handle: old("serveDeletePrefix")},
+		{path: pathTransact, methods: "POST", operation: "transaction", permission: auth.Any, handle: transactions.transact},
+		{path: pathOperations, methods: "GET", operation: "operation", permission: auth.Any, handle: transactions.findOperation},
+		{path: pathListing, methods: "DELETE", operation: "delete-prefix", permission: auth.PerKey, handle: transactions.deletePrefix},
 		// Streams.
 		{path: pathListing, methods: "GET", operation: "list", permission: auth.PerKey, handle: listing.serve},
 		{path: wire.PathWatch, methods: "GET", operation: "watch", permission: auth.PerKey, stream: watch.serve},

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"slices"
 
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -51,14 +50,13 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 	case n > wire.MaxTransactionKeys:
 		return wire.Errorf(wire.CodeValueTooLarge, "the transaction has %d comparisons and operations: use at most %d", n, wire.MaxTransactionKeys)
 	case len(request.Then)+len(request.Else) == 0:
-		return wire.Invalid("the transaction does nothing: give then, else or both")
+		return kv.ErrEmptyTransaction
 	}
 	for _, c := range request.Compare {
 		if err := checkKey(len(c.Key)); err != nil {
 			return err
 		}
 		t.Compare = append(t.Compare, comparison(c))
-		addKey(t, c.Key)
 	}
 	for _, list := range []struct {
 		from []wire.BatchOperation
@@ -78,16 +76,9 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 			}
 			seen[string(op.Key)] = true
 			*list.to = append(*list.to, req)
-			addKey(t, op.Key)
 		}
 	}
 	return nil
-}
-
-func addKey(t *kv.Transaction, key []byte) {
-	if !slices.ContainsFunc(t.Keys, func(k []byte) bool { return string(k) == string(key) }) {
-		t.Keys = append(t.Keys, key)
-	}
 }
 
 func comparison(c wire.Comparison) store.Comparison {

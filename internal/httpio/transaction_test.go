@@ -46,8 +46,8 @@ func FuzzTransaction(f *testing.F) {
 			keys = append(keys, op.Key)
 		}
 		for _, key := range keys {
-			if len(key) == 0 || len(key) > wire.MaxKeyBytes || !slices.ContainsFunc(txn.Keys, func(k []byte) bool { return bytes.Equal(k, key) }) {
-				t.Fatalf("key %q is invalid, or not among %q", key, txn.Keys)
+			if len(key) == 0 || len(key) > wire.MaxKeyBytes || !slices.ContainsFunc(txn.Keys(), func(k []byte) bool { return bytes.Equal(k, key) }) {
+				t.Fatalf("key %q is invalid, or not among %q", key, txn.Keys())
 			}
 		}
 		if len(keys) == 0 || len(keys) > wire.MaxTransactionKeys {

@@ -2,7 +2,9 @@ package kv
 
 import (
 	"context"
+	"time"
 
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -10,6 +12,11 @@ import (
 // or forwards a call. An error is a *wire.Error if the replica has answered, and a *TransportError
 // if not.
 type Replica interface {
+	// Propose has the leader apply one step of a transaction, or one piece of a delete by prefix.
+	Propose(ctx context.Context, command store.Command, locks LockPolicy) (Applied, error)
+	// Operations looks up an idempotency key in a linearizable view. It finds at most one record
+	// in each of the slots that the shard owns.
+	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.SlotSet, err error)
 	// Scan opens rows of one view. They must be closed.
 	Scan(context.Context, ShardScan) (Rows, ScanHeader, error)
 	// Dump opens all rows of one linearizable view. They must be closed. Only with acceptLocks may
@@ -34,4 +41,10 @@ type LocalReplica interface {
 	Members() []wire.Member
 	// NotReady returns the reasons why the replica should get no requests.
 	NotReady() []string
+	// Leading reports whether the replica leads its shard, as far as it knows.
+	Leading() bool
+	// View is the latest state that the replica has applied.
+	View() *store.View
+	// Age is how long ago the clock of the state machine showed since, which is in ms.
+	Age(since uint64) time.Duration
 }

@@ -5,6 +5,15 @@ import "context"
 // Service is the key-value store as a front end sees it. Errors are *wire.Error, whose outcome says
 // whether the operation was not applied or may have been.
 type Service interface {
+	// Transact executes a transaction over any keys, as a whole or not at all. It goes on if ctx is
+	// canceled, since others wait for its keys.
+	Transact(ctx context.Context, t *Transaction) (TransactionReply, error)
+	// DeletePrefix removes the keys with a prefix. It is not atomic: with an error, deleted counts
+	// the keys that are known to be removed, and the outcome is that of the last piece.
+	DeletePrefix(ctx context.Context, prefix []byte) (deleted uint64, err error)
+	// FindOperation returns nil if no shard knows the idempotency key. That proves nothing: the
+	// request may be on its way, or forgotten. If several slots know it, the error is a conflict.
+	FindOperation(ctx context.Context, q OperationQuery) (*OperationRecord, error)
 	// Scan opens a page of a listing, which must be closed. The rows of one shard are from one
 	// moment; those of different shards are not.
 	Scan(context.Context, ScanQuery) (Listing, error)

@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"slices"
+
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -9,10 +11,54 @@ import (
 type Transaction struct {
 	Compare    []store.Comparison
 	Then, Else []Request
-	Keys       [][]byte // each once, in the order of the request
 
 	IdempotencyKey string
 	Hash           []byte // of the body: the same request has the same one
+}
+
+// ErrEmptyTransaction refuses a transaction without operations.
+var ErrEmptyTransaction = wire.Invalid("the transaction does nothing: give then, else or both")
+
+// Keys returns each key once, in the order of the request.
+func (t *Transaction) Keys() (keys [][]byte) {
+	add := func(key []byte) {
+		if !slices.ContainsFunc(keys, func(k []byte) bool { return string(k) == string(key) }) {
+			keys = append(keys, key)
+		}
+	}
+	for i := range t.Compare {
+		add(t.Compare[i].Key)
+	}
+	for _, list := range [][]Request{t.Then, t.Else} {
+		for i := range list {
+			add(list[i].Key)
+		}
+	}
+	return keys
+}
+
+// TransactionReply is the result of a transaction that was executed.
+type TransactionReply struct {
+	Succeeded bool    // all comparisons held, so Then was executed, and not Else
+	Replayed  bool    // it was executed before under its idempotency key; there are no results
+	Results   []Reply // of the operations that were executed, without receipts
+	Session   Session // a read in this session sees the transaction
+}
+
+// LockPolicy says what store.CommandPrepare does if other transactions hold its keys.
+type LockPolicy bool
+
+const (
+	FailAtLocks  LockPolicy = false // its result is store.Locked at once
+	WaitForLocks LockPolicy = true  // only after it has waited for 0.5 s
+)
+
+// Applied is the result of Replica.Propose.
+type Applied struct {
+	Result  store.Result
+	Receipt Receipt
+	// CommitDeadline is the store.Transaction.Deadline for transactions that begin later.
+	CommitDeadline uint64
 }
 
 // Refusal is the error of a transaction, or of an operation in one, that was not executed.

@@ -51,8 +51,8 @@ var memberCalls = []memberCall{
 	{"POST", replica.PathWrites, "\x00\x07\x00\x00\x00\x01\x00b1"},
 	{"POST", replica.PathBatch, `{"op":"put","key":"$","value":"$","ttl_ms":#}` + "\n" + `{"op":"restore","key":"$","value":"","revision":#,"slot_revision":#}`},
 	{"POST", replica.PathPack, `{"op":"increment","key":"$","by":#}` + "\n" + `{"op":"get","key":"$"}`},
-	{"POST", replica.PathTransaction + "?waits", ""}, // see transactionStep
-	{"POST", replica.PathDeletePrefix, `{"prefix":"^","above":"^","slots":"@"}`},
+	{"POST", "/v1/shard/transaction?waits", ""}, // see transactionStep
+	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Slots: store.SlotsOf('b')}}}}))},
 	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"slots":"@","after":{"slots":"@","revisions":[#,#],"restored":{"#":#}}}`},
 	{"POST", "/v1/shard/prepare-restore", `#`},
 	{"POST", "/v1/shard/hold-writes", `"$"`},
@@ -62,7 +62,7 @@ var memberCalls = []memberCall{
 	{"PUT", "/v1/kv/$?ttl=#ms", "$"},
 	{"GET", "/v1/kv/$?consistency=bounded&max_stale=#s", ""},
 	{"POST", "/v1/shard/scan", `{"prefix":"^","after":"^","limit":#,"consistency":"bounded","max_stale":#,"position":!}`},
-	{"GET", replica.PathOperations + "$", ""},
+	{"GET", "/v1/shard/operations?key=$", ""},
 	{"GET", replica.PathTable + "?after=#&wait=#s", ""},
 	{"GET", replica.PathLeader + "?after=#&wait=#s", ""},
 	{"GET", replica.PathConfirmed, ""},
@@ -86,7 +86,7 @@ func FuzzMemberCalls(f *testing.F) {
 	for i, call := range memberCalls {
 		all = append(all, byte(i), 0)
 		all = append(all, bytes.Repeat([]byte{1}, len(callSigns.FindAllString(call.path+call.body, -1)))...)
-		if call.path == replica.PathTransaction+"?waits" {
+		if call.path == "/v1/shard/transaction?waits" {
 			all = append(all, 1, 1, 1, 1, 1)
 		}
 		if i%8 == 7 || i == len(memberCalls)-1 {
@@ -122,7 +122,7 @@ func sendMemberCalls(t *testing.T, script callScript, raw []byte) {
 		if shard >= 192 {
 			call.body = string(raw)
 		}
-		if strings.HasPrefix(call.path, replica.PathTransaction) {
+		if strings.HasPrefix(call.path, "/v1/shard/transaction") {
 			call.body = script.transactionStep(call.body)
 		}
 		c.sendAsMember(call, shard%3)
@@ -160,9 +160,9 @@ func (s *callScript) transactionStep(raw string) string {
 		return string(binary.BigEndian.AppendUint32([]byte(raw), crc32.Checksum([]byte(raw), crc32.MakeTable(crc32.Castagnoli))))
 	}
 	keys := [][]byte{[]byte("a"), []byte("b"), []byte("d"), nil}
-	kind, home, key, other := store.CommandTransact+store.CommandKind(s.next()%6), keys[s.next()%4], keys[s.next()%4], s.next()
+	kind, primary, key, other := store.CommandTransact+store.CommandKind(s.next()%6), keys[s.next()%4], keys[s.next()%4], s.next()
 	put := store.Command{Kind: store.CommandPut, Key: key, Value: []byte("2")}
-	return string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: kind, Key: home, Transaction: &store.Transaction{
+	return string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: kind, Key: primary, Transaction: &store.Transaction{
 		ID: store.TransactionID{other % 2}, Decision: store.Decision(s.next() % 4), Then: slices.Repeat([]store.Command{put}, int(other%3)), Keys: keys[:other%5],
 		Deadline: uint64(other) << 20,
 	}}}}))

@@ -128,6 +128,8 @@ func newReplicaServer(local kv.Target, cfg ServerConfig, ids *httpio.RequestIDs)
 		s.mux.NotFoundHandler = old.Handler()
 	}
 	s.adminRoutes()
+	s.proposeRoutes()
+	s.operationsRoute()
 	s.backupRoutes()
 	s.rowRoutes()
 	s.mux.Path(pathWatch).Methods(http.MethodPost).HandlerFunc(s.serveWatch)

@@ -1,0 +1,143 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// transactionHandlers serves the writes of many keys, and the look-up of idempotency keys.
+type transactionHandlers struct {
+	service       kv.Service
+	sessions      sessions
+	budget        *budget.Budget
+	maxValueBytes int64
+}
+
+func (h transactionHandlers) transact(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a transaction"); err != nil {
+		return err
+	}
+	held := h.budget.Holder()
+	defer held.Close()
+	request, err := httpio.ReadTransaction(w, req, h.maxValueBytes, held)
+	if err != nil {
+		return err
+	}
+	reply, err := h.service.Transact(req.Context(), &request)
+	if err != nil {
+		return err
+	}
+	body, size := transactionBody(&request, reply)
+	if err := httpio.TakeMemory(held, size); err != nil && onlyReads(&request) { // else the client must get it
+		return err
+	}
+	h.sessions.write(w, reply.Session)
+	return httpio.WriteJSON(w, body)
+}
+
+// transactionBody returns the body of a reply, and about how many bytes of memory it takes.
+func transactionBody(request *kv.Transaction, reply kv.TransactionReply) (body wire.TransactionReply, size int64) {
+	executed := request.Else
+	if reply.Succeeded {
+		executed = request.Then
+	}
+	body = wire.TransactionReply{Succeeded: reply.Succeeded, Replayed: reply.Replayed, Results: make([]wire.BatchResult, len(reply.Results))}
+	for i := range reply.Results {
+		body.Results[i] = httpio.BatchResult(i, executed[i].Operation, &reply.Results[i])
+		size += 2 * int64(len(body.Results[i].Value))
+	}
+	return body, size
+}
+
+func onlyReads(t *kv.Transaction) bool {
+	return !slices.ContainsFunc(slices.Concat(t.Then, t.Else), func(r kv.Request) bool { return !r.Operation.Reads() })
+}
+
+// deletePrefix also says how many keys were removed if it could not remove all.
+func (h transactionHandlers) deletePrefix(w http.ResponseWriter, req *http.Request) error {
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "a delete of many keys", "prefix")
+	if err != nil {
+		return err
+	}
+	prefix := values.Get("prefix")
+	switch {
+	case prefix == "":
+		return wire.Invalid("prefix is missing: say how the keys begin that are to be deleted")
+	case len(prefix) > wire.MaxKeyBytes:
+		return wire.Errorf(wire.CodeKeyTooLong, "the prefix has %d bytes: keys have at most %d", len(prefix), wire.MaxKeyBytes)
+	case len(req.Header[wire.HeaderIdempotencyKey])+len(req.Header["If-Match"])+len(req.Header["If-None-Match"]) > 0:
+		return wire.Invalid("a delete by prefix takes no condition and no %s: it can be repeated", wire.HeaderIdempotencyKey)
+	}
+	deleted, err := h.service.DeletePrefix(req.Context(), []byte(prefix))
+	if err != nil && deleted == 0 {
+		return err
+	}
+	reply := wire.PrefixDeleted{Deleted: deleted, Complete: err == nil}
+	if err != nil {
+		reply.Problem = wire.AsError(err).Problem()
+	}
+	return httpio.WriteJSON(w, reply)
+}
+
+func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Request) (err error) {
+	var q kv.OperationQuery
+	if q.IdempotencyKey, err = httpio.TailOf(req.URL, pathOperations); err != nil {
+		return err
+	}
+	if err := httpio.CheckIdempotencyKey(q.IdempotencyKey); err != nil {
+		return err
+	}
+	if q.Slot, err = slotOf(req); err != nil {
+		return err
+	}
+	if q.Session, err = h.sessions.read(req); err != nil {
+		return err
+	}
+	found, err := h.service.FindOperation(req.Context(), q)
+	if err != nil {
+		return err
+	}
+	if found == nil { // an answer: it is not counted as an error
+		wire.NewProblem(wire.CodeNoSuchOperation, "the request may still be on its way, or be forgotten: this does not mean that it was not applied; read the key, or repeat the request under the same Idempotency-Key").Write(w)
+		return nil
+	}
+	h.sessions.writeReceipt(w, found.Receipt, q.Session)
+	return httpio.WriteJSON(w, operationBody(q.IdempotencyKey, found))
+}
+
+// slotOf reads the parameter slot; nil means all.
+func slotOf(req *http.Request) (*store.Slot, error) {
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "the look-up of an operation", "slot")
+	if err != nil || !values.Has("slot") {
+		return nil, err
+	}
+	slot, err := strconv.Atoi(values.Get("slot"))
+	if err != nil || slot < 0 || slot >= store.SlotCount {
+		return nil, wire.Invalid("slot %q is not a number from 0 to %d", values.Get("slot"), store.SlotCount-1)
+	}
+	return new(store.Slot(slot)), nil
+}
+
+func operationBody(key string, row *kv.OperationRecord) wire.IdempotencyResult {
+	status := httpio.Status(new(kv.WriteReply(&kv.Request{}, store.Result{Code: row.Result.Code})))
+	outcome := wire.NotApplied
+	if row.Result.Code.Applied() {
+		outcome = wire.Applied
+	}
+	var succeeded *bool
+	if code := row.Result.Code; code == store.ExecutedThen || code == store.ExecutedElse {
+		succeeded = new(code == store.ExecutedThen)
+	}
+	return wire.IdempotencyResult{
+		Succeeded: succeeded, IdempotencyKey: key, Outcome: outcome, Status: status, Revision: uint64(row.Result.Revision),
+		Shard: uint32(row.Receipt.Shard), Slot: uint8(row.Slot), Number: row.Number, Time: time.UnixMilli(int64(row.Time)).UTC(),
+	}
+}

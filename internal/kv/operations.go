@@ -1,0 +1,18 @@
+package kv
+
+import (
+	"github.com/kvorum/kvorum/store"
+)
+
+// OperationQuery asks what became of the first request under an idempotency key.
+type OperationQuery struct {
+	IdempotencyKey string
+	Slot           *store.Slot // nil: any. Each slot has idempotency keys of its own.
+	Session        Session
+}
+
+// OperationRecord is what a shard remembers of a request under an idempotency key.
+type OperationRecord struct {
+	store.IdempotencyRow
+	Receipt Receipt // of the read that found it
+}

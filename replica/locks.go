@@ -1,0 +1,60 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// unlocked waits until no transaction holds a key of interest that held it in view, and returns a
+// view in which that is so. Such a transaction may have been executed as far as its client knows,
+// and the row may still be the old one. One that locks the key later was not executed when the read
+// began.
+func (r *Replica) unlocked(ctx context.Context, view *store.View, isOfInterest func(key []byte) bool) (*store.View, error) {
+	if !view.HasLocks() {
+		return view, nil
+	}
+	var held []store.Lock
+	for _, l := range view.Locks() {
+		if isOfInterest(l.Key) {
+			held = append(held, l)
+		}
+	}
+	if len(held) == 0 {
+		return view, nil
+	}
+	later, err := r.controller.WaitView(ctx, func(v *store.View) bool {
+		for _, l := range held {
+			if id, locked := v.LockedBy(l.Key); locked && id == l.ID {
+				return false
+			}
+		}
+		return true
+	})
+	if err != nil {
+		return nil, wire.Errorf(wire.CodeReadTimeout, "a transaction held a key for too long: try again")
+	}
+	return later, nil
+}
+
+// readUnlocked reads a view in which no key of interest may have been changed by a transaction that
+// was answered before. Only a stale read without a session does not need that. For a bounded read
+// it is stricter than needed, but a lock does not say when the client got its reply.
+func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool) (*store.View, controller.ReadReceipt, error) {
+	view, read, err := r.controller.Read(ctx, o)
+	if err != nil || o.Consistency == wire.Stale && o.MinIndex == 0 || !view.HasLocks() {
+		return view, read, err
+	}
+	if o.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, o.Timeout)
+		defer cancel()
+	}
+	if view, err = r.unlocked(ctx, view, isOfInterest); err != nil {
+		return nil, read, err
+	}
+	read.Index = view.Index()
+	return view, read, nil
+}

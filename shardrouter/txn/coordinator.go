@@ -1,0 +1,88 @@
+package txn
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Shards sends commands to the leaders of shards; see shardrouter.Shards.
+type Shards interface {
+	// Write calls try at the leader. It never repeats an attempt that may have been applied.
+	Write(ctx context.Context, shard uint32, try kv.Attempt) error
+	// FollowMoves calls try again, with a newer slot table, while it finds that a slot has moved.
+	FollowMoves(ctx context.Context, try func() error) error
+	// AtKey is FollowMoves for the shard of one key.
+	AtKey(ctx context.Context, key []byte, try func(shard uint32) error) error
+}
+
+// Directory has the slot table and the replicas in this process.
+type Directory interface {
+	Routing() *kv.Routing
+	Locals() []kv.Target
+}
+
+// Coordinator executes transactions. It is safe for concurrent use.
+type Coordinator struct {
+	steps     *steps
+	forgetter *forgetter
+	timeout   time.Duration
+}
+
+// New returns a coordinator that gives each transaction at most timeout.
+func New(shards Shards, dir Directory, timeout time.Duration) *Coordinator {
+	s := &steps{shards: shards, dir: dir}
+	f := &forgetter{steps: s, timeout: timeout, finished: make(chan finishedTransaction, maxFinished)}
+	return &Coordinator{steps: s, forgetter: f, timeout: timeout}
+}
+
+// Run removes the decisions of finished transactions, and repairs abandoned transactions in the
+// shards that this node leads. It returns when ctx and its own goroutines have ended.
+func (c *Coordinator) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	running.Go(func() { c.forgetter.run(ctx) })
+	repairLoop(ctx, c.steps)
+	running.Wait()
+}
+
+// Bounds of the mean pause after a conflict.
+const (
+	firstPause = 2 * time.Millisecond
+	lastPause  = 20 * time.Millisecond
+)
+
+// Transact executes a transaction; see kv.Service. It makes another attempt after a split, and
+// during the first half of the timeout also after a conflict with other transactions.
+func (c *Coordinator) Transact(ctx context.Context, request *kv.Transaction) (reply kv.TransactionReply, err error) {
+	if len(request.Then)+len(request.Else) == 0 {
+		return reply, kv.ErrEmptyTransaction
+	}
+	if len(c.steps.dir.Routing().Table.Slots) == 0 {
+		return reply, kv.ErrNoTable
+	}
+	// It goes on if the client disconnects: others wait for the keys.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout)
+	defer cancel()
+	t := newTransaction(c.steps, c.forgetter, request)
+	until, pause := time.Now().Add(c.timeout/2), firstPause
+	err = c.steps.shards.FollowMoves(ctx, func() (err error) {
+		for {
+			reply, err = t.attempt(ctx)
+			if err == nil || wire.AsError(err).Code != wire.CodeTransactionConflict {
+				return err
+			}
+			await.Sleep(ctx, pause/2+rand.N(pause)) // random, so that two do not meet again and again
+			if ctx.Err() != nil || !time.Now().Before(until) {
+				return err
+			}
+			t.hadConflict, pause = true, min(2*pause, lastPause)
+		}
+	})
+	reply.Session = t.session
+	return reply, err
+}

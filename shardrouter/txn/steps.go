@@ -1,0 +1,131 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+)
+
+// steps sends the commands of transactions to shards, for the coordinator and for repairs.
+type steps struct {
+	shards    Shards
+	dir       Directory
+	deadlines commitDeadlines
+}
+
+// propose has the leader of a shard apply one command.
+func (s *steps) propose(ctx context.Context, shard uint32, c store.Command, locks kv.LockPolicy) (applied kv.Applied, err error) {
+	err = s.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
+		applied, err = to.Replica.Propose(ctx, c, locks)
+		return err
+	})
+	if err != nil {
+		return kv.Applied{}, kv.FinalError(err)
+	}
+	if c.Kind != store.CommandTransact {
+		s.deadlines.set(shard, applied.CommitDeadline)
+	}
+	return applied, nil
+}
+
+// proposeAtPrimary proposes at the shard that has the primary key now, also after a split.
+func (s *steps) proposeAtPrimary(ctx context.Context, c store.Command) (applied kv.Applied, err error) {
+	err = s.shards.AtKey(ctx, c.Key, func(shard uint32) (err error) {
+		applied, err = s.propose(ctx, shard, c, kv.FailAtLocks)
+		return err
+	})
+	return applied, err
+}
+
+// resolve returns the decision about a transaction. If there is none it is aborted.
+// isForgotten says that nothing is known of it, since it did not begin or has ended; then Abort is
+// right for locks that may come late.
+func (s *steps) resolve(ctx context.Context, id store.TransactionID, primary []byte) (d store.Decision, isForgotten bool, err error) {
+	applied, err := s.proposeAtPrimary(ctx, store.Command{Kind: store.CommandDecide, Key: primary, Transaction: &store.Transaction{ID: id, Decision: store.Abort}})
+	if err != nil {
+		return 0, false, err
+	}
+	switch applied.Result.Code {
+	case store.ExecutedThen:
+		return store.ExecuteThen, false, nil
+	case store.ExecutedElse:
+		return store.ExecuteElse, false, nil
+	}
+	return store.Abort, applied.Result.Code == store.Forgotten, nil
+}
+
+// finishedKeys are the results of the operations of finished keys.
+type finishedKeys struct {
+	results map[string]store.OperationResult
+	session kv.Session
+}
+
+// finish executes the decision for all keys, and unlocks them. After a split it goes on with the
+// keys that are left. It can be repeated.
+func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Decision, keys [][]byte) (finishedKeys, error) {
+	done := finishedKeys{results: map[string]store.OperationResult{}}
+	err := s.shards.FollowMoves(ctx, func() error {
+		shards, byShard, err := done.left(s.dir.Routing(), keys)
+		if err != nil {
+			return err
+		}
+		applied, errs := make([]kv.Applied, len(shards)), make([]error, len(shards))
+		inParallel(len(shards), func(i int) {
+			c := store.Command{Kind: store.CommandFinish, Key: keys[0], Transaction: &store.Transaction{ID: id, Decision: d, Keys: byShard[shards[i]]}}
+			applied[i], errs[i] = s.propose(ctx, shards[i], c, kv.FailAtLocks)
+		})
+		for i, shard := range shards {
+			if errs[i] == nil {
+				done.add(byShard[shard], applied[i])
+			}
+		}
+		return cmp.Or(errs...)
+	})
+	return done, err
+}
+
+// left groups the keys that are not finished by their shards.
+func (f *finishedKeys) left(routing *kv.Routing, keys [][]byte) (shards []uint32, byShard map[uint32][][]byte, err error) {
+	byShard = map[uint32][][]byte{}
+	for _, key := range keys {
+		if _, isFinished := f.results[string(key)]; isFinished {
+			continue
+		}
+		shard, err := routing.ShardOf(key)
+		if err != nil {
+			return nil, nil, err
+		}
+		if byShard[shard] == nil {
+			shards = append(shards, shard)
+		}
+		byShard[shard] = append(byShard[shard], key)
+	}
+	return shards, byShard, nil
+}
+
+func (f *finishedKeys) add(keys [][]byte, applied kv.Applied) {
+	for i, key := range keys {
+		f.results[string(key)] = applied.Result.Transaction.Finished[i]
+	}
+	f.session = f.session.With(applied.Receipt.Shard, applied.Receipt.Index)
+}
+
+// forget removes a decision. If that fails, repairLoop finds it.
+func (s *steps) forget(ctx context.Context, id store.TransactionID, primary []byte) {
+	_, _ = s.proposeAtPrimary(ctx, store.Command{Kind: store.CommandForget, Key: primary, Transaction: &store.Transaction{ID: id}})
+}
+
+// inParallel calls f with 0 to n-1, and waits for all calls.
+func inParallel(n int, f func(i int)) {
+	var running sync.WaitGroup
+	for i := 1; i < n; i++ {
+		running.Go(func() { f(i) })
+	}
+	if n > 0 {
+		f(0) // often the only one: a new goroutine would take time to start
+	}
+	running.Wait()
+}

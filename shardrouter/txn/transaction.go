@@ -1,0 +1,149 @@
+package txn
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+)
+
+// transaction is one request, with what its attempts have in common.
+type transaction struct {
+	steps       *steps
+	forgetter   *forgetter
+	request     *kv.Transaction
+	keys        [][]byte          // the first one is the primary key
+	whole       store.Transaction // its comparisons and operations
+	session     kv.Session        // after it
+	hadConflict bool              // another transaction held a key in an earlier attempt
+}
+
+func newTransaction(s *steps, f *forgetter, request *kv.Transaction) *transaction {
+	t := &transaction{steps: s, forgetter: f, request: request, keys: request.Keys()}
+	t.whole.Compare = request.Compare
+	for i := range request.Then {
+		t.whole.Then = append(t.whole.Then, request.Then[i].Command())
+	}
+	for i := range request.Else {
+		t.whole.Else = append(t.whole.Else, request.Else[i].Command())
+	}
+	return t
+}
+
+// attempt tries once, by the present slot table.
+func (t *transaction) attempt(ctx context.Context) (kv.TransactionReply, error) {
+	participants := t.participants()
+	if len(participants) == 1 {
+		return t.inOneShard(ctx, participants[0])
+	}
+	return t.acrossShards(ctx, participants)
+}
+
+// participant is a shard that has keys of a transaction, with their comparisons and operations.
+type participant struct {
+	shard uint32
+	store.Transaction
+	all [][]byte // keys of the transaction in this shard
+	// positions of the operations in the lists of the whole transaction
+	thenAt, elseAt []int
+	applied        kv.Applied
+	err            error
+	hasCommitted   bool // it has executed its operations, and holds no locks
+}
+
+// participants divides the transaction by shards; the first one has the primary key.
+func (t *transaction) participants() (participants []*participant) {
+	routing, at := t.steps.dir.Routing(), map[uint32]*participant{}
+	of := func(key []byte) *participant {
+		shard, _ := routing.ShardOf(key) // the table is known
+		if at[shard] == nil {
+			at[shard] = &participant{shard: shard}
+			participants = append(participants, at[shard])
+		}
+		return at[shard]
+	}
+	for _, key := range t.keys {
+		p := of(key)
+		p.all = append(p.all, key)
+	}
+	for _, c := range t.whole.Compare {
+		p := of(c.Key)
+		p.Compare = append(p.Compare, c)
+	}
+	for i, c := range t.whole.Then {
+		p := of(c.Key)
+		p.Then, p.thenAt = append(p.Then, c), append(p.thenAt, i)
+	}
+	for i, c := range t.whole.Else {
+		p := of(c.Key)
+		p.Else, p.elseAt = append(p.Else, c), append(p.elseAt, i)
+	}
+	participants[0].Keys = t.keys
+	return participants
+}
+
+// command makes a command for any shard of this transaction. Its Key is the primary key.
+func (t *transaction) command(kind store.CommandKind, with store.Transaction) store.Command {
+	c := store.Command{Kind: kind, Key: t.keys[0], IdempotencyKey: t.request.IdempotencyKey, Transaction: &with}
+	if c.IdempotencyKey != "" {
+		c.Value = t.request.Hash
+	}
+	return c
+}
+
+func (t *transaction) inOneShard(ctx context.Context, in *participant) (kv.TransactionReply, error) {
+	applied, err := t.steps.propose(ctx, in.shard, t.command(store.CommandTransact, t.whole), kv.FailAtLocks)
+	if err != nil {
+		return kv.TransactionReply{}, err
+	}
+	t.session = t.session.With(applied.Receipt.Shard, applied.Receipt.Index)
+	result := applied.Result
+	if result.Transaction == nil || !result.Code.Applied() {
+		return t.withoutResults(result)
+	}
+	return t.reply(result.Transaction), nil
+}
+
+// withoutResults is the reply if nothing was executed now: the transaction was executed before, or
+// it can't be.
+func (t *transaction) withoutResults(result store.Result) (kv.TransactionReply, error) {
+	if result.Replayed && result.Code.Applied() {
+		return kv.TransactionReply{Succeeded: result.Code == store.ExecutedThen, Replayed: true}, nil
+	}
+	if done := result.Transaction; done != nil {
+		err := refusedOperation(t.whole.Then, done.Then)
+		if err == nil {
+			err = refusedOperation(t.whole.Else, done.Else)
+		}
+		if err != nil {
+			return kv.TransactionReply{}, err
+		}
+	}
+	return kv.TransactionReply{}, kv.Refusal(result)
+}
+
+// refusedOperation is the error of the first operation that can't be executed; nil if all can.
+func refusedOperation(list []store.Command, results []store.OperationResult) error {
+	for i := range results {
+		if code := results[i].Code; code == store.NotANumber || code == store.OutOfRange {
+			err := kv.Refusal(results[i].Result)
+			err.Detail = fmt.Sprintf("increment of %s: %s", kv.Quote(string(list[i].Key)), err.Detail)
+			return err
+		}
+	}
+	return nil
+}
+
+// reply is the reply if the transaction was executed now.
+func (t *transaction) reply(done *store.TransactionResult) kv.TransactionReply {
+	reply := kv.TransactionReply{Succeeded: done.Decision == store.ExecuteThen}
+	requests, results := t.request.Else, done.Else
+	if reply.Succeeded {
+		requests, results = t.request.Then, done.Then
+	}
+	for i := range results {
+		reply.Results = append(reply.Results, kv.OperationReply(&requests[i], &results[i]))
+	}
+	return reply
+}

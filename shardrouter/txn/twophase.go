@@ -1,0 +1,214 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// acrossShards makes one attempt: it locks all keys, decides, and finishes.
+func (t *transaction) acrossShards(ctx context.Context, participants []*participant) (kv.TransactionReply, error) {
+	var id store.TransactionID
+	_, _ = rand.Read(id[:]) // never fails
+	for _, p := range participants {
+		p.ID = id
+	}
+	// before the first lock: see store.View.CommitDeadline
+	if deadline := t.steps.deadlines.get(participants[0].shard); deadline > 0 && !t.hadConflict {
+		return t.commitLastAgent(ctx, participants, deadline)
+	}
+	if t.hadConflict {
+		return t.decideAndFinish(ctx, participants, t.withPrimaryFirst(ctx, participants[0], t.lockInOrder(ctx, participants)))
+	}
+	t.lockAtOnce(ctx, participants)
+	return t.decideAndFinish(ctx, participants, participants)
+}
+
+// decideAndFinish ends an attempt after the shards in called have answered the request for locks.
+func (t *transaction) decideAndFinish(ctx context.Context, participants, called []*participant) (kv.TransactionReply, error) {
+	id := participants[0].ID
+	decision, refused := decide(called)
+	if refused == nil {
+		refused = t.storeDecision(ctx, participants[0].shard, id, decision)
+	}
+	if refused != nil {
+		var unknown *undecidedError
+		if errors.As(refused, &unknown) { // whoever meets the locks finds out
+			return kv.TransactionReply{}, unknown.error
+		}
+		_, _ = t.steps.finish(ctx, id, store.Abort, mayBeLocked(called)) // else the locks are found later
+		var replayed *replayedError
+		if errors.As(refused, &replayed) {
+			return t.withoutResults(replayed.result)
+		}
+		return kv.TransactionReply{}, refused
+	}
+	return t.finish(ctx, participants, decision), nil
+}
+
+// finish executes a durable decision in the shards that still have locks, and returns the reply.
+func (t *transaction) finish(ctx context.Context, participants []*participant, decision store.Decision) kv.TransactionReply {
+	id, locked := participants[0].ID, mayBeLocked(participants)
+	finished, err := t.steps.finish(ctx, id, decision, locked)
+	if err == nil {
+		t.forgetter.add(id, t.keys[0])
+	}
+	for _, p := range participants { // where a key is not finished, a read in this session sees at least the lock
+		t.session = t.session.With(p.applied.Receipt.Shard, p.applied.Receipt.Index)
+	}
+	t.session = t.session.Merge(finished.session)
+	return t.reply(t.merge(participants, decision, finished))
+}
+
+// lockAtOnce locks the keys in all shards at the same time. It does not wait for those that others
+// hold.
+func (t *transaction) lockAtOnce(ctx context.Context, participants []*participant) {
+	inParallel(len(participants), func(i int) {
+		p := participants[i]
+		p.applied, p.err = t.steps.propose(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), kv.FailAtLocks)
+	})
+}
+
+// lockInOrder locks the keys in one shard after the other, by number, and waits for those that
+// others hold. As all have the same order, no two wait for each other. It ends at the first shard
+// that refuses, and returns those that it has called.
+func (t *transaction) lockInOrder(ctx context.Context, participants []*participant) (called []*participant) {
+	byShard := slices.SortedFunc(slices.Values(participants), func(a, b *participant) int { return cmp.Compare(a.shard, b.shard) })
+	for i, p := range byShard {
+		p.applied, p.err = t.steps.propose(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), kv.WaitForLocks)
+		if p.err != nil || p.applied.Result.Transaction == nil {
+			return byShard[:i+1]
+		}
+	}
+	return byShard
+}
+
+// withPrimaryFirst calls the primary shard, too, if another one has refused a transaction that may have
+// been executed before. Only the primary shard knows that, so its answer counts first.
+func (t *transaction) withPrimaryFirst(ctx context.Context, primary *participant, called []*participant) []*participant {
+	if t.request.IdempotencyKey == "" || slices.Contains(called, primary) {
+		return called
+	}
+	called = append([]*participant{primary}, called...)
+	t.lockAtOnce(ctx, called[:1])
+	return called
+}
+
+// mayBeLocked are the keys that the transaction may hold after its first step.
+func mayBeLocked(participants []*participant) (keys [][]byte) {
+	for _, p := range participants {
+		refused := p.err != nil && wire.AsError(p.err).Outcome() == wire.NotApplied
+		if !refused && !p.hasCommitted && (p.err != nil || p.applied.Result.Transaction != nil) {
+			keys = append(keys, p.all...)
+		}
+	}
+	return keys
+}
+
+// replayedError is the error of an attempt that found out that the transaction was executed
+// before, or may not be under its idempotency key.
+type replayedError struct{ result store.Result }
+
+func (*replayedError) Error() string { return "the transaction was executed before" }
+
+// undecidedError means that nobody knows yet whether the transaction is executed.
+type undecidedError struct{ error }
+
+// decide returns the decision that follows from the shards' answers, or why there can be none.
+func decide(participants []*participant) (store.Decision, error) {
+	decision := store.ExecuteThen
+	for _, p := range participants {
+		result := p.applied.Result
+		switch {
+		case p.err != nil:
+			// Without a decision nothing is executed, whatever became of this step.
+			if failed := wire.AsError(p.err); failed.Outcome() != wire.NotApplied {
+				return 0, wire.Errorf(wire.CodeTransactionConflict, "shard %d did not answer in time, and nothing was executed (%s): try again", p.shard, failed.Detail)
+			}
+			return 0, p.err
+		case result.Replayed:
+			return 0, &replayedError{result}
+		case result.Code == store.ReadsTooMuch:
+			return 0, kv.Refusal(result)
+		case result.Transaction == nil:
+			return 0, errConflict()
+		case !result.Transaction.Holds:
+			decision = store.ExecuteElse
+		}
+	}
+	read := 0
+	for _, p := range participants {
+		list, results := p.Then, p.applied.Result.Transaction.Then
+		if decision == store.ExecuteElse {
+			list, results = p.Else, p.applied.Result.Transaction.Else
+		}
+		if err := refusedOperation(list, results); err != nil {
+			return 0, err
+		}
+		read += store.ReadBytes(results)
+	}
+	if read > store.MaxTransactionReads {
+		return 0, kv.Refusal(store.Result{Code: store.ReadsTooMuch})
+	}
+	return decision, nil
+}
+
+func errConflict() error {
+	return kv.Refusal(store.Result{Code: store.Aborted})
+}
+
+// storeDecision has the shard of the primary key decide. A nil error means that this decision counts.
+func (t *transaction) storeDecision(ctx context.Context, primary uint32, id store.TransactionID, d store.Decision) error {
+	applied, err := t.steps.propose(ctx, primary, t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}), kv.FailAtLocks)
+	if err != nil {
+		if wire.AsError(err).Outcome() == wire.NotApplied {
+			return err
+		}
+		counts, isForgotten, resolveErr := t.steps.resolve(ctx, id, t.keys[0])
+		if resolveErr != nil || isForgotten { // others may have finished what this step decided
+			return &undecidedError{err}
+		}
+		if counts == d {
+			return nil
+		}
+		return errConflict()
+	}
+	switch result := applied.Result; {
+	case result.Replayed, result.Code == store.IdempotencyMismatch, result.Code == store.IdempotencyFull:
+		return &replayedError{result}
+	case result.Code == store.ExecutedThen || result.Code == store.ExecutedElse:
+		return nil
+	}
+	return errConflict()
+}
+
+// merge puts the results of all shards into the order of the request. What was read is from the
+// time when the keys were locked; revisions are from when they were finished.
+func (t *transaction) merge(participants []*participant, d store.Decision, finished finishedKeys) *store.TransactionResult {
+	done := &store.TransactionResult{Decision: d, Then: make([]store.OperationResult, len(t.whole.Then)), Else: make([]store.OperationResult, len(t.whole.Else))}
+	operations := done.Then
+	if d == store.ExecuteElse {
+		operations = done.Else
+	}
+	for _, p := range participants {
+		from, at, list := p.applied.Result.Transaction.Then, p.thenAt, p.Then
+		if d == store.ExecuteElse {
+			from, at, list = p.applied.Result.Transaction.Else, p.elseAt, p.Else
+		}
+		for i, o := range from {
+			if result := finished.results[string(list[i].Key)]; result.Code != 0 && result.Code != store.OK {
+				o = result
+			} else if !p.hasCommitted {
+				o.Revision = 0 // it was only read, or others finish it and its revision is not known
+			}
+			operations[at[i]] = o
+		}
+	}
+	return done
+}
