@@ -6,16 +6,6 @@ import (
 	"time"
 )
 
-// Sleep returns after d, or when ctx ends.
-func Sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
 // Each pause of a Backoff is twice the one before, within these bounds.
 const (
 	firstPause = 10 * time.Millisecond

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
@@ -30,7 +30,7 @@ type commitPoints struct {
 	fsm     *fsm
 	refused *timedTerm                  // the term of a slow leader whose messages are refused
 	newest  atomic.Pointer[commitPoint] // that raft may not know yet; nil: none
-	due     wake.Signal                 // run should look again
+	due     await.Signal                // run should look again
 }
 
 // learn remembers a commit point and wakes run.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
@@ -35,7 +35,7 @@ func (e *elections) leadFirst() {
 		if instance != nil && e.peers.majorityIsUp(ctx) {
 			e.call(ctx, instance)
 		}
-		wake.Sleep(ctx, leadFirstPause)
+		await.Sleep(ctx, leadFirstPause)
 	}
 }
 
@@ -84,7 +84,7 @@ func (e *elections) leaderTimeoutLoop() {
 				e.checkLeaderTimeout(r)
 			}
 		}
-		if !wake.Sleep(e.ctx, again) {
+		if !await.Sleep(e.ctx, again) {
 			return
 		}
 	}
@@ -109,7 +109,7 @@ func (e *elections) lookForLeaderAfterRestart() {
 	ctx, cancel := context.WithTimeout(e.ctx, timeout)
 	defer cancel()
 	for wait := pause + time.Duration(rank)*timeout/staggerDivisor; ; wait = pause {
-		if !wake.Sleep(ctx, wait) || !r.LastContact().IsZero() || r.State() != raft.Follower {
+		if !await.Sleep(ctx, wait) || !r.LastContact().IsZero() || r.State() != raft.Follower {
 			return
 		}
 		if e.peers.majorityIsUp(ctx) {

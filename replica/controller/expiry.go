@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -26,7 +26,7 @@ type expiry struct {
 type expiryAlarm struct {
 	expiry   atomic.Uint64 // the time of the state machine for which it waits; 0: it does not lead
 	deadline atomic.Uint64 // the same for the wall clock
-	due      wake.Signal
+	due      await.Signal
 }
 
 // expirePause is the pause between entries that only remove rows. Each removes up to

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
@@ -28,7 +28,7 @@ type applyResponse struct {
 type fsm struct {
 	*env
 	machine *store.StateMachine
-	changed wake.Broadcast // fires after each published view
+	changed await.Broadcast // fires after each published view
 	// nanoseconds since the start: when the last entries were applied; see ExpiresIn
 	appliedAt atomic.Int64
 	stopwatch stopwatch

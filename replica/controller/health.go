@@ -3,7 +3,7 @@ package controller
 import (
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
@@ -21,7 +21,7 @@ type health struct {
 // run looks after the disk and the size of the log, and repairs states of raft that do
 // not end by themselves.
 func (h *health) run(supervisor *raftguard.Supervisor) {
-	for wake.Sleep(h.ctx, h.disk.UntilNextThreshold(wake.UntilBeat(h.cfg.pollInterval()))) {
+	for await.Sleep(h.ctx, h.disk.UntilNextThreshold(await.UntilBeat(h.cfg.pollInterval()))) {
 		h.disk.Probe(h.cfg.Tuning.DiskProbeInterval)
 		if h.mustCheckMapping.CompareAndSwap(true, false) {
 			if err := h.stores.CheckMapping(); err != nil {

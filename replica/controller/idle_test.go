@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica/internal/wake"
 )
 
 const idlePeriod = 200 * time.Millisecond // with the default timeouts
@@ -59,7 +59,7 @@ func TestIdleFollowerGetsOneMessageAtEachBeat(t *testing.T) {
 func TestWriteToIdleShardWaitsForNoBeat(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newIdleShard(t, 3, DefaultTuning().CommitTimeout)
-		time.Sleep(wake.UntilBeat(idlePeriod) + time.Millisecond)
+		time.Sleep(await.UntilBeat(idlePeriod) + time.Millisecond)
 		start := time.Now()
 		s.mustPutAt(0, "k", "w")
 		if took := time.Since(start); took > 10*time.Millisecond {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -40,7 +40,7 @@ func (l *leadership) run() {
 			l.startTerm(r)
 			changed = r.LeaderCh()
 			if r.State() != raft.Leader || l.role.leading() {
-				again = wake.UntilBeat(5 * again)
+				again = await.UntilBeat(5 * again)
 			}
 		}
 		select {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 )
 
 const (
@@ -71,7 +71,7 @@ func (p linkProbe) staysSlow(ctx context.Context, limit, period time.Duration) b
 		if _, ok := p.suspect.call(probing, controlFrame{kind: controlProbe, index: probeBytes}); ok && time.Since(start) < limit {
 			return false
 		}
-		wake.Sleep(probing, limit-time.Since(start))
+		await.Sleep(probing, limit-time.Since(start))
 	}
 	return ctx.Err() == nil
 }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -27,7 +27,7 @@ type proposalQueue struct {
 		pauses   int // see pauseForTransfer
 		turn     turnState
 	}
-	due wake.Signal // an entry may be due: the proposer then calls take
+	due await.Signal // an entry may be due: the proposer then calls take
 }
 
 // pipelineDepth is how many entries may be in flight before the next one waits until it is full.
@@ -197,7 +197,7 @@ type hold struct {
 	since time.Time
 	next  time.Time // no other hold begins before
 	timer *time.Timer
-	idle  wake.Broadcast // fires when no entry is in flight any more
+	idle  await.Broadcast // fires when no entry is in flight any more
 }
 
 // hold begins a hold, unless another one is under way or ended a moment ago.

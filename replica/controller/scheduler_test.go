@@ -5,12 +5,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 )
 
 // waitingWrites returns a queue with some writes that wait.
 func waitingWrites(scheduler *ProposalScheduler, writes int) *proposalQueue {
-	b := &proposalQueue{env: &env{cfg: Config{Tuning: DefaultTuning(), Scheduler: scheduler}}, due: wake.NewSignal()}
+	b := &proposalQueue{env: &env{cfg: Config{Tuning: DefaultTuning(), Scheduler: scheduler}}, due: await.NewSignal()}
 	for range writes {
 		b.enqueue(&Proposal{size: 100, done: make(chan struct{})})
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
@@ -121,7 +121,7 @@ func (s *slowLeaderCheck) answer(f controlFrame) controlFrame {
 func (s *slowLeaderCheck) run() {
 	var leader string
 	var term uint64
-	for wake.Sleep(s.ctx, wake.UntilBeat(s.timeout*2/5)) {
+	for await.Sleep(s.ctx, await.UntilBeat(s.timeout*2/5)) {
 		r, all := s.guard.Raft(), raftguard.Voters(s.role.servers())
 		if r == nil || len(all) < 3 || !slices.Contains(all, s.cfg.ID) {
 			continue
@@ -166,7 +166,7 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 	limit, ok := probe.limit(s.ctx)
 	if !ok {
 		s.pause = min(2*s.pause+promptTime(s.timeout), allSlowTimeouts*s.timeout)
-		wake.Sleep(s.ctx, s.pause)
+		await.Sleep(s.ctx, s.pause)
 		return
 	}
 	start, before := time.Now(), s.guard.Traffic.ReceivedBytes.Load()
@@ -214,7 +214,7 @@ func (s *slowLeaderCheck) awaitMajority(probe linkProbe, term uint64, agrees agr
 	ctx, cancel := context.WithTimeout(s.ctx, within)
 	defer cancel()
 	for !probe.pollMajority(ctx, controlFrame{kind: controlLeaderLink, term: term}, agrees) {
-		if !wake.Sleep(ctx, s.timeout/10) {
+		if !await.Sleep(ctx, s.timeout/10) {
 			return false
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 )
 
 // Handle gives access to the present raft instance of a replica, which a Supervisor starts and
@@ -23,7 +23,7 @@ type Handle struct {
 	log           *slog.Logger
 	started       time.Time
 	instance      atomic.Pointer[Instance]
-	leaderChanged wake.Broadcast
+	leaderChanged await.Broadcast
 	transferring  transferRefusals
 	reloading     sync.Mutex // held while raft's configuration is read and changed
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 )
 
 // Most of what an idle replica costs is waking up the process. For each follower raft has two
@@ -68,7 +68,7 @@ func (p *pipeline) repeatWhileIdle(args *raft.AppendEntriesRequest) error {
 			return nil
 		}
 		select {
-		case <-time.After(wake.UntilBeat(p.t.idlePeriod())):
+		case <-time.After(await.UntilBeat(p.t.idlePeriod())):
 		case <-woken:
 			return nil
 		case <-p.ended:

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/kvorum/kvorum/replica/internal/wake"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -21,8 +21,8 @@ type Traffic struct {
 	ReceivedBytes atomic.Uint64 // of raft's requests
 	SentSnapshots SentSnapshots
 
-	idleEnded wake.Broadcast // fires after each write to the log, and when a transfer begins
-	transfers atomic.Int32   // of leadership, under way
+	idleEnded await.Broadcast // fires after each write to the log, and when a transfer begins
+	transfers atomic.Int32    // of leadership, under way
 }
 
 // transport is raft's NetworkTransport with guards. Incoming messages pass them in relay. Outgoing
