@@ -1,10 +1,9 @@
 package txn
 
 import (
-	"cmp"
 	"context"
-	"sync"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 )
@@ -72,17 +71,18 @@ func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Deci
 		if err != nil {
 			return err
 		}
-		applied, errs := make([]kv.Applied, len(shards)), make([]error, len(shards))
-		inParallel(len(shards), func(i int) {
-			c := store.Command{Kind: store.CommandFinish, Key: keys[0], Transaction: &store.Transaction{ID: id, Decision: d, Keys: byShard[shards[i]]}}
-			applied[i], errs[i] = s.propose(ctx, shards[i], c, kv.FailAtLocks)
+		applied := make([]kv.Applied, len(shards))
+		err = await.All(shards, func(i int, shard uint32) (err error) {
+			c := store.Command{Kind: store.CommandFinish, Key: keys[0], Transaction: &store.Transaction{ID: id, Decision: d, Keys: byShard[shard]}}
+			applied[i], err = s.propose(ctx, shard, c, kv.FailAtLocks)
+			return err
 		})
 		for i, shard := range shards {
-			if errs[i] == nil {
+			if applied[i].Result.Transaction != nil {
 				done.add(byShard[shard], applied[i])
 			}
 		}
-		return cmp.Or(errs...)
+		return err
 	})
 	return done, err
 }
@@ -116,16 +116,4 @@ func (f *finishedKeys) add(keys [][]byte, applied kv.Applied) {
 // forget removes a decision. If that fails, repairLoop finds it.
 func (s *steps) forget(ctx context.Context, id store.TransactionID, primary []byte) {
 	_, _ = s.proposeAtPrimary(ctx, store.Command{Kind: store.CommandForget, Key: primary, Transaction: &store.Transaction{ID: id}})
-}
-
-// inParallel calls f with 0 to n-1, and waits for all calls.
-func inParallel(n int, f func(i int)) {
-	var running sync.WaitGroup
-	for i := 1; i < n; i++ {
-		running.Go(func() { f(i) })
-	}
-	if n > 0 {
-		f(0) // often the only one: a new goroutine would take time to start
-	}
-	running.Wait()
 }

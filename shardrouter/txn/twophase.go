@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -69,9 +70,9 @@ func (t *transaction) finish(ctx context.Context, participants []*participant, d
 // lockAtOnce locks the keys in all shards at the same time. It does not wait for those that others
 // hold.
 func (t *transaction) lockAtOnce(ctx context.Context, participants []*participant) {
-	inParallel(len(participants), func(i int) {
-		p := participants[i]
+	_ = await.All(participants, func(_ int, p *participant) error {
 		p.applied, p.err = t.steps.propose(ctx, p.shard, t.command(store.CommandPrepare, p.Transaction), kv.FailAtLocks)
+		return nil // decide looks at all errors
 	})
 }
 
