@@ -195,7 +195,7 @@ func TestPrefixIsDeleted(t *testing.T) {
 	for _, base := range []string{c.front(), c.base(c.follower(t, 2))} {
 		rows := map[string]string{}
 		for i := range count {
-			rows[fmt.Sprintf("many/%d%c", i, i)] = "v"
+			rows[fmt.Sprintf("many/\x80%d%c", i, i)] = "v" // no text: where a piece ends must survive JSON
 		}
 		c.putAll(t, rows)
 		for _, want := range []string{fmt.Sprintf(`{"deleted":%d,"complete":true}`, count), `{"deleted":0,"complete":true}`} {

@@ -123,8 +123,8 @@ func (m *StateMachine) recordChange(c Change) {
 }
 
 // record adds a change. One entry can remove or replace a thousand large values. When half of the
-// room for recent changes is used, old values are left out: otherwise changes would be dropped, and
-// watches of other keys would end, too.
+// memory for recent changes is used, old values are left out: otherwise changes would be dropped,
+// and watches of other keys would end, too.
 func (l *changeLog) record(c Change) {
 	if c.before != nil && l.kept > 2*changeBlockBytes && l.kept/(recentChangesFactor/2) > l.limit && len(c.before.value()) > changeOverhead {
 		c.dropOldValue()

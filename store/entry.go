@@ -11,10 +11,6 @@ import (
 // by a newer program. The caller must stop serving, because no entry may be skipped.
 var ErrEntry = errors.New("log entry cannot be decoded")
 
-// LogFormat is the newest format of log entries that this program reads. Format 4 has added
-// Entry.ExpiryLimit and CommandCommit. A leader may use it only if all members read it.
-const LogFormat = 4
-
 // An entry consists of: version (1 byte), time, term and elapsed time of the stopwatch, in version
 // 4 the expiry limit, number of commands, commands, CRC-32C of everything before (4 bytes,
 // big-endian). Numbers are unsigned varints; strings have their length in front. The checksum is

@@ -51,10 +51,10 @@ func (m *StateMachine) unlessRepeated(c *Command, refusal Result) Result {
 }
 
 // checkNumber returns why a write can't be executed under a key that was used before, or 0 if it
-// can. Only numbered writes can share a key, each with a higher number than the last one. If the
-// client sends them in the order of their numbers, one row is enough to execute each of them at
-// most once. Kafka's idempotent producer works in the same way (KIP-98). After detects a write that
-// was lost in between.
+// can. Only writes with a sequence number can share a key, each with a higher number than the last
+// one. If the client sends them in the order of their numbers, one row is enough to execute each of
+// them at most once. Kafka's idempotent producer works in the same way (KIP-98). After detects a
+// write that was lost in between.
 func (c *Command) checkNumber(last idempotencyRow) Code {
 	switch {
 	case c.Number == 0 || last.share() != numbered || c.Number == last.number():

@@ -109,7 +109,7 @@ func TestNumberedWritesRunOnce(t *testing.T) {
 	}
 	do(t, m, 1, put("b", "").under("alone"))
 	if r := do(t, m, 1, put("b", "").under("alone").in(1, 0))[0]; r.Code != IdempotencyMismatch {
-		t.Errorf("a numbered write under a key that was another's own: %v", r.Code)
+		t.Errorf("a write with a sequence number under a key that was another's own: %v", r.Code)
 	}
 }
 

@@ -17,9 +17,9 @@ const IdempotencyRowBytes = 56
 //
 //	key (8) | check (8) | share and code (1) | revision (8) | index (8) | term (4) | period (4) | clock (4)
 //
-// key is a hash of the client's key. check is a hash of the request; for a numbered write it is the
-// number (40 bits) and 24 bits of the hash. index is that of the log entry plus state.inherited;
-// for an increment it is the new number instead, and term is 0.
+// key is a hash of the client's key. check is a hash of the request; for a write with a sequence
+// number it is the number (40 bits) and 24 bits of the hash. index is that of the log entry plus
+// state.inherited; for an increment it is the new number instead, and term is 0.
 // period is the time of the write, see periodOf. clock is the wall clock of the leader in seconds,
 // for information only. A row is immutable (S1).
 type idempotencyRow []byte
@@ -29,7 +29,7 @@ const idempotencyRowSize = 45
 const (
 	shareShift = 6 // position in the byte of share and code
 	checkBits  = 24
-	// MaxNumber is the highest number of a numbered write.
+	// MaxNumber is the highest sequence number of a write.
 	MaxNumber = 1<<(64-checkBits) - 1
 )
 
@@ -77,7 +77,7 @@ func (o idempotencyRow) valid() bool {
 }
 
 // IdempotencyRow says what happened to the first request with an idempotency key in one slot; for
-// numbered writes, to the last one.
+// writes with a sequence number, to the last one.
 type IdempotencyRow struct {
 	Slot   Slot
 	Result Result // without Epoch
@@ -85,7 +85,7 @@ type IdempotencyRow struct {
 	// increment
 	Index, Term uint64
 	Time        uint64 // wall clock of the leader, ms since 1970, in whole seconds
-	Number      uint64 // of a numbered write, else 0
+	Number      uint64 // of a write with a sequence number, else 0
 }
 
 func (o idempotencyRow) public(s Slot, inherited uint64) IdempotencyRow {

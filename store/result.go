@@ -20,8 +20,8 @@ const (
 	IdentityMismatch    Code = 10
 	IdempotencyMismatch Code = 11 // the idempotency key was used for another request
 	IdempotencyFull     Code = 12 // no space for an idempotency row: all rows are too young to be removed
-	IdempotencyPassed   Code = 13 // numbered write: a higher number was executed before
-	IdempotencyGap      Code = 14 // numbered write: the number in After was not executed
+	IdempotencyPassed   Code = 13 // with a sequence number: a higher number was executed before
+	IdempotencyGap      Code = 14 // with a sequence number: the number in After was not executed
 	// RestoreConflict: the slot has other data, or was written to since it was prepared for the
 	// restore.
 	RestoreConflict Code = 15

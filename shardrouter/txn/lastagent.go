@@ -11,13 +11,14 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// commitLastAgent makes an attempt that needs only one log entry in the primary shard: the others lock their
-// keys, and then the primary shard commits. A commit that is refused has changed nothing. Then the
-// primary shard locks its keys, too, and the attempt goes on like any other.
+// commitLastAgent makes an attempt that needs only one log entry in the primary shard: the others
+// lock their keys, and then the primary shard commits. A commit that is refused has changed
+// nothing. Then the primary shard locks its keys, too, and the attempt goes on like any other.
 func (t *transaction) commitLastAgent(ctx context.Context, participants []*participant, deadline uint64) (kv.TransactionReply, error) {
 	primary, others := participants[0], participants[1:]
 	t.lockAtOnce(ctx, others)
-	// If keys are locked, only "prepare" at the primary shard finds out that it was executed before.
+	// If keys are locked, only "prepare" at the primary shard finds out that it was executed
+	// before.
 	mayBeRepeated := t.request.IdempotencyKey != ""
 	if !mayBeRepeated && slices.ContainsFunc(others, func(p *participant) bool { return p.applied.Result.Code == store.Locked }) {
 		return t.decideAndFinish(ctx, participants, others)
@@ -44,8 +45,8 @@ func (p *participant) endsAttempt(mayBeRepeated bool) bool {
 	return p.err != nil || p.applied.Result.Code == store.Aborted || p.applied.Result.Code == store.Locked && !mayBeRepeated
 }
 
-// commitOf returns what the primary shard needs to commit. That is possible if the others have locked
-// their keys, and can execute both lists.
+// commitOf returns what the primary shard needs to commit. That is possible if the others have
+// locked their keys, and can execute both lists.
 func commitOf(primary *participant, others []*participant, deadline uint64) (commit store.Transaction, isPossible bool) {
 	commit = primary.Transaction
 	commit.Decision, commit.Deadline = store.ExecuteThen, deadline

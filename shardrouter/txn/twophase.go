@@ -90,8 +90,8 @@ func (t *transaction) lockInOrder(ctx context.Context, participants []*participa
 	return byShard
 }
 
-// withPrimaryFirst calls the primary shard, too, if another one has refused a transaction that may have
-// been executed before. Only the primary shard knows that, so its answer counts first.
+// withPrimaryFirst calls the primary shard, too, if another one has refused a transaction that may
+// have been executed before. Only the primary shard knows that, so its answer counts first.
 func (t *transaction) withPrimaryFirst(ctx context.Context, primary *participant, called []*participant) []*participant {
 	if t.request.IdempotencyKey == "" || slices.Contains(called, primary) {
 		return called
@@ -164,7 +164,8 @@ func errConflict() error {
 	return kv.Refusal(store.Result{Code: store.Aborted})
 }
 
-// storeDecision has the shard of the primary key decide. A nil error means that this decision counts.
+// storeDecision has the shard of the primary key decide. A nil error means that this decision
+// counts.
 func (t *transaction) storeDecision(ctx context.Context, primary uint32, id store.TransactionID, d store.Decision) error {
 	applied, err := t.steps.propose(ctx, primary, t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}), kv.FailAtLocks)
 	if err != nil {
