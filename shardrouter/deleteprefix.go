@@ -22,7 +22,7 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 	d := prefixDeletion{shards: r.shards, prefix: string(prefix), left: store.AllSlots(), until: time.Now().Add(r.cfg.RequestTimeout / 2)}
 	err = r.shards.FollowMoves(ctx, func() error { return d.run(ctx, r.dir.Routing()) })
 	if slotMoved(err) != nil { // that code is not for clients
-		err = errDeletionTimeout
+		err = errDeletionTimeout()
 	}
 	return d.deleted, kv.FinalError(err)
 }
@@ -69,7 +69,9 @@ func (d *prefixDeletion) inShard(ctx context.Context, shard uint32, slots store.
 			return nil
 		}
 	}
-	return errDeletionTimeout
+	return errDeletionTimeout()
 }
 
-var errDeletionTimeout = wire.Errorf(wire.CodeOverloaded, "not all keys could be deleted in the time of one request: send it again for the rest")
+func errDeletionTimeout() error {
+	return wire.Errorf(wire.CodeOverloaded, "not all keys could be deleted in the time of one request: send it again for the rest")
+}

@@ -50,7 +50,7 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 	case n > wire.MaxTransactionKeys:
 		return wire.Errorf(wire.CodeValueTooLarge, "the transaction has %d comparisons and operations: use at most %d", n, wire.MaxTransactionKeys)
 	case len(request.Then)+len(request.Else) == 0:
-		return kv.ErrEmptyTransaction
+		return kv.EmptyTransactionError()
 	}
 	for _, c := range request.Compare {
 		if err := checkKey(len(c.Key)); err != nil {

@@ -16,8 +16,10 @@ type Transaction struct {
 	Hash           []byte // of the body: the same request has the same one
 }
 
-// ErrEmptyTransaction refuses a transaction without operations.
-var ErrEmptyTransaction = wire.Invalid("the transaction does nothing: give then, else or both")
+// EmptyTransactionError refuses a transaction without operations.
+func EmptyTransactionError() error {
+	return wire.Invalid("the transaction does nothing: give then, else or both")
+}
 
 // Keys returns each key once, in the order of the request.
 func (t *Transaction) Keys() (keys [][]byte) {

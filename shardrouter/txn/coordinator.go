@@ -60,7 +60,7 @@ const (
 // during the first half of the timeout also after a conflict with other transactions.
 func (c *Coordinator) Transact(ctx context.Context, request *kv.Transaction) (reply kv.TransactionReply, err error) {
 	if len(request.Then)+len(request.Else) == 0 {
-		return reply, kv.ErrEmptyTransaction
+		return reply, kv.EmptyTransactionError()
 	}
 	if len(c.steps.dir.Routing().Table.Slots) == 0 {
 		return reply, kv.ErrNoTable
