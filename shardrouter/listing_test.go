@@ -44,12 +44,8 @@ func TestListingNeedsAllSlots(t *testing.T) { memnet.Test(t, testListingNeedsAll
 func testListingNeedsAllSlots(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.lead(0)
-	var owned store.SlotSet
-	for slot := range store.SlotCount {
-		owned.Add(store.Slot(slot))
-	}
-	list := func() reply {
-		slots := owned
+	owned := store.AllSlots()
+	list := func(slots store.SlotSet) reply {
 		f.nodes[0].set(func() {
 			f.nodes[0].rows = func(w http.ResponseWriter, _ *http.Request) {
 				_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Slots: slots})
@@ -58,11 +54,11 @@ func testListingNeedsAllSlots(t *testing.T) {
 		})
 		return f.do(t, "GET", "/v1/kv?limit=10", nil)
 	}
-	if r := list(); r.status != 200 {
+	if r := list(owned); r.status != 200 {
 		t.Fatalf("all slots: %d %s", r.status, r.body)
 	}
 	owned[3] = 0
-	if r := list(); r.status != 503 {
+	if r := list(owned); r.status != 503 {
 		t.Errorf("without eight slots: %d %s", r.status, r.body)
 	}
 }
