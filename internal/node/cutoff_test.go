@@ -29,7 +29,7 @@ func TestCutOffNodesRefuseTokensAfterAMinute(t *testing.T) {
 		c := newVirtualCluster(t, strict, append(threeMachines, "192.0.2.4")...)
 		admin := client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)}
 		app := client.Config{Token: c.createToken(admin), TLS: admin.TLS}
-		c.await(0, "given a replica to the fourth node", c.isBalanced)
+		c.waitUntil(0, "given a replica to the fourth node", c.isBalanced)
 		with := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.replicas.Get(0) != nil })
 		without := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.replicas.Get(0) == nil })
 		minority := []string{c.hosts[with], c.hosts[without]}
@@ -43,7 +43,7 @@ func TestCutOffNodesRefuseTokensAfterAMinute(t *testing.T) {
 		}
 
 		accept := func() bool { return c.askForTable(app, minority[0]) == "" && c.askForTable(app, minority[1]) == "" }
-		c.await(with, "accepted the token", accept)
+		c.waitUntil(with, "accepted the token", accept)
 		c.links.cutOff(minority...)
 		time.Sleep(54 * time.Second) // the last confirmation may be 5 s older than the cut
 		expect("before the minute is over", app, "")
@@ -54,7 +54,7 @@ func TestCutOffNodesRefuseTokensAfterAMinute(t *testing.T) {
 		expect("later", app, wire.CodeNotReady)
 
 		c.links.cutOff()
-		c.await(with, "accepted the token again", accept)
+		c.waitUntil(with, "accepted the token again", accept)
 	})
 }
 

@@ -139,13 +139,13 @@ func TestRemovedNodeIsReadyWhileItForwards(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newVirtualCluster(t, Security{Insecure: true}, sixMachines[:4]...)
 		kv, removed := c.connect(client.Config{}), c.nodes[3]
-		c.await(3, "been removed", func() bool {
+		c.waitUntil(3, "been removed", func() bool {
 			time.Sleep(time.Second)
 			_, _ = kv.DrainNode(t.Context(), "n4", false) // fails until the node has registered
 			_, err := kv.RemoveNode(t.Context(), "n4")
 			return err == nil
 		})
-		c.await(3, "deleted its replicas", func() bool { return len(removed.replicas.All()) == 0 })
+		c.waitUntil(3, "deleted its replicas", func() bool { return len(removed.replicas.All()) == 0 })
 		c.keepsRunning(3, 5*time.Second)
 		wantReadiness(t, removed.stack, "")
 		_, err := c.connect(client.Config{}, c.hosts[3]).Put(t.Context(), "a", nil)
@@ -210,7 +210,7 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 		}
 		leads := func() bool { return c.awaitLeader(0) == 0 || c.awaitLeader(1) == 0 }
 		config := client.Config{TLS: &tls.Config{InsecureSkipVerify: true}}
-		c.await(0, "led a shard", leads)
+		c.waitUntil(0, "led a shard", leads)
 		c.must(os.Remove(short.keyFile))
 		time.Sleep(5 * time.Second)
 		install(newCertificateFor(t, authority, -time.Second))
@@ -221,7 +221,7 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 		if _, findings := c.send(config, "GET", c.hosts[0], "/v1/cluster/findings", ""); !strings.Contains(findings, "renew it") {
 			t.Errorf("the findings are %s", findings)
 		}
-		c.await(0, "given up leading", func() bool { return !leads() })
+		c.waitUntil(0, "given up leading", func() bool { return !leads() })
 
 		renewed := newCertificate(t, authority)
 		install(renewed)

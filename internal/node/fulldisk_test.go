@@ -19,14 +19,14 @@ func newClusterWithFullDisk(t *testing.T) (c *virtualCluster, healthy, full *cli
 	for _, i := range []int{0, 1, 0} { // until the last node takes the slot table from its own replica
 		c.restart(i, Security{Insecure: true})
 	}
-	c.await(2, "got its replicas", func() bool {
+	c.waitUntil(2, "got its replicas", func() bool {
 		all := c.nodes[2].replicas.All()
 		return len(all) == 2 && all[0].Controller().HasCaughtUp() && all[1].Controller().HasCaughtUp()
 	})
 	// This folder keeps the probes of the disk from succeeding.
 	c.must(os.MkdirAll(filepath.Join(c.folder, "n3", "reserve.tmp", "in the way"), 0o700))
 	_ = c.nodes[2].disk.Watch(func() error { return syscall.ENOSPC })
-	c.await(2, "given up leading", func() bool { return c.awaitLeader(0) != 2 && c.awaitLeader(1) != 2 })
+	c.waitUntil(2, "given up leading", func() bool { return c.awaitLeader(0) != 2 && c.awaitLeader(1) != 2 })
 	return c, c.connect(client.Config{}, c.hosts[:2]...), c.connect(client.Config{}, c.hosts[2])
 }
 
@@ -55,6 +55,6 @@ func TestNodeWithFullDiskFollowsTheSlotTable(t *testing.T) {
 		before := max(version(healthy), version(full))
 		_, err := healthy.SplitShard(t.Context(), 1)
 		c.must(err)
-		c.await(2, "got a newer table", func() bool { return version(full) > before })
+		c.waitUntil(2, "got a newer table", func() bool { return version(full) > before })
 	})
 }

@@ -102,7 +102,7 @@ func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
 		if err := n.host.makeSplitReplica(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "the first snapshot", func() bool {
+		waitUntil(t, "the first snapshot", func() bool {
 			made, _ := n.member.Replica(7)
 			return made.Independent
 		})
@@ -152,7 +152,7 @@ func TestCopyOfRunningNodeIsRefused(t *testing.T) {
 			table, err := c.client.Table(t.Context())
 			return err == nil && len(table.Nodes) == 1 && table.Nodes[0].PeerAddress == c.join[0]
 		})
-		await(t, "the address in the record, which the copy gets", func() bool {
+		waitUntil(t, "the address in the record, which the copy gets", func() bool {
 			copied := c.nodes["n1"].member.Table()
 			return copied != nil && len(copied.Nodes) == 1 && copied.Nodes[0].PeerAddress == c.join[0]
 		})

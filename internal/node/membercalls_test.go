@@ -112,7 +112,7 @@ func sendMemberCalls(t *testing.T, script callScript, raw []byte) {
 		_, err := kv.Put(t.Context(), key, []byte("1"))
 		c.must(err)
 	}
-	c.await(0, "registered", func() bool {
+	c.waitUntil(0, "registered", func() bool {
 		table, _ := c.nodes[0].router.Directory().Table()
 		return len(table.Nodes) == 1 && len(table.Shards) == 2
 	})

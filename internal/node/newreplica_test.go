@@ -40,12 +40,12 @@ func openAloneOn(t *testing.T, on Network, logger *slog.Logger) *Node {
 			t.Errorf("close: %v", err)
 		}
 	})
-	await(t, "the cluster", n.host.hasJoined.Load)
+	waitUntil(t, "the cluster", n.host.hasJoined.Load)
 	return n
 }
 
-// await returns when a condition holds, and fails the test if that takes a minute.
-func await(t *testing.T, what string, holds func() bool) {
+// waitUntil returns when a condition holds, and fails the test if that takes a minute.
+func waitUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	next := time.Tick(10 * time.Millisecond)
 	for end := time.Now().Add(time.Minute); !holds(); <-next {
@@ -147,8 +147,8 @@ func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 		memnet.Run(t, name, func(t *testing.T) {
 			n := openAloneOn(t, new(memnet.Network), nil)
 			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
-			await(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
-			await(t, "the folder", func() bool {
+			waitUntil(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
+			waitUntil(t, "the folder", func() bool {
 				if _, err := n.host.addReplica(wanted); err == nil {
 					t.Fatal("the replica was made without a record")
 				}
@@ -157,7 +157,7 @@ func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 			if err := os.RemoveAll(obstacle); err != nil {
 				t.Fatal(err)
 			}
-			await(t, "the deletion of the folder", func() bool {
+			waitUntil(t, "the deletion of the folder", func() bool {
 				_, err := os.Stat(n.host.dirs.path(wanted.Shard))
 				return errors.Is(err, os.ErrNotExist)
 			})
@@ -173,7 +173,7 @@ func TestPreparationThatFailedIsRepeated(t *testing.T) {
 	if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the preparation", func() bool {
+	waitUntil(t, "the preparation", func() bool {
 		_, err := n.host.addReplica(wire.NewReplica{Shard: 7, Parent: &parent})
 		return err == nil
 	})
@@ -225,24 +225,24 @@ func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var log syncBuffer
 		n := openAloneOn(t, new(memnet.Network), slog.New(slog.NewTextHandler(&log, nil)))
-		await(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
+		waitUntil(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
 		obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
-		await(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
+		waitUntil(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
 		table, _ := n.router.Directory().Table()
 		table.Version += 100
 		n.router.Directory().Install(table)
-		await(t, "the failed write", func() bool { return strings.Contains(log.String(), "could not be stored") })
+		waitUntil(t, "the failed write", func() bool { return strings.Contains(log.String(), "could not be stored") })
 		if err := os.Remove(obstacle); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "the newer slot table", func() bool { return n.member.Table().Version == table.Version })
+		waitUntil(t, "the newer slot table", func() bool { return n.member.Table().Version == table.Version })
 	})
 }
 
 // A record whose write has failed may be on the disk, and a node does not start without its folder.
 func TestFolderStaysWhileTheRecordCannotBeWritten(t *testing.T) {
 	n := openAlone(t)
-	await(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
+	waitUntil(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
 	var identities []string
 	for range 2 {
 		if _, err := n.host.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err == nil {

@@ -13,7 +13,7 @@ import (
 func TestOnlyOneOfTwoRemovalsAtOnceBegins(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newVirtualCluster(t, Security{Insecure: true}, append(threeMachines, "192.0.2.4")...)
-		c.await(0, "given a replica to the fourth node", c.isBalanced)
+		c.waitUntil(0, "given a replica to the fourth node", c.isBalanced)
 		time.Sleep(5 * time.Second) // all learn the slot table
 		errs := make(chan error)
 		for _, i := range []int{2, 3} {
@@ -26,6 +26,6 @@ func TestOnlyOneOfTwoRemovalsAtOnceBegins(t *testing.T) {
 		if first, second := <-errs, <-errs; first != nil || !errors.Is(second, client.ErrConflict) {
 			t.Fatalf("the drains say %v and %v", first, second)
 		}
-		c.await(0, "drained one node", func() bool { return len(c.nodes[2].replicas.All()) == 0 || len(c.nodes[3].replicas.All()) == 0 })
+		c.waitUntil(0, "drained one node", func() bool { return len(c.nodes[2].replicas.All()) == 0 || len(c.nodes[3].replicas.All()) == 0 })
 	})
 }

@@ -23,7 +23,7 @@ func TestReplicaIsNotDeletedWithoutMajority(t *testing.T) {
 		c.stop("n3")
 		n := c.nodes["n1"]
 		for _, made := range n.member.Replicas() {
-			await(t, "the loss of the leader", func() bool { return !n.replicas.Get(made.Shard).Controller().IsMember() })
+			waitUntil(t, "the loss of the leader", func() bool { return !n.replicas.Get(made.Shard).Controller().IsMember() })
 			if n.host.wasRemoved(t.Context(), n.router.Shards().CommittedMembers, made, unusedReplicas{}) {
 				t.Errorf("the replica of shard %d counts as removed", made.Shard)
 			}
@@ -97,7 +97,7 @@ func TestReplicaThatFailsToCloseLeavesNoMetrics(t *testing.T) {
 		if _, err := n.host.addReplica(wanted); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "the start of Raft", func() bool { return n.replicas.Get(wanted.Shard).Controller().Status().Role != "stopped" })
+		waitUntil(t, "the start of Raft", func() bool { return n.replicas.Get(wanted.Shard).Controller().Status().Role != "stopped" })
 		made, _ := n.member.Replica(wanted.Shard)
 		failed = n.host.drop(ended, made) != nil
 	}

@@ -28,7 +28,7 @@ func newShapedCluster(t *testing.T) *shapedCluster {
 		cfg.ShardCount, cfg.Tuning = 3, controller.DefaultTuning()
 		cfg.dial = shaped(&c.shaper, from, cfg.dial)
 	})
-	c.await(0, "spread the leaders", c.leadersAreSpread)
+	c.waitUntil(0, "spread the leaders", c.leadersAreSpread)
 	time.Sleep(2 * time.Second) // the nodes register
 	return c
 }
@@ -101,7 +101,7 @@ func (c *shapedCluster) slowDownLeader(link memnet.Link) (slow int) {
 	slow, _ = c.leader(0)
 	c.shaper.Set(c.hosts[slow], link)
 	start := time.Now()
-	c.await(slow, "been replaced", func() bool {
+	c.waitUntil(slow, "been replaced", func() bool {
 		leader, _ := c.leader(0)
 		return leader >= 0 && leader != slow
 	})
@@ -149,7 +149,7 @@ func TestSlowNodeIsAvoidedLongerEachTime(t *testing.T) {
 			if c.leadersAreSpread() {
 				t.Fatalf("n1 leads again within %v", avoided)
 			}
-			c.await(0, "become a leader again", c.leadersAreSpread)
+			c.waitUntil(0, "become a leader again", c.leadersAreSpread)
 		}
 	})
 }
@@ -158,7 +158,7 @@ func (c *shapedCluster) transfer(shard uint32, to int) error {
 	leader, _ := c.leader(shard)
 	err := c.replica(leader, shard).TransferLeadership(c.t.Context(), c.nodes[to].Name())
 	if err == nil {
-		c.await(to, "begun its term", c.replica(to, shard).Leading)
+		c.waitUntil(to, "begun its term", c.replica(to, shard).Leading)
 	}
 	return err
 }

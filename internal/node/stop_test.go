@@ -17,7 +17,7 @@ import (
 func TestGracefulStopFailsNoForwardedWrite(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newVirtualCluster(t, Security{}, "127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4")
-		c.await(0, "given a replica to the fourth node", c.isBalanced)
+		c.waitUntil(0, "given a replica to the fourth node", c.isBalanced)
 		forwarder := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.replicas.Get(0) == nil })
 		c.links.slow.Store(c.hosts[forwarder])
 		leader := c.awaitLeader(0)
@@ -31,7 +31,7 @@ func TestGracefulStopFailsNoForwardedWrite(t *testing.T) {
 // awaitLeader returns the number of the node that leads a shard.
 func (c *virtualCluster) awaitLeader(shard uint32) (leader int) {
 	c.t.Helper()
-	c.await(0, "seen a leader", func() bool {
+	c.waitUntil(0, "seen a leader", func() bool {
 		leader = slices.IndexFunc(c.nodes, func(n *Node) bool {
 			r := n.replicas.Get(shard)
 			return r != nil && r.Controller().Leading()

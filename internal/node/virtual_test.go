@@ -87,11 +87,11 @@ func (c *virtualCluster) restart(i int, security Security) {
 
 func (c *virtualCluster) awaitJoined(i int) {
 	c.t.Helper()
-	c.await(i, "joined", c.nodes[i].host.hasJoined.Load)
+	c.waitUntil(i, "joined", c.nodes[i].host.hasJoined.Load)
 }
 
-// await waits for a condition, during which the node must not fail.
-func (c *virtualCluster) await(i int, what string, holds func() bool) {
+// waitUntil waits for a condition, during which the node must not fail.
+func (c *virtualCluster) waitUntil(i int, what string, holds func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(time.Minute); !holds(); c.keepsRunning(i, 10*time.Millisecond) {
 		if time.Now().After(deadline) {
