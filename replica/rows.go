@@ -12,8 +12,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// viewRows iterates over the rows of one immutable view, in key order. It ends early with an error if
-// the client reads slowly and the store needs the memory of the view.
+// viewRows iterates over the rows of one immutable view, in key order. It ends early with an error
+// if the client reads slowly and the store needs the memory of the view.
 type viewRows struct {
 	view   atomic.Pointer[store.View] // nil once it was taken away
 	reply  *slowReply

@@ -9,15 +9,15 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// maxQueuedUpdates and maxQueuedBytes bound what waits for a slow watcher, besides the changes that it
-// asked for at the beginning.
+// maxQueuedUpdates and maxQueuedBytes bound what waits for a slow watcher, besides the changes that
+// it asked for at the beginning.
 const (
 	maxQueuedUpdates = 10_000
 	maxQueuedBytes   = 4 << 20
 )
 
-// WatchQueue is between the replicas that push updates and the one goroutine that sends them. When its
-// reader is too slow it ends with an error: then nothing more is queued.
+// WatchQueue is between the replicas that push updates and the one goroutine that sends them. When
+// its reader is too slow it ends with an error: then nothing more is queued.
 type WatchQueue struct {
 	wake chan struct{} // has a token when updates were added
 
@@ -48,13 +48,13 @@ func (q *WatchQueue) Close() {
 	q.mu.copies.Close()
 }
 
-// Push adds an update of a local replica. It never blocks. After an error it ignores all further ones.
-// The budget is not charged: all watchers share a change, so one large value would end most of
-// them for memory that they do not take.
+// Push adds an update of a local replica. It never blocks. After an error it ignores all further
+// ones. The budget is not charged: all watchers share a change, so one large value would end most
+// of them for memory that they do not take.
 func (q *WatchQueue) Push(update WatchUpdate) { q.push(update, 0) }
 
-// PushCopy is Push for an update of another node, of which each watcher has its own copy. The queue ends
-// if the budget has no memory for it.
+// PushCopy is Push for an update of another node, of which each watcher has its own copy. The queue
+// ends if the budget has no memory for it.
 func (q *WatchQueue) PushCopy(update WatchUpdate) {
 	switch {
 	case update.Change != nil:

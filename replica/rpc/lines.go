@@ -65,8 +65,8 @@ func (s *lineStream) decode(into any) error {
 	return nil
 }
 
-// line returns the next line, which is valid until the next call. The error is a *kv.TransportError,
-// or a *wire.Error if there is no memory for this line.
+// line returns the next line, which is valid until the next call. The error is a
+// *kv.TransportError, or a *wire.Error if there is no memory for this line.
 func (s *lineStream) line() ([]byte, error) {
 	s.held.Give(s.held.Held() - lineStreamBytes) // the memory of the previous line
 	line, err := s.lines.ReadSlice('\n')
