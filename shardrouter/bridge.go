@@ -175,10 +175,3 @@ func endedByToken(ctx context.Context) *wire.Error {
 func (r *Router) readJSON(w http.ResponseWriter, req *http.Request, into any) error {
 	return cmp.Or(httpio.ReadJSON(w, req, r.cfg.Budget, into), r.isRevoked(req.Context()))
 }
-
-// ShardStatus is temporary.
-func (r *Router) ShardStatus(ctx context.Context, shard uint32) wire.ShardStatus {
-	return any(r).(interface {
-		shardStatus(context.Context, uint32) wire.ShardStatus
-	}).shardStatus(ctx, shard)
-}

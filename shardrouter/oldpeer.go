@@ -328,6 +328,5 @@ func (r *Router) locate(m wire.Member) wire.Member                    { return r
 func (r *Router) SetTable(t wire.Table)                               { r.dir.Install(t) }
 func (r *Router) Table() (wire.Table, <-chan struct{})                { return r.dir.Table() }
 func (r *Router) WatchLeaders(ctx context.Context, tell func(Leader)) { r.leaders.Watch(ctx, tell) }
-func (r *Router) Report(context.Context) (wire.NodeReport, error)     { return r.report(), nil }
 
 func (r *Router) ClusterID() string { return r.dir.ClusterID() }

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
@@ -26,19 +25,7 @@ type Config struct {
 	Local *replica.Set
 	// Waiting says what the local node waits for before it belongs to a cluster; nil: nothing.
 	Waiting func() string
-	// NotReady gives further reasons why the server should get no requests; nil: none.
-	NotReady func() []string
-	// Has gives the Raft ids of all replicas that the local node has, by shard; nil: see Local.
-	Has func() map[uint32]string
-	// StaleJoin gives wire.NodeReport.StaleJoin of the local node; nil: none.
-	StaleJoin func() []string
-	// Storage gives wire.NodeReport.Quota and DiskState of the local node; nil: none.
-	Storage func() (quota uint64, diskState string)
-	// Init creates the cluster of the local node unless there is one; nil: see Local.
-	Init func(context.Context) (wire.InitReply, error)
-	// Invite tells a node that has lost its data which cluster it belongs to; nil: see Local.
-	Invite func(ctx context.Context, lost wire.Node) error
-	Seeds  []string // peer addresses, host:port, of any nodes of the cluster
+	Seeds   []string // peer addresses, host:port, of any nodes of the cluster
 	// Addresses are the present ones of nodes, by name: they count more than what the table says.
 	Addresses map[string]wire.Member
 	// ShardCount and SlotFunction at the cluster's creation, until the table is known. A standalone
@@ -56,12 +43,6 @@ type Config struct {
 	// of what clients make this process hold; more gets 429; default: one of 256 MiB
 	Budget *budget.Budget
 
-	// ReplaceAfter is how long a node may be silent before its replicas are created again on
-	// others; default 5 min.
-	ReplaceAfter time.Duration
-
-	Version string // of the program
-
 	Security *peer.Security // of connections to nodes
 	Dial     peer.DialFunc  // opens them; default: network.Dial
 
@@ -76,7 +57,6 @@ func (c Config) WithDefaults() Config {
 	setDefault(&c.ReadAttempt, 3*time.Second)
 	c.ReadAttempt = min(c.ReadAttempt, c.RequestTimeout/2) // or a dead node could take all the time
 	setDefault(&c.MaxValueBytes, wire.MaxValueBytes)
-	setDefault(&c.ReplaceAfter, 5*time.Minute)
 	if c.Budget == nil {
 		c.Budget = budget.New(256 << 20)
 	}
@@ -124,14 +104,8 @@ type Router struct {
 	shards   *Shards
 	follower tableFollower
 	oldPeer
-	leaders      *Leaders
-	silent       silentNodes
-	failingDisks silentNodes // counts a disk that is not ok as silent
-	loads        loads
-	ownFindings  diagnosis.Ages // of this node and its replicas
-	overviews    overviews
-	started      time.Time
-	search       *addressSearch
+	leaders *Leaders
+	search  *addressSearch
 
 	transactions *txn.Coordinator
 
@@ -143,8 +117,7 @@ func New(cfg Config) *Router {
 	cfg = cfg.WithDefaults()
 	r := &Router{
 		cfg: cfg, log: cfg.Logger,
-		ids:     httpio.NewRequestIDs(),
-		started: time.Now(),
+		ids: httpio.NewRequestIDs(),
 	}
 	r.peers = rpc.NewClient(rpc.ClientConfig{Self: cfg.Self, IsNode: cfg.Waiting != nil, Seeds: cfg.Seeds, Security: cfg.Security, Dial: cfg.Dial, Budget: cfg.Budget, MaxValueBytes: cfg.MaxValueBytes, Logger: cfg.Logger})
 	var local kv.LocalReplicas

@@ -72,6 +72,8 @@ func (s *Server) routes() []route {
 	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.sessions}
 	watch := watchHandler{s.cfg.Service, s.cfg.Budget, s.metrics.watches, s.stopping}
 	backups := backupHandlers{s.cfg.Backup, s.cfg.Auth, s.cfg.Budget, s.bodies}
+	status := statusHandlers{s.cfg.Manager, s.cfg.Service, s.cfg.Auth, s.cfg.RequestTimeout, s.stopping}
+	cluster := clusterHandlers{s.cfg.Manager, s.bodies}
 	health := healthHandlers{s.cfg.Health, s.cfg.Node}
 	scrape := metricsHandler{s.cfg.Gatherer, s.cfg.Budget}
 	return []route{
@@ -88,20 +90,20 @@ func (s *Server) routes() []route {
 		{path: pathBackup, methods: "GET", operation: "backup", permission: auth.ReadAll, handle: backups.backup},
 		{path: pathRestore, methods: "POST", operation: "restore", permission: auth.Admin, handle: backups.prepareRestore},
 		// The cluster.
-		{path: pathCluster, methods: "GET", operation: "cluster", permission: auth.Admin, handle: old("serveCluster")},
-		{path: pathInit, methods: "POST", operation: "init", permission: auth.Admin, handle: old("serveInit")},
-		{path: pathPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: old("servePlan")},
-		{path: pathFindings, methods: "GET", operation: "findings", permission: auth.Admin, handle: old("serveFindings")},
-		{path: pathTable, methods: "GET", operation: "table", permission: auth.Any, handle: old("serveTable")},
-		{path: pathTransfer, methods: "POST", operation: "transfer", permission: auth.Admin, handle: old("serveTransfer")},
-		{path: pathNode, methods: "DELETE", operation: "remove-node", permission: auth.Admin, handle: old("serveRemoveNode")},
-		{path: pathDrain, methods: "POST", operation: "drain", permission: auth.Admin, handle: old("serveDrain")},
-		{path: pathSplit, methods: "POST", operation: "split", permission: auth.Admin, handle: old("serveSplit")},
-		{path: pathSnapshot, methods: "POST", operation: "snapshot", permission: auth.Admin, handle: old("serveSnapshot")},
-		{path: pathUsage, methods: "GET", operation: "usage", permission: auth.PerKey, handle: old("serveUsage")},
-		{path: pathOverview, methods: "GET", operation: "overview", permission: auth.Admin, handle: old("serveOverview")},
-		{path: pathSplitPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: old("serveSplitPlan")},
-		{path: pathDrainPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: old("serveDrainPlan")},
+		{path: pathCluster, methods: "GET", operation: "cluster", permission: auth.Admin, handle: status.cluster},
+		{path: pathInit, methods: "POST", operation: "init", permission: auth.Admin, handle: cluster.create},
+		{path: pathPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: status.plan},
+		{path: pathFindings, methods: "GET", operation: "findings", permission: auth.Admin, handle: status.findings},
+		{path: pathTable, methods: "GET", operation: "table", permission: auth.Any, handle: status.table},
+		{path: pathTransfer, methods: "POST", operation: "transfer", permission: auth.Admin, handle: cluster.transfer},
+		{path: pathNode, methods: "DELETE", operation: "remove-node", permission: auth.Admin, handle: cluster.removeNode},
+		{path: pathDrain, methods: "POST", operation: "drain", permission: auth.Admin, handle: cluster.drain},
+		{path: pathSplit, methods: "POST", operation: "split", permission: auth.Admin, handle: cluster.split},
+		{path: pathSnapshot, methods: "POST", operation: "snapshot", permission: auth.Admin, handle: cluster.snapshot},
+		{path: pathUsage, methods: "GET", operation: "usage", permission: auth.PerKey, handle: status.usage},
+		{path: pathOverview, methods: "GET", operation: "overview", permission: auth.Admin, handle: status.overview},
+		{path: pathSplitPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: cluster.splitPlan},
+		{path: pathDrainPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: cluster.drainPlan},
 		// Tokens.
 		{path: pathTokens, methods: "POST", operation: "create-token", permission: auth.Admin, handle: tokens.create},
 		{path: pathTokens, methods: "GET", operation: "list-tokens", permission: auth.Admin, handle: tokens.list},

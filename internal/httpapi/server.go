@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/manager"
 	"github.com/kvorum/kvorum/shardrouter"
 )
 
@@ -23,6 +24,7 @@ type Config struct {
 
 	Auth *auth.Authorizer
 
+	Manager *manager.Manager
 	Cluster Cluster
 	Health  Health
 

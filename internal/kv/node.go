@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -24,6 +25,28 @@ type NodeRouting interface {
 type NodeManager interface {
 	// Report describes the node and its replicas.
 	Report(ctx context.Context) (wire.NodeReport, error)
+	Details(ctx context.Context) (NodeDetails, error)
+	// Plan returns what the node would do as the leader of shard 0.
+	Plan(ctx context.Context) (wire.PlacementPlan, error)
+	// AddReplica makes a replica on the node and returns its Raft id. It may be repeated.
+	AddReplica(ctx context.Context, wanted wire.NewReplica) (id string, err error)
+}
+
+// NodeDetails is what the console needs of a node besides its report.
+type NodeDetails struct {
+	Name  string      `json:"name"`
+	Slots []SlotUsage `json:"slots"`
+	// FindingSeconds says for how long the node has seen each finding, by its ID.
+	FindingSeconds map[string]float64 `json:"finding_seconds"`
+}
+
+// SlotUsage says how large a slot is at one replica, and how much it was used.
+type SlotUsage struct {
+	Slot     store.Slot `json:"slot"`
+	Keys     uint64     `json:"keys"`
+	Bytes    uint64     `json:"bytes"`
+	Revision uint64     `json:"revision"` // counts the writes
+	Reads    uint64     `json:"reads"`    // of single keys, since the replica was opened
 }
 
 // Contact is what a node tells another in a search for addresses.

@@ -28,7 +28,7 @@ type Replica interface {
 	Watch(context.Context, ShardWatch, *WatchQueue) (Subscription, error)
 }
 
-// LocalReplica is what only a replica in this process can say. No method blocks.
+// LocalReplica is what only a replica in this process can say. Only WaitView blocks.
 type LocalReplica interface {
 	// Leader is the node that leads the shard; "" if none is known.
 	Leader() string
@@ -36,6 +36,8 @@ type LocalReplica interface {
 	LeaderChanged() <-chan struct{}
 	// HasCaughtUp reports whether the replica has caught up with the log since its start.
 	HasCaughtUp() bool
+	// WaitView waits for a view that satisfies is.
+	WaitView(ctx context.Context, is func(*store.View) bool) (*store.View, error)
 	// IsMember reports whether the replica belongs to its shard, as far as it knows.
 	IsMember() bool
 	Members() []wire.Member

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpserver"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -152,7 +153,7 @@ func required(what, value string) error {
 // and may change.
 func (c Config) checkAddresses() error {
 	errs := []error{checkName("--cluster", c.Cluster), checkName("--name", c.Node), checkAddress("--listen", c.Listen), checkAddress("--peer-listen", c.PeerListen), checkAddressList("--join", c.Join)}
-	if controller.NodeOf(c.Node) != c.Node {
+	if kv.NodeOf(c.Node) != c.Node {
 		errs = append(errs, fmt.Errorf("--name: %q contains ~, which the ids of replicas use: choose a name without it", c.Node))
 	}
 	if c.AdvertiseAPI != "" {

@@ -3,16 +3,13 @@ package node
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // openMember opens the record of the node's cluster in the data folder.
@@ -51,24 +48,7 @@ const missedTime = 10 * time.Second
 // cluster's id; "" if there is none.
 func (n *Node) missedBy() (node, clusterID string) {
 	by, _ := n.port.MissedBy(missedTime)
-	return controller.NodeOf(by.Node), by.ClusterID
-}
-
-// invite tells a node that has lost its data which cluster it belongs to.
-func (n *Node) invite(ctx context.Context, lost wire.Node) error {
-	table, _ := n.router.Directory().Table()
-	return n.member.Invite(ctx, lost.PeerAddress, table)
-}
-
-// waiting says what the node waits for before it has joined its cluster; "" if it has.
-func (n *Node) waiting() string {
-	if n.host.hasJoined.Load() {
-		return ""
-	}
-	if reason := n.member.Waiting(); reason != "" {
-		return reason
-	}
-	return "the node is opening its replicas"
+	return kv.NodeOf(by.Node), by.ClusterID
 }
 
 // join waits until the node belongs to a cluster, and opens its replicas.
@@ -86,7 +66,7 @@ func (n *Node) join(ctx context.Context) error {
 	if last := n.member.Table(); last != nil {
 		n.router.Directory().Install(*last)
 	}
-	if err := n.router.CheckCopy(ctx, n.self.node()); err != nil {
+	if err := n.stack.manager.Registrar.CheckCopy(ctx, n.self.node()); err != nil {
 		return err
 	}
 	if err := n.host.openAll(); err != nil {
@@ -105,7 +85,7 @@ func (n *Node) stayMember(ctx context.Context) error {
 	saver := tableSaver{n.router.Table, n.member, n.cfg.Logger}
 	running.Go(func() { saver.run(ctx) })
 	running.Go(func() { n.warnWithoutJoin(ctx) })
-	err := n.router.KeepNodeRegistered(ctx, n.self.node())
+	err := n.stack.manager.Registrar.NodeLoop(ctx, n.self.node())
 	if err != nil {
 		cancel()
 	}
@@ -127,23 +107,4 @@ func (n *Node) warnWithoutJoin(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// staleJoin returns the addresses in Config.Join of first nodes that have left the cluster. Other
-// addresses are not judged: they may be further names of present nodes.
-func (n *Node) staleJoin() (stale []string) {
-	plan, _ := n.member.Plan()
-	table, _ := n.router.Directory().Table()
-	if len(table.Shards) < len(plan.Shards) {
-		return nil // a new cluster: its nodes are still registering
-	}
-	members := slices.Concat(slices.Collect(maps.Values(table.Shards))...)
-	for _, first := range plan.Nodes {
-		isNode := slices.ContainsFunc(table.Nodes, func(o wire.Node) bool { return o.Name == first.Name || o.PeerAddress == first.PeerAddress })
-		isMember := slices.ContainsFunc(members, func(m wire.Member) bool { return m.ID == first.Name })
-		if !isNode && !isMember && slices.Contains(n.cfg.Join, first.PeerAddress) {
-			stale = append(stale, first.PeerAddress)
-		}
-	}
-	return stale
 }

@@ -1,38 +1,12 @@
 package node
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
-	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// maxNewReplicaBytes bounds the body of a request for a new replica.
-const maxNewReplicaBytes = 1 << 20
-
-// newReplicaHandler serves requests to make a replica; all others go to next.
-func (h *replicaHost) newReplicaHandler(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.URL.Path != wire.PathNewReplica || req.Method != http.MethodPost {
-			next.ServeHTTP(w, req)
-			return
-		}
-		var wanted wire.NewReplica
-		err := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxNewReplicaBytes)).Decode(&wanted)
-		if err == nil {
-			wanted.ID, err = h.addReplica(wanted)
-		}
-		if err != nil {
-			wire.NewProblem(wire.CodeConflict, err.Error()).Write(w)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(wanted) // fails only if the caller is gone
-	})
-}
 
 // addReplica makes a replica of a shard that exists, and returns its id in Raft. If the node has
 // made one for the same configuration already, it returns that one's: an earlier request for it may
@@ -56,7 +30,7 @@ func (h *replicaHost) addReplica(wanted wire.NewReplica) (id string, err error) 
 		}
 		return has.ID, nil
 	}
-	made := membership.Replica{Shard: wanted.Shard, ID: controller.NewReplicaID(h.cfg.Node), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
+	made := membership.Replica{Shard: wanted.Shard, ID: kv.NewReplicaID(h.cfg.Node), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
 	if err := h.makeReplica(made, nil); err != nil {
 		return "", err
 	}

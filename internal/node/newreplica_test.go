@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
@@ -77,7 +78,7 @@ func TestNewReplicaIsMadeForOneConfiguration(t *testing.T) {
 // so a new one takes its place.
 func TestFolderOfUnknownReplicaIsReplaced(t *testing.T) {
 	n := openAlone(t)
-	left, err := n.host.replicaConfig(membership.Replica{Shard: 7, ID: controller.NewReplicaID("a"), Joined: true})
+	left, err := n.host.replicaConfig(membership.Replica{Shard: 7, ID: kv.NewReplicaID("a"), Joined: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +118,7 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	other := wire.Node{Name: "b", Disk: "disk of b", PeerAddress: "127.0.0.1:1", APIAddress: "127.0.0.1:2"}
 	registering, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); _ = n.router.KeepNodeRegistered(registering, other) }()
+	go func() { defer close(ended); _ = n.stack.manager.Registrar.NodeLoop(registering, other) }()
 	for known := false; !known; _, known = n.router.Directory().Member("b") {
 		runtime.Gosched()
 	}
@@ -132,7 +133,7 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	}
 	trying, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if err := n.router.KeepNodeRegistered(trying, other); err != nil || trying.Err() != nil {
+	if err := n.stack.manager.Registrar.NodeLoop(trying, other); err != nil || trying.Err() != nil {
 		t.Error("it goes on trying")
 	}
 }
@@ -187,7 +188,7 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
 	record := func(t *testing.T) (*Node, string) {
 		n := openAlone(t)
-		made := membership.Replica{Shard: wanted.Shard, ID: controller.NewReplicaID("a"), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
+		made := membership.Replica{Shard: wanted.Shard, ID: kv.NewReplicaID("a"), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
 		cfg, err := n.host.replicaConfig(made)
 		if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {
 			t.Fatal(err)

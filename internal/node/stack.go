@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/manager"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/shardrouter"
 )
@@ -23,7 +25,9 @@ type StackConfig struct {
 	// API needs only its own settings. NewStack adds the services, and what Router has, too.
 	API httpapi.Config
 
-	health healthConfig
+	health       healthConfig
+	host         manager.Host  // nil: a standalone router
+	replaceAfter time.Duration // 0: DefaultReplaceAfter
 }
 
 // Stack is all that serves clients in a node, in a standalone router, and in front of a Dev.
@@ -32,7 +36,8 @@ type Stack struct {
 	Service kv.Service // with permission checks
 	Router  *shardrouter.Router
 
-	auth *auth.Authorizer
+	auth    *auth.Authorizer
+	manager *manager.Manager
 }
 
 // NewStack connects the layers: HTTP, permissions, routing. It starts no goroutines.
@@ -40,16 +45,21 @@ func NewStack(cfg StackConfig) *Stack {
 	s := &Stack{}
 	routing := cfg.Router.WithDefaults()
 	health := &health{healthConfig: cfg.health, node: routing.Self.Node, started: time.Now()}
-	routing.NotReady = health.ofServer
 	s.Router = shardrouter.New(routing)
 	s.auth = auth.New(cfg.Auth, s.Router.TokenStore(), routing.Logger)
 	s.Service = s.auth.Wrap(s.Router)
-	health.dir, health.auth, health.shardStatus = s.Router.Directory(), s.auth, s.Router.ShardStatus
+	s.manager = manager.New(manager.Config{
+		Directory: s.Router.Directory(), Shards: s.Router.Shards(), Leaders: s.Router.Leaders(),
+		Host: cfg.host, Node: routing.Self.Node, NotReady: health.ofServer, Logger: routing.Logger,
+		RequestTimeout: routing.RequestTimeout, LeaderWait: routing.LeaderWait, ReplaceAfter: cmp.Or(cfg.replaceAfter, DefaultReplaceAfter),
+	})
+	health.dir, health.auth, health.shardStatus = s.Router.Directory(), s.auth, s.manager.Status.Shard
 
 	api := cfg.API
 	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
 	api.Old = s.Router
 	api.Backup = &backup.Coordinator{Shards: s.Router.Shards(), Directory: s.Router.Directory(), RequestTimeout: routing.RequestTimeout, ReadAttempt: routing.ReadAttempt}
+	api.Manager = s.manager
 	api.ClusterName, api.Node = routing.Self.Cluster, routing.Self.Node
 	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, routing.MaxValueBytes, maxRequests(api.MaxRequests)
 	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, routing.Logger
@@ -65,6 +75,7 @@ func (s *Stack) Run(ctx context.Context) error {
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	loops.Go(func() { s.auth.Run(ctx) })
+	loops.Go(func() { s.manager.Run(ctx) })
 	return s.Router.Run(ctx)
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
@@ -26,14 +27,14 @@ func (d *dialer) identity() peer.Identity {
 }
 
 func (d *dialer) locate(id string) wire.Member {
-	node := NodeOf(id)
+	node := kv.NodeOf(id)
 	if d.cfg.Locate != nil {
 		if m, known := d.cfg.Locate(node); known {
 			return m
 		}
 	}
 	for _, m := range d.cfg.Members {
-		if NodeOf(m.ID) == node {
+		if kv.NodeOf(m.ID) == node {
 			m.ID = node
 			return m
 		}

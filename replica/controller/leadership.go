@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -106,7 +107,7 @@ func (l *leadership) transfer(ctx context.Context, to string) error {
 	if err != nil {
 		return err
 	}
-	to = NodeOf(id)
+	to = kv.NodeOf(id)
 	l.expiry.writeElapsedTime(ctx)
 	defer l.guard.Traffic.StayAwake()()
 	resume := l.queue.pauseForTransfer(ctx)
@@ -152,7 +153,7 @@ func (l *leadership) chooseSuccessor(ctx context.Context, r *raft.Raft, to strin
 // voterOn returns the id of the voter on a node; "" if there is none.
 func voterOn(r *raft.Raft, node string) (id string) {
 	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if NodeOf(string(s.ID)) == node && s.Suffrage == raft.Voter {
+		if kv.NodeOf(string(s.ID)) == node && s.Suffrage == raft.Voter {
 			id = string(s.ID) // the last one: an earlier one has lost its disk, and is being replaced
 		}
 	}

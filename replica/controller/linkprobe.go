@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 )
 
 const (
@@ -127,7 +128,7 @@ func (s *slowMembers) nodes() (names []string) {
 	defer s.mu.Unlock()
 	for id, a := range s.byID {
 		if time.Now().Before(a.until) {
-			names = append(names, NodeOf(id))
+			names = append(names, kv.NodeOf(id))
 		}
 	}
 	slices.Sort(names)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
@@ -23,7 +24,7 @@ type role struct {
 func (ro *role) leader() string {
 	if r := ro.guard.Raft(); r != nil {
 		id := raftguard.Leader(r)
-		return NodeOf(string(id))
+		return kv.NodeOf(string(id))
 	}
 	return ""
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
 
@@ -183,7 +184,7 @@ func (s *slowLeaderCheck) examine(r *raft.Raft, leader string, term uint64) {
 		return
 	}
 	if isAlive { // a node that has only restarted may lead again
-		s.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", NodeOf(leader), "term", term)
+		s.log.Warn("the link of the leader is very slow: the other replicas elect a new one", "leader", kv.NodeOf(leader), "term", term)
 		s.avoided.add(leader)
 		s.uselessUntil = time.Now().Add(uselessTimeouts * s.timeout)
 	}

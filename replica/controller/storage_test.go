@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/raftstore"
@@ -231,12 +232,12 @@ func splitSnapshotOf(t *testing.T, voters ...string) *store.SplitSnapshot {
 func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
 	part := splitSnapshotOf(t, "n0", "n1~a", "n2~b")
 	s := &testShard{t: t, nodes: make([]*Controller, 3), change: func(i int, cfg *Config) {
-		cfg.Shard, cfg.Node, cfg.ID, cfg.SplitSnapshot, cfg.Disks = 1, NodeOf(part.Members[i]), part.Members[i], part, map[string]string{"n0": "d0", "n1": "d1", "n2": "d2"}
+		cfg.Shard, cfg.Node, cfg.ID, cfg.SplitSnapshot, cfg.Disks = 1, kv.NodeOf(part.Members[i]), part.Members[i], part, map[string]string{"n0": "d0", "n1": "d1", "n2": "d2"}
 	}}
 	for i, id := range part.Members {
 		l := s.listen("127.0.0.1:0")
 		s.members = append(s.members, wire.Member{ID: id, PeerAddress: l.Addr().String()})
-		s.folders = append(s.folders, filepath.Join(memdir.New(t), NodeOf(id)))
+		s.folders = append(s.folders, filepath.Join(memdir.New(t), kv.NodeOf(id)))
 		must(t, l.Close())
 		t.Cleanup(func() { s.stop(i) })
 	}

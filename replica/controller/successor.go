@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -110,7 +111,7 @@ func (s *successors) best(ctx context.Context, term uint64) (string, error) {
 		select {
 		case a := <-answers:
 			if a.ok && a.reply.term > term {
-				return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is of a later term of shard %s: look at cluster status", NodeOf(a.id), s.shardText))
+				return "", newError(wire.CodeConflict, fmt.Sprintf("node %s is of a later term of shard %s: look at cluster status", kv.NodeOf(a.id), s.shardText))
 			}
 			couldLead := a.ok && a.reply.answer == controlYes && a.reply.term == term
 			if s.avoided.has(a.id) {

@@ -17,17 +17,27 @@ import (
 const (
 	pathAddresses = "/v1/node/addresses"
 	pathReport    = "/v1/node/report"
+	pathDetails   = "/v1/node/details"
+	pathPlan      = "/v1/node/plan"
+
+	maxNewReplicaBytes = 1 << 20
 )
 
 // nodeRoutes answers the calls of kv.Node. No limit of requests or memory applies to them: a node
 // under load must not look unreachable.
 func nodeRoutes(cfg ServerConfig) http.Handler {
 	m := newMux()
-	if cfg.Old != nil {
-		m.NotFoundHandler = cfg.Old
-	}
 	handleNodeGet(m, pathTable, cfg.Routing.Table)
 	handleNodeGet(m, pathReport, cfg.Manager.Report)
+	handleNodeGet(m, pathDetails, cfg.Manager.Details)
+	handleNodeGet(m, pathPlan, cfg.Manager.Plan)
+	handleNode(m, http.MethodPost, wire.PathNewReplica, func(req *http.Request) (wanted wire.NewReplica, err error) {
+		if json.NewDecoder(io.LimitReader(req.Body, maxNewReplicaBytes)).Decode(&wanted) != nil {
+			return wanted, wire.Invalid("the body does not describe a replica")
+		}
+		wanted.ID, err = cfg.Manager.AddReplica(req.Context(), wanted)
+		return wanted, err
+	})
 	handleNode(m, http.MethodPost, pathAddresses, func(req *http.Request) (caller kv.Contact, err error) {
 		if json.NewDecoder(io.LimitReader(req.Body, maxReplyBytes)).Decode(&caller) != nil {
 			return caller, wire.Invalid("the body is not the contact of a node")
@@ -61,4 +71,17 @@ func (c nodeClient) Contact(ctx context.Context, caller kv.Contact) (kv.Contact,
 
 func (c nodeClient) Report(ctx context.Context) (wire.NodeReport, error) {
 	return callJSON[wire.NodeReport](ctx, c.endpoint, http.MethodGet, pathReport, nil)
+}
+
+func (c nodeClient) Details(ctx context.Context) (kv.NodeDetails, error) {
+	return callJSON[kv.NodeDetails](ctx, c.endpoint, http.MethodGet, pathDetails, nil)
+}
+
+func (c nodeClient) Plan(ctx context.Context) (wire.PlacementPlan, error) {
+	return callJSON[wire.PlacementPlan](ctx, c.endpoint, http.MethodGet, pathPlan, nil)
+}
+
+func (c nodeClient) AddReplica(ctx context.Context, wanted wire.NewReplica) (string, error) {
+	made, err := callJSON[wire.NewReplica](ctx, c.endpoint, http.MethodPost, wire.PathNewReplica, wanted)
+	return made.ID, err
 }

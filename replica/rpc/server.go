@@ -21,7 +21,6 @@ import (
 type ServerConfig struct {
 	Routing kv.NodeRouting
 	Manager kv.NodeManager
-	Old     http.Handler // temporary: calls to the node that are not in this package yet
 
 	MaxValueBytes  int64
 	RequestTimeout time.Duration

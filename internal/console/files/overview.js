@@ -1,4 +1,4 @@
-// The state of the cluster, as the node sends it: see shardrouter/overview.go.
+// The state of the cluster, as the node sends it: see internal/manager/overview.go.
 
 import { subscribe } from './api.js'
 import { h } from './dom.js'

@@ -1,4 +1,4 @@
-package shardrouter
+package manager
 
 import (
 	"testing"
@@ -11,24 +11,24 @@ import (
 // TestLargeCopiesToOneNodeWait: shard 1 is being copied to n4, and shard 2 is to follow.
 func TestLargeCopiesToOneNodeWait(t *testing.T) {
 	const large = maxIncomingBytes + 1
-	unchanged := func(*observed, *placement.Step) {}
+	unchanged := func(*observation, *placement.Step) {}
 	for name, test := range map[string]struct {
 		bytes  int64 // of each shard
-		change func(*observed, *placement.Step)
+		change func(*observation, *placement.Step)
 		goesOn bool
 	}{
 		"large shards":               {large, unchanged, false},
 		"small shards":               {maxIncomingBytes / 2, unchanged, true},
-		"another node":               {large, func(_ *observed, s *placement.Step) { s.Node = "n5" }, true},
-		"the copy that is under way": {large, func(_ *observed, s *placement.Step) { s.Shard = 1 }, true},
-		"no copy":                    {large, func(_ *observed, s *placement.Step) { s.Kind = placement.RemoveReplica }, true},
-		"the first has caught up":    {large, func(o *observed, _ *placement.Step) { o.reports["n4"].Replicas[0].Ready = true }, true},
-		"the first is lost":          {large, func(o *observed, _ *placement.Step) { o.reports["n4"].Has = nil }, true},
-		"a voter is silent":          {large, func(o *observed, _ *placement.Step) { o.cluster.Nodes[2].UnreachableFor = 1 }, true},
-		"the disk of a voter fails":  {large, func(o *observed, _ *placement.Step) { o.cluster.Nodes[2].DiskFails = true }, true},
-		"a voter is lost":            {large, func(o *observed, _ *placement.Step) { o.reports["n3"].Has = nil }, true},
-		"the shard is being split":   {large, func(o *observed, _ *placement.Step) { o.parents = map[uint32]uint32{3: 2} }, true},
-		"the shard is split off":     {large, func(o *observed, _ *placement.Step) { o.parents = map[uint32]uint32{2: 0} }, true},
+		"another node":               {large, func(_ *observation, s *placement.Step) { s.Node = "n5" }, true},
+		"the copy that is under way": {large, func(_ *observation, s *placement.Step) { s.Shard = 1 }, true},
+		"no copy":                    {large, func(_ *observation, s *placement.Step) { s.Kind = placement.RemoveReplica }, true},
+		"the first has caught up":    {large, func(o *observation, _ *placement.Step) { o.reports["n4"].Replicas[0].Ready = true }, true},
+		"the first is lost":          {large, func(o *observation, _ *placement.Step) { o.reports["n4"].Has = nil }, true},
+		"a voter is unreachable":     {large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].UnreachableFor = 1 }, true},
+		"the disk of a voter fails":  {large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].DiskFails = true }, true},
+		"a voter is lost":            {large, func(o *observation, _ *placement.Step) { o.reports["n3"].Has = nil }, true},
+		"the shard is being split":   {large, func(o *observation, _ *placement.Step) { o.parents = map[uint32]uint32{3: 2} }, true},
+		"the shard is split off":     {large, func(o *observation, _ *placement.Step) { o.parents = map[uint32]uint32{2: 0} }, true},
 	} {
 		o, step := copyingToN4(test.bytes), placement.Step{Kind: placement.AddReplica, Shard: 2, Node: "n4", Bytes: test.bytes}
 		test.change(&o, &step)
@@ -40,13 +40,13 @@ func TestLargeCopiesToOneNodeWait(t *testing.T) {
 	}
 }
 
-func TestCopiesOfOneRoundCountTogether(t *testing.T) {
+func TestCopiesOfOnePassCountTogether(t *testing.T) {
 	o, step := copyingToN4(0), placement.Step{Kind: placement.AddReplica, Shard: 2, Node: "n5", Bytes: maxIncomingBytes}
 	var limit copyLimit
 	limit.update(&o, time.Now())
 	limit.count(step)
 	if !limit.mustWait(&o, step) {
-		t.Error("a second copy to the node begins in the same round")
+		t.Error("a second copy to the node begins in the same pass")
 	}
 }
 
@@ -63,9 +63,9 @@ func TestCopyThatDoesNotEndLetsOthersBegin(t *testing.T) {
 }
 
 // copyingToN4 has the shards 1 and 2 on n1, n2 and n3. Shard 1 has a learner on n4 that catches up.
-func copyingToN4(bytes int64) observed {
+func copyingToN4(bytes int64) observation {
 	voters := []string{"n1", "n2", "n3"}
-	o := observed{
+	o := observation{
 		leaders: map[uint32]wire.NodeStatus{
 			1: {Shard: 1, Bytes: uint64(bytes), Configuration: wire.ShardMembers{Voters: voters, Learners: []string{"n4~a"}}},
 			2: {Shard: 2, Bytes: uint64(bytes), Configuration: wire.ShardMembers{Voters: voters}},

@@ -1,11 +1,11 @@
-package shardrouter
+package manager
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/placement"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -24,7 +24,7 @@ func TestLostMembers(t *testing.T) {
 		"has only a new parent":        {map[uint32]string{0: "n3~a"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := observed{reports: map[string]*wire.NodeReport{}, parents: map[uint32]uint32{1: 0}}
+			o := observation{reports: map[string]*wire.NodeReport{}, parents: map[uint32]uint32{1: 0}}
 			if test.has != nil {
 				o.reports["n3"] = &wire.NodeReport{Joined: true, Has: test.has}
 			}
@@ -50,45 +50,17 @@ func TestOnlyReadyMembersVote(t *testing.T) {
 		"another one is ready": {[]wire.NodeStatus{{Shard: 1, ReplicaID: "n4", Ready: true}, {Shard: 2, ReplicaID: "n4~a", Ready: true}}, false},
 		"not made yet":         {nil, false},
 	} {
-		o := observed{reports: map[string]*wire.NodeReport{"n4": {Replicas: test.replicas}}}
+		o := observation{reports: map[string]*wire.NodeReport{"n4": {Replicas: test.replicas}}}
 		if got := o.isReady(1, "n4~a"); got != test.want {
 			t.Errorf("%s: %t, want %t", name, got, test.want)
 		}
 	}
 }
 
-// TestPartIsKeptUntilAllHaveSnapshots: a replica of the new shard that has none cannot start
-// without the part.
-func TestPartIsKeptUntilAllHaveSnapshots(t *testing.T) {
-	committed := wire.ShardMembers{Index: 9, Voters: []string{"a", "b", "c"}}
-	leader := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3, Configuration: committed}
-	old := &wire.NodeStatus{ReplicaID: "d", Role: "leader", Term: 2, Configuration: wire.ShardMembers{Index: 8, Voters: []string{"a", "b"}}}
-	withLearner := *leader
-	withLearner.Configuration.Learners = []string{"d"}
-	new := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3}
-	b, c, needs := &wire.NodeStatus{ReplicaID: "b"}, &wire.NodeStatus{ReplicaID: "c"}, &wire.NodeStatus{ReplicaID: "c", NeedsPart: true}
-	for name, test := range map[string]struct {
-		replicas []*wire.NodeStatus
-		want     bool
-	}{
-		"all have one":                   {[]*wire.NodeStatus{leader, b, c}, true},
-		"one has none":                   {[]*wire.NodeStatus{leader, b, needs}, false},
-		"one does not answer":            {[]*wire.NodeStatus{leader, b}, false},
-		"a learner was not asked":        {[]*wire.NodeStatus{&withLearner, b, c}, true},
-		"no leader":                      {[]*wire.NodeStatus{b, c}, false},
-		"a deposed leader knows less":    {[]*wire.NodeStatus{old, leader, b}, false},
-		"the leader has applied nothing": {[]*wire.NodeStatus{new, b, c}, false},
-	} {
-		if got := mayReleasePart(test.replicas); got != test.want {
-			t.Errorf("%s: %t, want %t", name, got, test.want)
-		}
-	}
-}
-
-// TestSilenceEndsWithChecks: a node that was seen silent a week ago, and has not been checked
-// since, is not silent for a week. Its replicas would be replaced at once.
-func TestSilenceEndsWithChecks(t *testing.T) {
-	var s silentNodes
+// TestOutageEndsWithChecks: a node that was seen unreachable a week ago, and has not been checked
+// since, is not unreachable for a week. Its replicas would be replaced at once.
+func TestOutageEndsWithChecks(t *testing.T) {
+	var s outages
 	start := time.Now()
 	for _, step := range []struct {
 		after   time.Duration
@@ -104,7 +76,7 @@ func TestSilenceEndsWithChecks(t *testing.T) {
 		{time.Hour + 3*time.Second, false, 1},
 	} {
 		if got := s.note("n", step.answers, start.Add(step.after)); got != step.want {
-			t.Errorf("after %s: silent for %s, want %s", step.after, got, step.want)
+			t.Errorf("after %s: unreachable for %s, want %s", step.after, got, step.want)
 		}
 	}
 }
@@ -117,19 +89,19 @@ func TestReplicaThatLagsCannotReplaceOneThatStops(t *testing.T) {
 		want   bool
 	}{"follows": {"n1", 9_990, true}, "is far behind": {"n1", 2_000, false}, "is cut off": {"", 10_000, false}} {
 		replica := wire.NodeStatus{ReplicaID: "n2", Ready: true, Leader: test.leader, LastLogIndex: test.last}
-		o := observed{reports: map[string]*wire.NodeReport{"n2": {Replicas: []wire.NodeStatus{replica}}}}
-		if got := o.keepsUp(leader, "n2"); got != test.want {
+		o := observation{reports: map[string]*wire.NodeReport{"n2": {Replicas: []wire.NodeStatus{replica}}}}
+		if got := o.isUpToDate(leader, "n2"); got != test.want {
 			t.Errorf("one that %s: %t, want %t", name, got, test.want)
 		}
 	}
 }
 
-func TestNewNodeHasRoomForItsQuotaOnly(t *testing.T) {
-	o := observed{reports: map[string]*wire.NodeReport{"n4": {Quota: 1000}}}
+func TestNewNodeHasCapacityForItsQuotaOnly(t *testing.T) {
+	o := observation{reports: map[string]*wire.NodeReport{"n4": {Quota: 1000}}}
 	o.addNode(wire.Node{Name: "n4"}, o.reports["n4"], 0)
 	o.reserveForLearners(placement.Shard{Bytes: 300, Learners: []string{"n4"}})
-	if room := o.cluster.Nodes[0].FreeBytes; room != 700 {
-		t.Errorf("room for %d bytes, want 700", room)
+	if capacity := o.cluster.Nodes[0].FreeBytes; capacity != 700 {
+		t.Errorf("capacity for %d bytes, want 700", capacity)
 	}
 }
 
@@ -150,26 +122,36 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 		{Name: "empty", Draining: true}:              false,
 		{Name: "empty", UnreachableFor: time.Hour}:   false,
 	} {
-		o := observed{leaders: leaders, cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{node}}}
-		if got := o.replacesNode(); got != want {
+		o := observation{leaders: leaders, cluster: placement.Cluster{ReplaceAfter: time.Minute, Nodes: []placement.Node{node}}}
+		if got := o.isReplacingNode(); got != want {
 			t.Errorf("with %+v, replicas of a shard that splits may move: %t", node, got)
 		}
 	}
 }
 
-func TestSplitWaitsForEarlierSplitOfShard0(t *testing.T) {
-	later := store.Split{Parent: 1, Epoch: 4, State: store.SplitPlanned}
-	for _, c := range []struct {
-		other store.Split
-		waits bool
+func TestProgressOfCopies(t *testing.T) {
+	learner := func(id string, applied uint64) *wire.NodeReport {
+		return &wire.NodeReport{Joined: true, Has: map[uint32]string{1: id}, Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: id, AppliedIndex: applied}}}
+	}
+	toLearner, toVoter := wire.SnapshotTransfer{To: "n4~a", SentBytes: 30, Bytes: 80}, wire.SnapshotTransfer{To: "n2", SentBytes: 1, Bytes: 80}
+	for name, test := range map[string]struct {
+		transfers []wire.SnapshotTransfer
+		report    *wire.NodeReport
+		want      string
 	}{
-		{store.Split{Parent: 0, Epoch: 3, State: store.SplitPlanned}, true},
-		{store.Split{Parent: 0, Epoch: 3, State: store.SplitHandedOver}, false},
-		{store.Split{Parent: 0, Epoch: 5, State: store.SplitPlanned}, false},
-		{store.Split{Parent: 2, Epoch: 3, State: store.SplitPlanned}, false},
+		"snapshot":       {[]wire.SnapshotTransfer{toLearner, toVoter}, learner("n4~a", 0), `[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80,"entries_behind":900}]`},
+		"log":            {nil, learner("n4~a", 700), `[{"shard":1,"node":"n4","entries_behind":200}]`},
+		"answered later": {nil, learner("n4~a", 905), `[{"shard":1,"node":"n4","entries_behind":0}]`},
+		"unreachable":    {[]wire.SnapshotTransfer{toLearner}, nil, `[{"shard":1,"node":"n4","snapshot_sent_bytes":30,"snapshot_bytes":80}]`},
+		"lost":           {nil, learner("n4~b", 0), `null`},
 	} {
-		if got := waitsForShard0(later, []store.Split{c.other, later}); got != c.waits {
-			t.Errorf("beside %+v it waits: %t", c.other, got)
+		leader := wire.NodeStatus{Shard: 1, CommitIndex: 900, SnapshotTransfers: test.transfers, Configuration: wire.ShardMembers{Learners: []string{"n4~a"}}}
+		o := observation{
+			leaders: map[uint32]wire.NodeStatus{1: leader}, reports: map[string]*wire.NodeReport{"n4": test.report},
+			cluster: placement.Cluster{Shards: []placement.Shard{{Number: 1}}},
+		}
+		if got, err := json.Marshal(o.copies()); err != nil || string(got) != test.want {
+			t.Errorf("%s: %s (%v), want %s", name, got, err, test.want)
 		}
 	}
 }

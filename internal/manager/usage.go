@@ -1,15 +1,13 @@
-package shardrouter
+package manager
 
 import (
 	"bytes"
 	"cmp"
 	"context"
 	"math"
-	"net/http"
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -20,8 +18,8 @@ const (
 	keySeparators  = ":/.-_"
 )
 
-// usage says how much memory the keys with a prefix take.
-type usage struct {
+// Usage says how much memory the keys with a prefix take.
+type Usage struct {
 	keyGroup
 	Complete bool       `json:"complete"` // false: the time was up, and there are more keys
 	Largest  []keyGroup `json:"largest"`  // at most maxUsageGroups, the largest first
@@ -35,38 +33,31 @@ type keyGroup struct {
 	Bytes  int64  `json:"bytes"` // as the memory quota counts them
 }
 
-// serveUsage counts the keys with a prefix, for at most half of a request's time. It costs as much
-// as a listing of them.
-func (r *Router) serveUsage(w http.ResponseWriter, req *http.Request) error {
-	values, err := httpio.ParseQuery(req.URL.RawQuery, "the usage", "prefix")
-	if err != nil {
-		return err
-	}
-	u := usage{keyGroup: keyGroup{Prefix: []byte(values.Get("prefix"))}, Largest: []keyGroup{}}
-	if err := callerOf(req.Context()).mayRead(u.Prefix); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
+// CountUsage counts the keys with a prefix, for at most half of timeout. It costs as much as a
+// listing of them, and fails like one.
+func CountUsage(ctx context.Context, service kv.Service, prefix []byte, timeout time.Duration) (Usage, error) {
+	u := Usage{keyGroup: keyGroup{Prefix: prefix}, Largest: []keyGroup{}}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	rows, err := r.Scan(ctx, kv.ScanQuery{Prefix: u.Prefix, Limit: math.MaxInt, Consistency: wire.Linearizable})
+	rows, err := service.Scan(ctx, kv.ScanQuery{Prefix: u.Prefix, Limit: math.MaxInt, Consistency: wire.Linearizable})
 	if err != nil {
-		return err
+		return u, err
 	}
 	defer rows.Close()
-	for end := time.Now().Add(r.cfg.RequestTimeout / 2); !u.Complete && ctx.Err() == nil && time.Now().Before(end); {
+	for end := time.Now().Add(timeout / 2); !u.Complete && ctx.Err() == nil && time.Now().Before(end); {
 		entry, more, err := rows.Next()
 		if err != nil {
-			return err
+			return u, err
 		}
 		if u.Complete = !more; more {
 			u.add(entry)
 		}
 	}
 	u.closeGroup()
-	return httpio.WriteJSON(w, u)
+	return u, nil
 }
 
-func (u *usage) add(entry wire.Entry) {
+func (u *Usage) add(entry wire.Entry) {
 	group := entry.Key
 	if at := bytes.IndexAny(group[len(u.Prefix):], keySeparators); at >= 0 {
 		group = group[:len(u.Prefix)+at+1]
@@ -80,7 +71,7 @@ func (u *usage) add(entry wire.Entry) {
 	u.open.Keys, u.open.Bytes = u.open.Keys+1, u.open.Bytes+size
 }
 
-func (u *usage) closeGroup() {
+func (u *Usage) closeGroup() {
 	if u.open.Keys > 0 {
 		u.Largest = append(u.Largest, u.open)
 		slices.SortStableFunc(u.Largest, func(a, b keyGroup) int { return cmp.Compare(b.Bytes, a.Bytes) })

@@ -1,9 +1,10 @@
-package shardrouter
+package manager
 
 import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -37,5 +38,28 @@ func TestLoadsAreSlowAverages(t *testing.T) {
 	l.note(wire.NodeStatus{Shard: 2, ReplicaID: "n1"}, now)
 	if l.settled(now) {
 		t.Error("a shard was compared that is new")
+	}
+}
+
+func TestLoadOfASlot(t *testing.T) {
+	node := func(name string, revision, reads uint64) kv.NodeDetails {
+		return kv.NodeDetails{Name: name, Slots: []kv.SlotUsage{{Slot: 7, Revision: revision, Reads: reads}}}
+	}
+	var loads slotLoads
+	for i, step := range []struct {
+		what  string
+		nodes []kv.NodeDetails
+		want  float64
+	}{
+		{"the first counters", []kv.NodeDetails{node("a", 100, 50), node("b", 100, 50)}, 0},
+		{"writes count once, reads at each node", []kv.NodeDetails{node("a", 110, 52), node("b", 109, 54)}, 8},
+		{"a node has restarted, another is new", []kv.NodeDetails{node("a", 110, 0), node("c", 110, 900)}, 0},
+		{"nobody answers", nil, 0},
+		{"they are back", []kv.NodeDetails{node("a", 110, 0)}, 0},
+		{"a restore", []kv.NodeDetails{node("a", 1<<40, 0)}, 0},
+	} {
+		if got := loads.note(step.nodes, time.Unix(2*int64(i), 0))[7].Load; got != step.want {
+			t.Errorf("%s: %v a second, want %v", step.what, got, step.want)
+		}
 	}
 }

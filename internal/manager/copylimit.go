@@ -1,12 +1,12 @@
-package shardrouter
+package manager
 
 import (
 	"cmp"
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/placement"
-	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -25,9 +25,9 @@ type copyLimit struct {
 	incoming map[string]int64     // by node: the size of the shards that are being copied to it
 }
 
-// update begins a round. It leaves out learners that have caught up: they may wait for a vote until
+// update begins a pass. It leaves out learners that have caught up: they may wait for a vote until
 // another step of their shard is done, so two shards could wait for each other.
-func (l *copyLimit) update(o *observed, now time.Time) {
+func (l *copyLimit) update(o *observation, now time.Time) {
 	before := l.began
 	l.began, l.incoming = map[string]time.Time{}, map[string]int64{}
 	for _, leader := range o.leaders {
@@ -37,26 +37,26 @@ func (l *copyLimit) update(o *observed, now time.Time) {
 			}
 			l.began[id] = cmp.Or(before[id], now)
 			if now.Sub(l.began[id]) < maxCopyWait {
-				l.incoming[controller.NodeOf(id)] += int64(leader.Bytes)
+				l.incoming[kv.NodeOf(id)] += int64(leader.Bytes)
 			}
 		}
 	}
 }
 
 // mustWait reports whether a step would begin a copy to a node that receives too much already.
-func (l *copyLimit) mustWait(o *observed, step placement.Step) bool {
+func (l *copyLimit) mustWait(o *observation, step placement.Step) bool {
 	leader, incoming := o.leaders[uint32(step.Shard)], l.incoming[step.Node]
 	beginsCopy := step.Kind == placement.AddReplica && memberOn(leader, step.Node) == ""
 	return beginsCopy && incoming > 0 && incoming+step.Bytes > maxIncomingBytes && !o.isUrgent(leader)
 }
 
-// count notes a step of this round that has succeeded.
+// count notes a step of this pass that has succeeded.
 func (l *copyLimit) count(step placement.Step) { l.incoming[step.Node] += step.Bytes }
 
 // isUrgent reports whether a shard has too few voters that work, or a split may wait for its moves.
-func (o *observed) isUrgent(leader wire.NodeStatus) bool {
-	for part, parent := range o.parents {
-		if leader.Shard == part || leader.Shard == parent {
+func (o *observation) isUrgent(leader wire.NodeStatus) bool {
+	for child, parent := range o.parents {
+		if leader.Shard == child || leader.Shard == parent {
 			return true
 		}
 	}

@@ -1,0 +1,182 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/gorilla/mux"
+
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/manager"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// clusterHandlers change nodes and shards, and preview such changes.
+type clusterHandlers struct {
+	manager *manager.Manager
+	bodies  jsonBodies
+}
+
+func (h clusterHandlers) create(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "cluster init"); err != nil {
+		return err
+	}
+	reply, err := h.manager.Nodes.InitCluster(req.Context())
+	if err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, reply)
+}
+
+func (h clusterHandlers) nodeOfPath(req *http.Request) (wire.Node, error) {
+	name := mux.Vars(req)["node"]
+	if decoded, err := url.PathUnescape(name); err == nil {
+		name = decoded
+	}
+	return h.manager.Nodes.Find(name)
+}
+
+func (h clusterHandlers) drain(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a drain"); err != nil {
+		return err
+	}
+	node, err := h.nodeOfPath(req)
+	if err != nil {
+		return err
+	}
+	var body wire.DrainRequest
+	if err := h.bodies.read(w, req, &body); err != nil {
+		return err
+	}
+	if body.Cancel {
+		noteChange(req, "cancel")
+	}
+	reply, err := h.manager.Nodes.SetDraining(req.Context(), node, !body.Cancel)
+	if err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, reply)
+}
+
+func (h clusterHandlers) drainPlan(w http.ResponseWriter, req *http.Request) error {
+	node, err := h.nodeOfPath(req)
+	if err != nil {
+		return err
+	}
+	steps, _, err := h.manager.Nodes.PlanDrain(req.Context(), node.Name)
+	if err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, steps)
+}
+
+func (h clusterHandlers) removeNode(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "the removal of a node"); err != nil {
+		return err
+	}
+	node, err := h.nodeOfPath(req)
+	if err != nil {
+		return err
+	}
+	if err := h.manager.Nodes.Remove(req.Context(), node); err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, node)
+}
+
+func (h clusterHandlers) shardOfPath(req *http.Request) (uint32, error) {
+	text := mux.Vars(req)["shard"]
+	shard, err := strconv.ParseUint(text, 10, 32)
+	if err != nil {
+		return 0, wire.Invalid("shard %q is not the number of one, such as 0", text)
+	}
+	return uint32(shard), h.manager.Shards.Check(uint32(shard))
+}
+
+func (h clusterHandlers) transfer(w http.ResponseWriter, req *http.Request) error {
+	if req.URL.Query().Has("to") {
+		return wire.Invalid(`the node that is to lead goes into the body, not into the query: {"to":"n2"}`)
+	}
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a transfer of leadership"); err != nil {
+		return err
+	}
+	shard, err := h.shardOfPath(req)
+	if err != nil {
+		return err
+	}
+	var body wire.TransferRequest
+	if err := h.bodies.read(w, req, &body); err != nil {
+		return err
+	}
+	noteChange(req, body.To)
+	reply, err := h.manager.Shards.TransferLeader(req.Context(), shard, body.To)
+	if err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, reply)
+}
+
+func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
+	query, err := httpio.ParseQuery(req.URL.RawQuery, "a split", "slots")
+	if err != nil {
+		return err
+	}
+	shard, err := h.shardOfPath(req)
+	if err != nil {
+		return err
+	}
+	slots, err := h.manager.Shards.PlanSplit(shard)
+	if err != nil {
+		return err
+	}
+	if query.Has("slots") && query.Get("slots") != formatSlots(slots) {
+		return wire.Errorf(wire.CodeConflict, "a split of shard %d would now hand over other slots than you named: it may have been split meanwhile", shard)
+	}
+	reply, err := h.manager.Shards.StartSplit(req.Context(), shard, slots)
+	if err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, reply)
+}
+
+func (h clusterHandlers) splitPlan(w http.ResponseWriter, req *http.Request) error {
+	shard, err := h.shardOfPath(req)
+	if err != nil {
+		return err
+	}
+	slots, err := h.manager.Shards.PlanSplit(shard)
+	if err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, formatSlots(slots))
+}
+
+// formatSlots lists slots in ascending order, such as "3,9,15".
+func formatSlots(slots store.SlotSet) string {
+	var numbers []string
+	for slot := range slots.All() {
+		numbers = append(numbers, strconv.Itoa(int(slot)))
+	}
+	return strings.Join(numbers, ",")
+}
+
+func (h clusterHandlers) snapshot(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a snapshot"); err != nil {
+		return err
+	}
+	shard, err := h.shardOfPath(req)
+	if err != nil {
+		return err
+	}
+	if err := h.bodies.read(w, req, &struct{}{}); err != nil {
+		return err
+	}
+	reply, err := h.manager.Shards.Snapshot(req.Context(), shard)
+	if err != nil {
+		return err
+	}
+	return httpio.WriteJSON(w, reply)
+}

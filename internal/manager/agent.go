@@ -1,0 +1,86 @@
+package manager
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/diagnosis"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Agent implements kv.NodeManager: it answers the managers of other nodes.
+type Agent struct {
+	dir      Directory
+	host     Host
+	planner  *Planner
+	node     string
+	started  time.Time
+	notReady func() []string
+	findings diagnosis.Ages // of this node and its replicas
+}
+
+// Report describes this node and its replicas.
+func (a *Agent) Report(ctx context.Context) (wire.NodeReport, error) {
+	report := a.host.Describe(a.dir.Routing().Table, a.dir.Self())
+	report.Started, report.NotReady, report.Replicas = a.started, a.notReady(), a.replicas(ctx)
+	return report, nil
+}
+
+func (a *Agent) replicas(ctx context.Context) (all []wire.NodeStatus) {
+	for _, local := range a.dir.Locals() {
+		status, _ := local.Admin.Status(ctx) // a local replica always has one
+		all = append(all, status)
+	}
+	return all
+}
+
+// Details returns what the console needs besides the report.
+func (a *Agent) Details(context.Context) (kv.NodeDetails, error) {
+	return kv.NodeDetails{Name: a.node, Slots: a.host.SlotUsage(), FindingSeconds: a.findings.Seconds()}, nil
+}
+
+// Plan returns what this node would do as the leader of shard 0.
+func (a *Agent) Plan(ctx context.Context) (wire.PlacementPlan, error) {
+	return a.planner.localPlan(ctx), nil
+}
+
+// AddReplica makes a replica on this node. It fails with CodeConflict.
+func (a *Agent) AddReplica(_ context.Context, wanted wire.NewReplica) (string, error) {
+	id, err := a.host.AddReplica(wanted)
+	if err != nil {
+		return "", wire.Errorf(wire.CodeConflict, "%v", err)
+	}
+	return id, nil
+}
+
+// findingInterval is the time between two checks of a node's own state.
+const findingInterval = 5 * time.Second
+
+// findingsLoop notes since when something is wrong with this node, until ctx ends.
+func (a *Agent) findingsLoop(ctx context.Context) {
+	for ; ctx.Err() == nil; await.Sleep(ctx, findingInterval) {
+		a.findings.Note(a.findingIDs(ctx), time.Now())
+	}
+}
+
+func (a *Agent) findingIDs(ctx context.Context) (ids []string) {
+	var data, quota uint64
+	for _, status := range a.replicas(ctx) {
+		data, quota = data+status.Bytes, status.Quota
+		if !status.Ready {
+			ids = append(ids, diagnosis.IDNotReady(a.node))
+		}
+		if status.Leader == "" {
+			ids = append(ids, diagnosis.IDNoLeader(status.Shard))
+		}
+	}
+	if diagnosis.IsAlmostFull(data, quota) {
+		ids = append(ids, diagnosis.IDMemory(a.node))
+	}
+	if n, _ := a.dir.Routing().Node(a.node); n.Draining {
+		ids = append(ids, diagnosis.IDDrained(a.node))
+	}
+	return ids
+}

@@ -1,0 +1,133 @@
+package manager
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// loadTime is how slowly the averages follow: after a change of the load, an average has gone two
+// thirds of the way in this time. Leaders shall not move for what passes.
+const loadTime = time.Minute
+
+// loads are the operations per second of the leaders of all shards, as moving averages.
+type loads struct {
+	mu      sync.Mutex
+	byShard map[uint32]*load
+}
+
+type load struct {
+	since      time.Time
+	replica    string // that has counted operations
+	operations uint64
+	at         time.Time
+	perSecond  float64
+}
+
+// note takes in what the leader of a shard says at some time, and returns the shard's load.
+func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byShard == nil {
+		l.byShard = map[uint32]*load{}
+	}
+	s := l.byShard[leader.Shard]
+	if s == nil {
+		s = &load{since: now}
+		l.byShard[leader.Shard] = s
+	}
+	passed := now.Sub(s.at)
+	if passed <= 0 {
+		return int64(s.perSecond)
+	}
+	if s.replica == leader.ReplicaID && leader.Operations >= s.operations { // else another one leads, or it was started again
+		present := float64(leader.Operations-s.operations) / passed.Seconds()
+		s.perSecond += (present - s.perSecond) * (1 - math.Exp(-passed.Seconds()/loadTime.Seconds()))
+	}
+	s.replica, s.operations, s.at = leader.ReplicaID, leader.Operations, now
+	return int64(s.perSecond)
+}
+
+// of returns the load of a shard; 0 if it is not known.
+func (l *loads) of(shard uint32) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.byShard[shard]; s != nil {
+		return int64(s.perSecond)
+	}
+	return 0
+}
+
+// settled reports whether the loads can be compared: each average begins at 0.
+func (l *loads) settled(now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.byShard {
+		if now.Sub(s.since) < 2*loadTime {
+			return false
+		}
+	}
+	return true
+}
+
+// slotLoad is the size and load of a slot.
+type slotLoad struct {
+	Keys  uint64  `json:"keys"`
+	Bytes uint64  `json:"bytes"`
+	Load  float64 `json:"load"` // reads and writes per second
+}
+
+// slotLoads computes the loads of slots from the counters of their replicas.
+type slotLoads struct {
+	at       time.Time
+	counters map[slotOnNode]kv.SlotUsage
+	newest   [store.SlotCount]uint64 // revisions
+}
+
+type slotOnNode struct {
+	slot store.Slot
+	node string
+}
+
+const (
+	// maxLoadInterval: an average over a longer time is not the present load.
+	maxLoadInterval = 15 * time.Second
+	// maxWrites is more than a slot takes in that time. A restore raises revisions by even more.
+	maxWrites = 1 << 32
+)
+
+// note takes what the nodes say at now, and returns the loads since the last call.
+func (l *slotLoads) note(nodes []kv.NodeDetails, now time.Time) (loads [store.SlotCount]slotLoad) {
+	before := *l
+	*l = slotLoads{at: now, counters: map[slotOnNode]kv.SlotUsage{}}
+	var reads [store.SlotCount]uint64
+	var knownBefore store.SlotSet
+	for _, node := range nodes {
+		for _, usage := range node.Slots {
+			slot, at := usage.Slot, slotOnNode{usage.Slot, node.Name}
+			l.counters[at] = usage
+			if usage.Revision >= l.newest[slot] {
+				l.newest[slot], loads[slot].Keys, loads[slot].Bytes = usage.Revision, usage.Keys, usage.Bytes
+			}
+			if old, known := before.counters[at]; known {
+				knownBefore.Add(slot)
+				reads[slot] += usage.Reads - min(old.Reads, usage.Reads) // a restart resets the counter
+			}
+		}
+	}
+	passed := now.Sub(before.at)
+	if passed <= 0 || passed > maxLoadInterval {
+		return loads
+	}
+	for slot := range loads {
+		writes := l.newest[slot] - min(before.newest[slot], l.newest[slot])
+		if knownBefore.Has(store.Slot(slot)) && writes < maxWrites {
+			loads[slot].Load = math.Round(10*float64(reads[slot]+writes)/passed.Seconds()) / 10
+		}
+	}
+	return loads
+}

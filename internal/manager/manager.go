@@ -1,0 +1,120 @@
+package manager
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Config describes a Manager. Only Host is optional.
+type Config struct {
+	Directory Directory
+	Shards    Shards
+	Leaders   Leaders
+
+	Host     Host            // nil: a standalone router
+	Node     string          // the name of this node or router
+	NotReady func() []string // why this server should get no requests, apart from its replicas
+
+	RequestTimeout time.Duration // of one change
+	LeaderWait     time.Duration // how long a request may wait for an election
+	ReplaceAfter   time.Duration // how long a node may be unreachable before it loses its replicas
+	Logger         *slog.Logger
+}
+
+// Directory has the slot table, and finds nodes and replicas: see shardrouter.Directory.
+type Directory interface {
+	Routing() *kv.Routing
+	Changed() <-chan struct{}
+	Await(ctx context.Context, has func(*kv.Routing) bool) bool
+
+	Node(wire.Node) kv.Node
+	NodeAt(name, address string) kv.Node
+	Member(name string) (wire.Member, bool)
+	Self() *wire.Node
+	SetSelf(wire.Node)
+
+	Targets(shard uint32) []kv.Target
+	TargetFor(shard uint32, member wire.Member) kv.Target
+	Local(shard uint32) (kv.Target, bool)
+	Locals() []kv.Target
+	LearnMembers(wire.NodeStatus)
+}
+
+// Shards sends a call to a shard's leader, or to one replica: see shardrouter.Shards.
+type Shards interface {
+	Write(ctx context.Context, shard uint32, try kv.Attempt) error
+	Attempt(ctx context.Context, to kv.Target, try kv.Attempt) error
+}
+
+// Leaders knows which node leads a shard: see shardrouter.Leaders.
+type Leaders interface {
+	Find(ctx context.Context, shard uint32) string
+	Learn(shard uint32, node string)
+}
+
+// Host is the node in this process.
+type Host interface {
+	// Waiting says what the node waits for before it has joined a cluster; "" if it has joined.
+	Waiting() string
+	// Describe returns the node's report, without Started, NotReady and Replicas. self is how the
+	// node registers; nil before it has joined.
+	Describe(table wire.Table, self *wire.Node) wire.NodeReport
+	SlotUsage() []kv.SlotUsage
+	// AddReplica makes a replica and returns its Raft id.
+	AddReplica(wire.NewReplica) (id string, err error)
+	// Init creates the cluster unless there is one.
+	Init(context.Context) (wire.InitReply, error)
+	// Invite tells a node that has lost its data which cluster it belongs to.
+	Invite(ctx context.Context, peerAddress string, table wire.Table) error
+}
+
+// Manager holds the components. All are safe for concurrent use.
+type Manager struct {
+	Status    *Status
+	Planner   *Planner
+	Overviews *Overviews
+	Nodes     *NodeAdmin
+	Shards    *ShardAdmin
+
+	// These are nil in a standalone router.
+	Agent     *Agent
+	Registrar *Registrar
+	loops     []func(context.Context)
+}
+
+// New connects the components. It starts no goroutines.
+func New(cfg Config) *Manager {
+	dir, shards, timeout, log := cfg.Directory, cfg.Shards, cfg.RequestTimeout, cfg.Logger
+	observer := &observer{dir: dir, replaceAfter: cfg.ReplaceAfter}
+	m := &Manager{
+		Planner: &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, node: cfg.Node},
+		Nodes:   &NodeAdmin{dir: dir, shards: shards, host: cfg.Host, observer: observer, timeout: timeout, leaderWait: cfg.LeaderWait},
+		Shards:  &ShardAdmin{dir: dir, shards: shards, leaders: cfg.Leaders, timeout: timeout},
+	}
+	if cfg.Host != nil {
+		started := time.Now()
+		m.Agent = &Agent{dir: dir, host: cfg.Host, planner: m.Planner, node: cfg.Node, started: started, notReady: cfg.NotReady}
+		m.Registrar = &Registrar{dir: dir, shards: shards, started: started, timeout: timeout, replaceAfter: cfg.ReplaceAfter, log: log}
+		splitter := &splitter{dir: dir, shards: shards, timeout: timeout, log: log}
+		balancer := &balancer{dir: dir, shards: shards, host: cfg.Host, observer: observer, timeout: timeout, log: log, moves: leaderMoves{}}
+		m.loops = append(m.loops, m.Registrar.shardLoop, splitter.run, balancer.run, m.Agent.findingsLoop)
+	}
+	m.Status = &Status{dir: dir, local: m.Agent}
+	m.Overviews = &Overviews{dir: dir, status: m.Status, planner: m.Planner}
+	return m
+}
+
+// Run does the background work of a node until ctx ends, and joins its goroutines. In a standalone
+// router it returns at once.
+func (m *Manager) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	for _, loop := range m.loops {
+		running.Go(func() { loop(ctx) })
+	}
+	running.Wait()
+}

@@ -1,0 +1,153 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// reportTimeout is how long a node may take to report its state.
+const reportTimeout = time.Second
+
+// observer collects the reports of all nodes. It remembers what one report cannot say: for how long
+// something has failed, and the average loads.
+type observer struct {
+	dir          Directory
+	replaceAfter time.Duration
+
+	unreachable  outages
+	failingDisks outages
+	loads        loads
+}
+
+// observe calls all nodes at once.
+func (ob *observer) observe(ctx context.Context) observation {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	// The table must be older than the reports. Otherwise a split may have ended since a node said
+	// that it has no replica of the new shard yet, and that replica would count as lost.
+	routing := ob.dir.Routing()
+	nodes := routing.Table.Nodes
+	reports, errs := make([]*wire.NodeReport, len(nodes)), make([]error, len(nodes))
+	var calls sync.WaitGroup
+	for i, n := range nodes {
+		calls.Go(func() { reports[i], errs[i] = reportOf(ctx, ob.dir, n) })
+	}
+	calls.Wait()
+	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[uint32]wire.NodeStatus{}, parents: map[uint32]uint32{}}
+	o.registered, o.cluster.ReplaceAfter = nodes, ob.replaceAfter
+	for _, split := range routing.Table.Splits {
+		o.parents[split.NewShard] = split.Shard
+	}
+	for i, n := range nodes {
+		o.reports[n.Name] = reports[i]
+		o.addNode(n, reports[i], ob.unreachable.note(n.Name, reports[i] != nil, time.Now()))
+		o.cluster.Nodes[i].DiskFails = ob.diskFails(n.Name, reports[i])
+		o.cluster.Nodes[i].SlowLink = hasSlowLink(n.Name, reports)
+		if errs[i] == errWiped {
+			o.wiped = append(o.wiped, n)
+		}
+	}
+	for _, shard := range routing.Shards() {
+		if leader, known := o.leaders[shard]; known {
+			s := o.shard(leader)
+			s.Load = ob.loads.note(leader, time.Now())
+			o.cluster.Shards = append(o.cluster.Shards, s)
+			o.reserveForLearners(s)
+			ob.noteUnregistered(&o, s.Voters)
+		}
+	}
+	if !ob.loads.settled(time.Now()) {
+		for i := range o.cluster.Shards {
+			o.cluster.Shards[i].Load = 0
+		}
+	}
+	return o
+}
+
+// hasSlowLink reports whether any replica avoids a node as a leader.
+func hasSlowLink(node string, reports []*wire.NodeReport) bool {
+	avoids := func(s wire.NodeStatus) bool { return slices.Contains(s.SlowLinks, node) }
+	return slices.ContainsFunc(reports, func(r *wire.NodeReport) bool { return r != nil && slices.ContainsFunc(r.Replicas, avoids) })
+}
+
+// diskFailureTimeout is how long a disk may be full or stalled before its node gets nothing more to
+// do.
+const diskFailureTimeout = 10 * time.Second
+
+// diskFails notes the state of a node's disk, and reports whether it has not been ok for long.
+func (ob *observer) diskFails(node string, report *wire.NodeReport) bool {
+	isOK := report == nil || report.DiskState == "ok"
+	return ob.failingDisks.note(node, isOK, time.Now()) >= diskFailureTimeout
+}
+
+var (
+	// errWiped says that a node has lost its data: it has another disk, and belongs to no cluster.
+	errWiped     = errors.New("the node has lost its data")
+	errOtherDisk = errors.New("the node has another disk than the cluster knows")
+)
+
+// reportOf fetches the report of a node. One with another disk than in the slot table is another
+// node.
+func reportOf(ctx context.Context, dir Directory, n wire.Node) (*wire.NodeReport, error) {
+	report, err := dir.Node(n).Report(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if report.Disk != n.Disk && !report.Joined {
+		return nil, errWiped
+	}
+	if report.Disk != n.Disk {
+		return nil, errOtherDisk
+	}
+	return &report, nil
+}
+
+// noteUnregistered adds nodes that have replicas but are not in the slot table: those of a new
+// cluster register a little later than it begins. They count as unreachable, and so get the time to
+// do that.
+func (ob *observer) noteUnregistered(o *observation, voters []string) {
+	for _, name := range voters {
+		if _, known := o.reports[name]; !known {
+			o.reports[name] = nil
+			o.addNode(wire.Node{Name: name}, nil, ob.unreachable.note(name, false, time.Now()))
+		}
+	}
+}
+
+// outages remembers since when a check of each node has failed.
+type outages struct {
+	mu     sync.Mutex
+	byName map[string]outage
+}
+
+type outage struct{ since, checked time.Time }
+
+// maxCheckGap is the longest time between two checks of a node for which it counts as failing in
+// between. A router checks all the time only while its node leads shard 0.
+const maxCheckGap = 30 * time.Second
+
+// note records whether a node is ok at now, and returns for how long it has been failing: at
+// least 1 ns if it is not ok.
+func (s *outages) note(node string, isOK bool, now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isOK {
+		delete(s.byName, node)
+		return 0
+	}
+	if s.byName == nil {
+		s.byName = map[string]outage{}
+	}
+	last, known := s.byName[node]
+	if !known || now.Sub(last.checked) > maxCheckGap {
+		last.since = now
+	}
+	last.checked = now
+	s.byName[node] = last
+	return max(now.Sub(last.since), 1)
+}

@@ -1,0 +1,169 @@
+package manager
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/diagnosis"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	overviewInterval = time.Second            // between two overviews while the slot table stays
+	overviewFresh    = 500 * time.Millisecond // for so long, all consoles get the same overview
+)
+
+// Overview is all that the console shows of the cluster.
+type Overview struct {
+	Waiting  string                    `json:"waiting,omitempty"` // why nothing else is known
+	Table    wire.Table                `json:"table"`
+	Nodes    []*diagnosis.Node         `json:"nodes"`
+	Shards   []shardOverview           `json:"shards"`
+	Slots    [store.SlotCount]slotLoad `json:"slots"`
+	Plan     wire.PlacementPlan        `json:"plan"`
+	Findings []diagnosis.Finding       `json:"findings,omitempty"`
+}
+
+type shardOverview struct {
+	Shard  uint32 `json:"shard"`
+	Leader string `json:"leader"`
+	// Replicas are leader, follower, not-ready or down, by the name of the node.
+	Replicas map[string]string `json:"replicas"`
+}
+
+// Overviews makes the overviews that all open consoles and requests for findings share. Without
+// them it makes none.
+type Overviews struct {
+	dir     Directory
+	status  *Status
+	planner *Planner
+
+	latest await.Shared[*Overview]
+	// Only the request that makes latest uses these.
+	loads slotLoads
+	ages  diagnosis.Ages
+}
+
+// Follow calls send with an overview every second, and sooner after a change of the slot table,
+// until ctx ends or send returns false. The overview is read only.
+func (v *Overviews) Follow(ctx context.Context, send func(*Overview) bool) {
+	for ctx.Err() == nil {
+		tableChanged := v.dir.Changed()
+		if now, complete := v.overview(ctx); complete && !send(now) {
+			return
+		}
+		select {
+		case <-tableChanged:
+			await.Sleep(ctx, overviewFresh) // until then, the overview from before the change is reused
+		case <-time.After(overviewInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Findings says what is wrong in the cluster, and what helps. It fails with CodeNotReady.
+func (v *Overviews) Findings(ctx context.Context) ([]diagnosis.Finding, error) {
+	now, complete := v.overview(ctx)
+	switch {
+	case !complete:
+		return nil, wire.Errorf(wire.CodeNotReady, "the nodes were not all asked: try again")
+	case now.Waiting != "":
+		return nil, wire.Errorf(wire.CodeNotReady, "%s", now.Waiting)
+	}
+	return append([]diagnosis.Finding{}, now.Findings...), nil
+}
+
+// overview reports false if ctx, or that of a concurrent call, has ended first.
+func (v *Overviews) overview(ctx context.Context) (*Overview, bool) {
+	now, abandoned := v.latest.Get(ctx, overviewFresh, func() (*Overview, bool) {
+		now := v.makeOverview(ctx)
+		return now, ctx.Err() == nil
+	})
+	return now, !abandoned && ctx.Err() == nil
+}
+
+func (v *Overviews) makeOverview(ctx context.Context) *Overview {
+	var plan wire.PlacementPlan
+	var details []kv.NodeDetails
+	var calls sync.WaitGroup
+	calls.Go(func() { plan = v.planner.Plan(ctx) })
+	calls.Go(func() { details = v.detailsOfNodes(ctx) })
+	status, err := v.status.Cluster(ctx)
+	calls.Wait()
+	if err == nil && len(status.Table.Slots) == 0 {
+		err = kv.ErrNoTable
+	}
+	if err != nil {
+		return &Overview{Waiting: wire.AsError(err).Detail}
+	}
+	o := &Overview{
+		Table: status.Table, Nodes: diagnosis.Nodes(status), Plan: plan,
+		Slots: v.loads.note(details, time.Now()), Findings: diagnosis.Findings(status, plan),
+	}
+	for _, shard := range status.Shards {
+		o.Shards = append(o.Shards, overviewOfShard(shard))
+	}
+	v.setAges(o.Findings, details)
+	return o
+}
+
+// setAges says for how long each finding has been true. Nodes know that of their own findings,
+// also for the time in which no console was open.
+func (v *Overviews) setAges(findings []diagnosis.Finding, details []kv.NodeDetails) {
+	var ids []string
+	for _, f := range findings {
+		ids = append(ids, f.ID)
+	}
+	v.ages.Note(ids, time.Now())
+	seen := v.ages.Seconds()
+	for i := range findings {
+		f := &findings[i]
+		// The shortest time counts: a node that is cut off has missed a leader for longer.
+		var reported []float64
+		for _, node := range details {
+			if seconds, known := node.FindingSeconds[f.ID]; known {
+				reported = append(reported, seconds)
+			}
+		}
+		f.Seconds = max(f.Seconds, seen[f.ID])
+		if len(reported) > 0 {
+			f.Seconds = max(f.Seconds, slices.Min(reported))
+		}
+	}
+}
+
+func overviewOfShard(shard wire.ShardStatus) shardOverview {
+	o := shardOverview{Shard: shard.Shard, Leader: shard.Leader, Replicas: map[string]string{}}
+	for _, replica := range shard.Replicas {
+		switch {
+		case replica.Status == nil:
+			o.Replicas[replica.ID] = "down"
+		case !replica.Status.Ready:
+			o.Replicas[replica.ID] = "not-ready"
+		case replica.ID == shard.Leader:
+			o.Replicas[replica.ID] = "leader"
+		default:
+			o.Replicas[replica.ID] = "follower"
+		}
+	}
+	return o
+}
+
+// detailsOfNodes calls all nodes at once. The details of a node that does not answer are empty.
+func (v *Overviews) detailsOfNodes(ctx context.Context) []kv.NodeDetails {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	nodes := v.dir.Routing().Table.Nodes
+	details := make([]kv.NodeDetails, len(nodes))
+	var calls sync.WaitGroup
+	for i, n := range nodes {
+		calls.Go(func() { details[i], _ = v.dir.Node(n).Details(ctx) })
+	}
+	calls.Wait()
+	return details
+}

@@ -1,0 +1,82 @@
+package manager
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// TestSplitSnapshotIsKeptUntilAllHaveSnapshots: a replica of the new shard that has none cannot
+// start without the split snapshot.
+func TestSplitSnapshotIsKeptUntilAllHaveSnapshots(t *testing.T) {
+	committed := wire.ShardMembers{Index: 9, Voters: []string{"a", "b", "c"}}
+	leader := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3, Configuration: committed}
+	old := &wire.NodeStatus{ReplicaID: "d", Role: "leader", Term: 2, Configuration: wire.ShardMembers{Index: 8, Voters: []string{"a", "b"}}}
+	withLearner := *leader
+	withLearner.Configuration.Learners = []string{"d"}
+	new := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3}
+	b, c, needs := &wire.NodeStatus{ReplicaID: "b"}, &wire.NodeStatus{ReplicaID: "c"}, &wire.NodeStatus{ReplicaID: "c", NeedsPart: true}
+	for name, test := range map[string]struct {
+		replicas []*wire.NodeStatus
+		want     bool
+	}{
+		"all have one":                   {[]*wire.NodeStatus{leader, b, c}, true},
+		"one has none":                   {[]*wire.NodeStatus{leader, b, needs}, false},
+		"one does not answer":            {[]*wire.NodeStatus{leader, b}, false},
+		"a learner was not asked":        {[]*wire.NodeStatus{&withLearner, b, c}, true},
+		"no leader":                      {[]*wire.NodeStatus{b, c}, false},
+		"a deposed leader knows less":    {[]*wire.NodeStatus{old, leader, b}, false},
+		"the leader has applied nothing": {[]*wire.NodeStatus{new, b, c}, false},
+	} {
+		if got := mayReleaseSnapshot(test.replicas); got != test.want {
+			t.Errorf("%s: %t, want %t", name, got, test.want)
+		}
+	}
+}
+
+func TestSplitWaitsForEarlierSplitOfShard0(t *testing.T) {
+	later := store.Split{Parent: 1, Epoch: 4, State: store.SplitPlanned}
+	for _, c := range []struct {
+		other store.Split
+		waits bool
+	}{
+		{store.Split{Parent: 0, Epoch: 3, State: store.SplitPlanned}, true},
+		{store.Split{Parent: 0, Epoch: 3, State: store.SplitHandedOver}, false},
+		{store.Split{Parent: 0, Epoch: 5, State: store.SplitPlanned}, false},
+		{store.Split{Parent: 2, Epoch: 3, State: store.SplitPlanned}, false},
+	} {
+		if got := waitsForShard0(later, []store.Split{c.other, later}); got != c.waits {
+			t.Errorf("beside %+v it waits: %t", c.other, got)
+		}
+	}
+}
+
+func TestSplitGoesOnWithoutAllPreparations(t *testing.T) {
+	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	refuse := func(context.Context) error { return wire.Errorf(wire.CodeConflict, "no") }
+	for name, test := range map[string]struct {
+		second func(context.Context) error // the first node accepts, the third hangs
+		epoch  uint64                      // of the old shard; the split has 2
+		goesOn bool
+	}{
+		"one node hangs":                {nil, 1, true},
+		"two fail":                      {refuse, 1, false},
+		"two fail, but it was executed": {refuse, 2, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFakeCluster("a", "b", "c")
+			c.leader.status.Epoch, c.nodes["b"].onCall, c.nodes["c"].onCall = test.epoch, test.second, hang
+			sp := splitter{dir: c, shards: c, timeout: time.Second, log: discardLog()}
+			table := store.Table{Shards: map[store.Shard][]store.Member{0: {{ID: "a"}, {ID: "b"}, {ID: "c"}}}}
+			err := sp.advanceSplit(t.Context(), table, store.Split{NewShard: 2, Epoch: 2, State: store.SplitPlanned})
+			if slices.Contains(c.leader.changes, any(store.CommandAdvanceSplit)) != test.goesOn {
+				t.Errorf("%s: commands %v (%v)", name, c.leader.changes, err)
+			}
+		})
+	}
+}
