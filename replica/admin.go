@@ -80,5 +80,5 @@ func (a *Admin) CommittedMembers(ctx context.Context) (store.Configuration, erro
 
 // ChangeMember changes one member of the shard. This replica must lead.
 func (a *Admin) ChangeMember(ctx context.Context, c kv.MemberChange) error {
-	return a.controller.ChangeMember(ctx, controller.MemberChange(c.Change), c.ID, c.Configuration)
+	return a.controller.ChangeMember(ctx, c.Change, c.ID, c.Configuration)
 }

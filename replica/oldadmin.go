@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -24,13 +23,6 @@ const (
 	PathSplit        = "/v1/shard/split"         // the shard that splits
 	PathReleasePart  = "/v1/shard/release-part"  // the shard that splits
 )
-
-// MemberChange is the body of a POST to PathMembers: see controller.ChangeMember.
-type MemberChange struct {
-	Change        controller.MemberChange `json:"change"`
-	ID            string                  `json:"id"`
-	Configuration uint64                  `json:"configuration"`
-}
 
 // SnapshotIndex is the reply of PathSnapshot: the log index of this replica's latest snapshot.
 type SnapshotIndex struct {

@@ -25,10 +25,7 @@ func (h clusterHandlers) create(w http.ResponseWriter, req *http.Request) error 
 		return err
 	}
 	reply, err := h.manager.Nodes.InitCluster(req.Context())
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, reply)
+	return httpio.ReplyJSON(w, reply, err)
 }
 
 func (h clusterHandlers) nodeOfPath(req *http.Request) (wire.Node, error) {
@@ -55,10 +52,7 @@ func (h clusterHandlers) drain(w http.ResponseWriter, req *http.Request) error {
 		noteChange(req, "cancel")
 	}
 	reply, err := h.manager.Nodes.SetDraining(req.Context(), node, !body.Cancel)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, reply)
+	return httpio.ReplyJSON(w, reply, err)
 }
 
 func (h clusterHandlers) drainPlan(w http.ResponseWriter, req *http.Request) error {
@@ -67,10 +61,7 @@ func (h clusterHandlers) drainPlan(w http.ResponseWriter, req *http.Request) err
 		return err
 	}
 	steps, _, err := h.manager.Nodes.PlanDrain(req.Context(), node.Name)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, steps)
+	return httpio.ReplyJSON(w, steps, err)
 }
 
 func (h clusterHandlers) removeNode(w http.ResponseWriter, req *http.Request) error {
@@ -113,10 +104,7 @@ func (h clusterHandlers) transfer(w http.ResponseWriter, req *http.Request) erro
 	}
 	noteChange(req, body.To)
 	reply, err := h.manager.Shards.TransferLeader(req.Context(), shard, body.To)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, reply)
+	return httpio.ReplyJSON(w, reply, err)
 }
 
 func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
@@ -136,10 +124,7 @@ func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
 		return wire.Errorf(wire.CodeConflict, "a split of shard %d would now hand over other slots than you named: it may have been split meanwhile", shard)
 	}
 	reply, err := h.manager.Shards.StartSplit(req.Context(), shard, slots)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, reply)
+	return httpio.ReplyJSON(w, reply, err)
 }
 
 func (h clusterHandlers) splitPlan(w http.ResponseWriter, req *http.Request) error {
@@ -148,10 +133,7 @@ func (h clusterHandlers) splitPlan(w http.ResponseWriter, req *http.Request) err
 		return err
 	}
 	slots, err := h.manager.Shards.PlanSplit(shard)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, formatSlots(slots))
+	return httpio.ReplyJSON(w, formatSlots(slots), err)
 }
 
 // formatSlots lists slots in ascending order, such as "3,9,15".
@@ -175,8 +157,5 @@ func (h clusterHandlers) snapshot(w http.ResponseWriter, req *http.Request) erro
 		return err
 	}
 	reply, err := h.manager.Shards.Snapshot(req.Context(), shard)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, reply)
+	return httpio.ReplyJSON(w, reply, err)
 }

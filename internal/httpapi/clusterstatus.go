@@ -25,10 +25,7 @@ func (h statusHandlers) cluster(w http.ResponseWriter, req *http.Request) error 
 		return err
 	}
 	reply, err := h.manager.Status.Cluster(req.Context())
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, reply)
+	return httpio.ReplyJSON(w, reply, err)
 }
 
 func (h statusHandlers) table(w http.ResponseWriter, req *http.Request) error {
@@ -50,10 +47,7 @@ func (h statusHandlers) findings(w http.ResponseWriter, req *http.Request) error
 		return err
 	}
 	findings, err := h.manager.Overviews.Findings(req.Context())
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, map[string]any{"findings": findings})
+	return httpio.ReplyJSON(w, map[string]any{"findings": findings}, err)
 }
 
 func (h statusHandlers) usage(w http.ResponseWriter, req *http.Request) error {
@@ -62,10 +56,7 @@ func (h statusHandlers) usage(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	reply, err := manager.CountUsage(req.Context(), h.service, []byte(query.Get("prefix")), h.timeout)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, reply)
+	return httpio.ReplyJSON(w, reply, err)
 }
 
 // overview sends server-sent events, until the client disconnects or its token ends.

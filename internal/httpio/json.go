@@ -44,3 +44,11 @@ func ReadJSON(w http.ResponseWriter, req *http.Request, b *budget.Budget, into a
 	}
 	return nil
 }
+
+// ReplyJSON sends out, or returns err if there is one.
+func ReplyJSON(w http.ResponseWriter, out any, err error) error {
+	if err != nil {
+		return err
+	}
+	return WriteJSON(w, out)
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -131,7 +132,7 @@ func (c *Controller) TransferLeadership(ctx context.Context, to string) error {
 // ChangeMember changes one member of the shard. This replica must lead. It changes nothing, and
 // fails, if the configuration is not the one that was committed at index configuration: what was
 // planned for that one may be wrong for another. A change that was made already succeeds.
-func (c *Controller) ChangeMember(ctx context.Context, change MemberChange, id string, configuration uint64) error {
+func (c *Controller) ChangeMember(ctx context.Context, change kv.MemberAction, id string, configuration uint64) error {
 	return c.membership.change(ctx, change, id, configuration)
 }
 

@@ -10,16 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
-)
-
-// MemberChange says how the members of a shard change.
-type MemberChange int
-
-const (
-	AddLearner    MemberChange = 1 // the replica gets the log, and does not vote
-	PromoteMember MemberChange = 2 // a learner votes from now on
-	RemoveMember  MemberChange = 3
 )
 
 // membership changes the members of the shard, one at a time.
@@ -31,7 +23,7 @@ type membership struct {
 	changing sync.Mutex // held while a member or a split is proposed
 }
 
-func (m *membership) change(ctx context.Context, change MemberChange, id string, configuration uint64) error {
+func (m *membership) change(ctx context.Context, change kv.MemberAction, id string, configuration uint64) error {
 	r := m.guard.Raft()
 	if r == nil || !m.role.leading() {
 		return m.role.misdirected()
@@ -47,9 +39,9 @@ func (m *membership) change(ctx context.Context, change MemberChange, id string,
 	}
 	var future raft.IndexFuture
 	switch change {
-	case AddLearner:
+	case kv.AddLearner:
 		future = r.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), configuration, timeout)
-	case PromoteMember:
+	case kv.PromoteMember:
 		future = r.AddVoter(raft.ServerID(id), raft.ServerAddress(id), configuration, timeout)
 	default:
 		future = r.RemoveServer(raft.ServerID(id), configuration, timeout)
@@ -68,12 +60,12 @@ func (m *membership) change(ctx context.Context, change MemberChange, id string,
 }
 
 // isDone reports whether a change was made and committed already.
-func (m *membership) isDone(change MemberChange, id string) bool {
+func (m *membership) isDone(change kv.MemberAction, id string) bool {
 	committed := m.fsm.view().Configuration()
 	switch change {
-	case AddLearner:
+	case kv.AddLearner:
 		return slices.Contains(committed.Learners, id) || slices.Contains(committed.Voters, id)
-	case PromoteMember:
+	case kv.PromoteMember:
 		return slices.Contains(committed.Voters, id)
 	}
 	return !slices.Contains(committed.Learners, id) && !slices.Contains(committed.Voters, id)
@@ -82,8 +74,8 @@ func (m *membership) isDone(change MemberChange, id string) bool {
 // checkChangeWithLog checks a removal again when the log is applied, as the log may have a split.
 // That takes a log entry. So the first check comes before it: a removal that has to wait is asked
 // for several times a second.
-func (m *membership) checkChangeWithLog(ctx context.Context, change MemberChange, id string) error {
-	if err := m.checkChange(change, id); err != nil || change != RemoveMember {
+func (m *membership) checkChangeWithLog(ctx context.Context, change kv.MemberAction, id string) error {
+	if err := m.checkChange(change, id); err != nil || change != kv.RemoveMember {
 		return err
 	}
 	// Not raft's Barrier: the state machine never gets its entry, so reads would wait for it until
@@ -95,16 +87,16 @@ func (m *membership) checkChangeWithLog(ctx context.Context, change MemberChange
 }
 
 // checkChange refuses changes that could cost data.
-func (m *membership) checkChange(change MemberChange, id string) error {
+func (m *membership) checkChange(change kv.MemberAction, id string) error {
 	switch {
-	case change == RemoveMember && id == m.cfg.ID:
+	case change == kv.RemoveMember && id == m.cfg.ID:
 		// Without a committed entry for it, only this replica would have the newest log, and it
 		// could not be elected any more.
 		return newError(wire.CodeConflict, "this replica leads shard "+m.shardText+": hand over the leadership first")
-	case change == RemoveMember && len(m.fsm.view().SplitSnapshots()) > 0:
+	case change == kv.RemoveMember && len(m.fsm.view().SplitSnapshots()) > 0:
 		// A restarted replica of the new shard needs the split snapshot of its neighbour.
 		return newError(wire.CodeConflict, "shard "+m.shardText+" has just split: its replicas stay until the new shard has snapshots")
-	case change == PromoteMember && !slices.Contains(m.fsm.view().Configuration().Learners, id) && !m.isDone(change, id):
+	case change == kv.PromoteMember && !slices.Contains(m.fsm.view().Configuration().Learners, id) && !m.isDone(change, id):
 		return newError(wire.CodeConflict, id+" is no learner of shard "+m.shardText)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -19,22 +20,22 @@ func TestMembersChangeOnlyAsPlanned(t *testing.T) {
 		s := newTestShard(t, 3, nil)
 		leader := s.nodes[s.leader()]
 		planned := leader.View().Configuration().Index
-		must(t, leader.ChangeMember(t.Context(), AddLearner, "n8~a", planned))
-		if err := leader.ChangeMember(t.Context(), AddLearner, "n8~a", planned); err != nil {
+		must(t, leader.ChangeMember(t.Context(), kv.AddLearner, "n8~a", planned))
+		if err := leader.ChangeMember(t.Context(), kv.AddLearner, "n8~a", planned); err != nil {
 			t.Errorf("repeated: %v", err)
 		}
 		now := leader.View().Configuration().Index
 		for name, test := range map[string]struct {
-			change        MemberChange
+			change        kv.MemberAction
 			id            string
 			configuration uint64
 			want          string
 		}{
-			"planned for an old configuration":            {AddLearner, "n9~a", planned, "have changed"},
-			"removal planned for an old configuration":    {RemoveMember, "n8~a", planned, "have changed"},
-			"planned on nothing":                          {AddLearner, "n9~a", 0, "must name"},
-			"removal of the leader":                       {RemoveMember, leader.ID(), now, "hand over"},
-			"promotion of a replica that is not a member": {PromoteMember, "n9~a", now, "no learner"},
+			"planned for an old configuration":            {kv.AddLearner, "n9~a", planned, "have changed"},
+			"removal planned for an old configuration":    {kv.RemoveMember, "n8~a", planned, "have changed"},
+			"planned on nothing":                          {kv.AddLearner, "n9~a", 0, "must name"},
+			"removal of the leader":                       {kv.RemoveMember, leader.ID(), now, "hand over"},
+			"promotion of a replica that is not a member": {kv.PromoteMember, "n9~a", now, "no learner"},
 		} {
 			err := leader.ChangeMember(t.Context(), test.change, test.id, test.configuration)
 			var refusal *Error
@@ -62,7 +63,7 @@ func TestRemovalWaitsForSplitInTheLog(t *testing.T) {
 		split := leader.Start(store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: store.SlotsOf('a'), Epoch: 2}})
 		eventually(t, "the split to be in the log", func() bool { return s.logs[1].waiting.Load() > 0 && s.logs[2].waiting.Load() > 0 })
 		removed := make(chan error, 1)
-		go func() { removed <- leader.ChangeMember(t.Context(), RemoveMember, "n2", planned) }()
+		go func() { removed <- leader.ChangeMember(t.Context(), kv.RemoveMember, "n2", planned) }()
 		s.logs[1].release()
 		s.logs[2].release()
 		if err := <-removed; err == nil || !strings.Contains(err.Error(), "has just split") {
@@ -86,7 +87,7 @@ func TestRemovalThatWaitsForASplitWritesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := leader.raft().LastIndex()
-		err := leader.ChangeMember(t.Context(), RemoveMember, "n2", leader.View().Configuration().Index)
+		err := leader.ChangeMember(t.Context(), kv.RemoveMember, "n2", leader.View().Configuration().Index)
 		if after := leader.raft().LastIndex(); err == nil || after != before {
 			t.Errorf("the log grew from %d to %d entries; the removal: %v", before, after, err)
 		}
@@ -101,7 +102,7 @@ func TestReadsGoOnAfterARefusedRemoval(t *testing.T) {
 		s.mustPut("a", "1")
 		leader := s.nodes[s.leader()]
 		follower := s.nodes[(s.leader()+1)%3]
-		if err := leader.ChangeMember(t.Context(), RemoveMember, follower.ID(), leader.View().Configuration().Index+1); err == nil {
+		if err := leader.ChangeMember(t.Context(), kv.RemoveMember, follower.ID(), leader.View().Configuration().Index+1); err == nil {
 			t.Fatal("a removal that was planned on another configuration was made")
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -119,7 +120,7 @@ func TestRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
 		s := shardOfFour(t)
 		removed := s.nodes[3]
 		eventually(t, "the follower to answer stale reads", removed.HasCaughtUp)
-		must(t, s.nodes[0].ChangeMember(t.Context(), RemoveMember, removed.ID(), s.nodes[0].View().Configuration().Index))
+		must(t, s.nodes[0].ChangeMember(t.Context(), kv.RemoveMember, removed.ID(), s.nodes[0].View().Configuration().Index))
 		for leader := range 2 { // the removed replica does not hear of the second one
 			must(t, s.nodes[0].TransferLeadership(t.Context(), s.nodes[leader].Node()))
 			session := s.mustPutAt(leader, "a", "2").Index

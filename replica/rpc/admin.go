@@ -33,7 +33,7 @@ func splitPaths() map[store.CommandKind]string {
 		store.CommandPlanSplit:    "/v1/shard/plan-split",
 		store.CommandAdvanceSplit: "/v1/shard/advance-split",
 		store.CommandSplit:        "/v1/shard/split",
-		store.CommandReleaseSplit:  "/v1/shard/release-part",
+		store.CommandReleaseSplit: "/v1/shard/release-part",
 	}
 }
 
@@ -69,7 +69,7 @@ func handlePoll[Out any](s *replicaServer, path, operation string, poll func(con
 			return err
 		}
 		out, err := poll(req.Context(), after, wait)
-		return replyJSON(w, out, err)
+		return httpio.ReplyJSON(w, out, err)
 	})
 }
 

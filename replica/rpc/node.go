@@ -51,7 +51,7 @@ func nodeRoutes(cfg ServerConfig) http.Handler {
 func handleNode[Out any](m *mux.Router, method, path string, do func(*http.Request) (Out, error)) {
 	m.Path(path).Methods(method).HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		out, err := do(req)
-		if err := replyJSON(w, out, err); err != nil {
+		if err := httpio.ReplyJSON(w, out, err); err != nil {
 			httpio.Fail(w, err)
 		}
 	})

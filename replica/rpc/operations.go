@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 )
@@ -29,6 +30,6 @@ func (s *replicaServer) operationsRoute() {
 		ctx, cancel := s.bounded(req)
 		defer cancel()
 		found, owned, err := s.replica.Operations(ctx, req.URL.Query().Get("key"))
-		return replyJSON(w, operationsReply{found, owned}, err)
+		return httpio.ReplyJSON(w, operationsReply{found, owned}, err)
 	})
 }

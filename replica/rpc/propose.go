@@ -72,7 +72,7 @@ func (s *replicaServer) servePropose(w http.ResponseWriter, req *http.Request) e
 	ctx, cancel := s.bounded(req)
 	defer cancel()
 	applied, err := s.replica.Propose(ctx, command, kv.LockPolicy(req.URL.Query().Has("waits")))
-	return replyJSON(w, proposeReply{applied, []byte(applied.Result.LastKey)}, err)
+	return httpio.ReplyJSON(w, proposeReply{applied, []byte(applied.Result.LastKey)}, err)
 }
 
 // decodeProposal accepts only what every state machine can decode: a bad log entry would stop all

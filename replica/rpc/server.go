@@ -171,7 +171,7 @@ func handleGet[Out any](s *replicaServer, path, operation string, do func(contex
 		ctx, cancel := s.bounded(req)
 		defer cancel()
 		out, err := do(ctx)
-		return replyJSON(w, out, err)
+		return httpio.ReplyJSON(w, out, err)
 	})
 }
 
@@ -185,19 +185,11 @@ func handlePost[In, Out any](s *replicaServer, path, operation string, do func(c
 		ctx, cancel := s.bounded(req)
 		defer cancel()
 		out, err := do(ctx, in)
-		return replyJSON(w, out, err)
+		return httpio.ReplyJSON(w, out, err)
 	})
 }
 
 // handleChange is handlePost for a call that has no result.
 func handleChange[In any](s *replicaServer, path, operation string, do func(context.Context, In) error) {
 	handlePost(s, path, operation, func(ctx context.Context, in In) (struct{}, error) { return struct{}{}, do(ctx, in) })
-}
-
-// replyJSON sends out, or returns err if there is one.
-func replyJSON(w http.ResponseWriter, out any, err error) error {
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, out)
 }
