@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -104,6 +105,16 @@ func TestSeedsAimAtEveryStepAndRole(t *testing.T) {
 		}
 		if missing := slices.DeleteFunc(names, func(name string) bool { return drawn[name] }); len(missing) > 0 {
 			t.Errorf("%s: no seed has %q", p.Name, missing)
+		}
+	}
+}
+
+// A step with an outdated path would never occur, and its faults would do nothing.
+func TestPathsOfStepsExist(t *testing.T) {
+	text, path := sources(t, "../../../replica", "../../../wire", "../../../internal/membership"), regexp.MustCompile(`/v1/(shard|node)\S*`)
+	for _, step := range steps.All() {
+		if p := path.FindString(step.Signal); p != "" && !bytes.Contains(text, []byte(p+`"`)) {
+			t.Errorf("%s: the peer API has no path %s", step.Name, p)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
 		for _, e := range must(os.ReadDir(path)) {
 			names = append(names, e.Name())
 		}
-		if !slices.Equal(names, want) {
+		if slices.Sort(want); !slices.Equal(names, want) {
 			t.Errorf("%s: the folder holds %q", when, names)
 		}
 	}

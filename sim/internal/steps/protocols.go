@@ -2,7 +2,7 @@ package steps
 
 import "slices"
 
-// Protocols returns the table. ARCHITECTURE.md describes the protocols.
+// Protocols returns the table. Each protocol is described beside its package.
 func Protocols() []Protocol { return slices.Concat(ofRaft(), ofKeys(), ofFeatures(), ofTopology()) }
 
 func ofRaft() []Protocol {
