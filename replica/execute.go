@@ -10,14 +10,15 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Execute carries out one request at this replica. An error is always a *wire.Error and means that
-// the request was not carried out here; its outcome says whether it still may be. ctx bounds the
-// time.
+// Execute implements kv.Replica.
 func (r *Replica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error) {
-	if req.Operation.Reads() {
+	switch {
+	case req.Operation.Reads():
 		return r.read(ctx, req)
+	case req.NeedsRead:
+		return r.readThenWrite(ctx, req)
 	}
-	return r.write(ctx, req)
+	return r.write(ctx, req, req.Command())
 }
 
 func (r *Replica) read(ctx context.Context, req *kv.Request) (kv.Reply, error) {
@@ -27,6 +28,28 @@ func (r *Replica) read(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	if err != nil {
 		return kv.Reply{}, err
 	}
+	return r.answerRead(req, view, read)
+}
+
+// readUnexpired is readUnlocked for rows that a client gets: keys, or without them all of interest.
+// If a linearizable read finds one past its deadline, it reads again after the leader has written
+// its time to the log. This replica must not leave out the row by itself: another one, with a
+// slower clock, could show it again.
+func (r *Replica) readUnexpired(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool, keys ...[]byte) (*store.View, controller.ReadReceipt, error) {
+	view, read, err := r.readUnlocked(ctx, o, isOfInterest)
+	if err != nil || o.Consistency == wire.Stale || o.Consistency == wire.Bounded {
+		return view, read, err
+	}
+	now := controller.WallClock()
+	isDue := view.ShowsDueRow(now, keys...) || len(keys) == 0 && view.ShowsDueRowWhere(now, isOfInterest)
+	if !isDue {
+		return view, read, nil
+	}
+	o.AfterTick = true
+	return r.readUnlocked(ctx, o, isOfInterest)
+}
+
+func (r *Replica) answerRead(req *kv.Request, view *store.View, read controller.ReadReceipt) (kv.Reply, error) {
 	if err := r.readable(view, req.Key); err != nil {
 		return kv.Reply{}, err
 	}
@@ -72,15 +95,70 @@ func (r *Replica) notOwner(slot store.Slot, epoch store.Epoch, movedTo store.Sha
 	return refusal
 }
 
-func (r *Replica) write(ctx context.Context, req *kv.Request) (kv.Reply, error) {
-	if req.NeedsRead {
-		return r.writeChecked(ctx, req)
-	}
-	applied, err := r.controller.Propose(ctx, req.Command())
+// write waits for all that a write may need: a read if it is a no-op, the log, and the end of a
+// transaction that holds its key.
+func (r *Replica) write(ctx context.Context, req *kv.Request, command store.Command) (kv.Reply, error) {
+	applied, err := r.controller.Propose(ctx, command)
 	if err != nil {
 		return kv.Reply{}, err
 	}
 	return r.answerWrite(req, applied)
+}
+
+// readThenWrite executes a write whose condition the state machine cannot check, such as "at one of
+// these revisions". It reads the key, evaluates the condition, and writes if the key is still at
+// the same revision. Otherwise another client has written, and it tries again.
+func (r *Replica) readThenWrite(ctx context.Context, req *kv.Request) (kv.Reply, error) {
+	if !r.Leads() {
+		return kv.Reply{}, r.notLeading()
+	}
+	last, err := r.read(ctx, &kv.Request{Operation: kv.Head, Key: req.Key, Consistency: wire.Linearizable})
+	if err != nil {
+		return kv.Reply{}, err
+	}
+	for ctx.Err() == nil {
+		if !req.Conditions.Hold(last.Revision) {
+			reply := kv.WriteReply(req, store.Result{Code: store.PreconditionFailed, Revision: last.Revision})
+			reply.Receipt = last.Receipt
+			return reply, nil
+		}
+		exact := req.Command()
+		exact.Condition, exact.Revision = store.IfRevision, last.Revision
+		if last.Revision == 0 {
+			exact.Condition = store.IfAbsent
+		}
+		if last, err = r.write(ctx, req, exact); last.Code != wire.CodePreconditionFailed {
+			return last, err
+		}
+	}
+	return kv.Reply{}, wire.Errorf(wire.CodeOverloaded, "others changed the key again and again while the condition was checked, and nothing was written: try again")
+}
+
+var _ kv.WriteStarter = (*Replica)(nil)
+
+// StartWrite implements kv.WriteStarter.
+func (r *Replica) StartWrite(req *kv.Request) kv.PendingWrite {
+	command := req.Command()
+	if req.NeedsRead || r.controller.IsNoOp(&command) {
+		return nil
+	}
+	return pendingWrite{r, req, r.controller.Start(command)}
+}
+
+type pendingWrite struct {
+	replica  *Replica
+	request  *kv.Request
+	proposal *controller.Proposal
+}
+
+func (w pendingWrite) HasEnded() bool { return w.proposal.HasEnded() }
+
+func (w pendingWrite) Wait(ctx context.Context) (kv.Reply, error) {
+	applied, err := w.proposal.Wait(ctx)
+	if err != nil {
+		return kv.Reply{}, err
+	}
+	return w.replica.answerWrite(w.request, applied)
 }
 
 // answerWrite turns the machine's result into a reply, or into an error if this shard may not write
@@ -122,4 +200,18 @@ func (r *Replica) writeReceipt(applied controller.Applied) kv.Receipt {
 		receipt.Term, receipt.Index = applied.Result.ReplayTerm, applied.Result.ReplayIndex
 	}
 	return receipt
+}
+
+// Leads reports whether this replica takes itself for the leader. It may be wrong for a moment:
+// then proposals fail.
+func (r *Replica) Leads() bool { return r.controller.Leader() == r.controller.Node() }
+
+// notLeading is the error for what only the leader can do. It names the leader, if this replica
+// knows another one.
+func (r *Replica) notLeading() error {
+	refusal := &wire.Error{Code: wire.CodeMisdirected, Detail: "node " + r.controller.Node() + " does not lead"}
+	if leader := r.controller.Leader(); leader != r.controller.Node() {
+		refusal.Leader = leader
+	}
+	return refusal
 }

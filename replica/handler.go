@@ -14,7 +14,6 @@ import (
 
 // Paths of the API between nodes, besides KeyPath.
 const (
-	PathBatch     = "/v1/shard/batch"
 	PathStatus    = "/v1/shard/status"
 	PathTransfer  = "/v1/shard/transfer-leader"
 	PathSnapshot  = "/v1/shard/snapshot"
@@ -26,10 +25,6 @@ const (
 
 func (r *Replica) routes() http.Handler {
 	m := mux.NewRouter().UseEncodedPath().SkipClean(true)
-	m.MatcherFunc(httpio.KeyRoute).HandlerFunc(r.serveKey)
-	m.Path(PathWrites).HandlerFunc(r.serveWrites)
-	m.Path(PathBatch).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
-	m.Path(PathPack).Handler(r.serve("batch", http.MethodPost, r.serveBatch))
 	m.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.ids.Name(w, req)
 		httpio.Fail(w, wire.Errorf(wire.CodeNoSuchPath, "nodes have no path %s", kv.Quote(req.URL.Path)))
@@ -71,47 +66,6 @@ func (r *Replica) finish(w http.ResponseWriter, operation string, start time.Tim
 	failed := wire.AsError(err)
 	r.metrics.observe(operation, string(failed.Outcome()), string(failed.Code), start)
 	httpio.Fail(w, failed)
-}
-
-// serveKey answers /v1/kv/{key} for this replica only.
-func (r *Replica) serveKey(w http.ResponseWriter, httpReq *http.Request) {
-	start := time.Now()
-	r.ids.Name(w, httpReq)
-	req, reply, err := r.executeHTTP(w, httpReq)
-	if err != nil {
-		if wire.AsError(err).Code == wire.CodeMethodNotAllowed {
-			w.Header().Set("Allow", httpio.KeyMethods)
-		}
-		r.finish(w, "key", start, err)
-		return
-	}
-	r.metrics.observe(req.Operation.String(), string(reply.Outcome), httpio.CodeLabel(reply.Code), start)
-	httpio.WriteReply(w, &reply, &req)
-}
-
-func (r *Replica) executeHTTP(w http.ResponseWriter, httpReq *http.Request) (kv.Request, kv.Reply, error) {
-	if err := r.limiter.Enter(); err != nil {
-		return kv.Request{}, kv.Reply{}, err
-	}
-	defer r.limiter.Leave()
-	req, err := httpio.ParseRequest(httpReq)
-	if err == nil {
-		req.Session, err = httpio.SessionOf(httpReq.Header)
-	}
-	if err != nil {
-		return req, kv.Reply{}, err
-	}
-	if req.Operation == kv.Put {
-		held := r.opt.Budget.Holder()
-		defer held.Close()
-		if req.Value, err = httpio.ReadValue(w, httpReq, r.opt.MaxValueBytes, held); err != nil {
-			return req, kv.Reply{}, err
-		}
-	}
-	ctx, cancel := r.bounded(httpReq)
-	defer cancel()
-	reply, err := r.Execute(ctx, &req)
-	return req, reply, err
 }
 
 // bounded is the request's context with the request timeout.

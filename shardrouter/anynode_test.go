@@ -256,3 +256,15 @@ func TestMetricsCountOutcomes(t *testing.T) {
 		}
 	}
 }
+
+func TestForwardedWriteWaitsForTransaction(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := memoryCluster(t, 3, 3)
+		key := []byte("forwarded-locked-b")
+		locked := store.Transaction{ID: store.TransactionID{24}, Then: []store.Command{{Kind: store.CommandGet, Key: key}}, Keys: [][]byte{key}}
+		if _, err := c.leader(t, 'b'%3).Replicas().All()[0].Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: key, Transaction: &locked}, kv.FailAtLocks); err != nil {
+			t.Fatal(err)
+		}
+		wantStatus(t, c.put(t, c.front(), string(key), "v"), http.StatusCreated, wire.Applied)
+	})
+}

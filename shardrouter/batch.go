@@ -1,193 +1,265 @@
 package shardrouter
 
 import (
+	"cmp"
 	"context"
-	"net/http"
+	"slices"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// subBatch has the operations of a batch that belong to one shard, in their order.
-type subBatch struct {
-	shard uint32
-	items []*httpio.BatchItem
-	at    []int // their positions in the whole batch
-
-	// after an attempt that did not answer everything, else nil: the results so far, and which
-	// operations the next leader may accept
-	known   []wire.BatchResult
-	refused []int
-
-	results resultSource // set when the shard's leader has replied
-	err     error        // why the next result, and all after it, are missing
-	taken   int          // how many results take has returned
+// Batch implements kv.Service.
+func (r *Router) Batch(ctx context.Context, items []kv.BatchItem, o kv.BatchOptions) (kv.Results, error) {
+	if err := r.checkSession(ctx, o.Session); err != nil {
+		return nil, err
+	}
+	o.AttemptTimeout = r.cfg.ReadAttempt
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
+	defer cancel()
+	return runBatch(ctx, r.shards, items, o)
 }
 
-// serveBatch carries out many independent operations. They are grouped by shard, and the groups run
-// at the same time. The results come in the order of the request. Nothing is started before the
-// whole request was read.
-func (r *Router) serveBatch(w http.ResponseWriter, req *http.Request) error {
-	isPack, err := httpio.IsPack(req.URL.RawQuery)
-	if err != nil {
-		return err
+// batch implements kv.Results. It merges the results of several shards.
+type batch struct {
+	items   []kv.BatchItem
+	groups  []*shardBatch
+	owner   []*shardBatch // of each item; nil if it has an error
+	session kv.Session
+	next    int
+}
+
+// runBatch groups the operations by shard, and runs the groups at the same time.
+func runBatch(ctx context.Context, shards *Shards, items []kv.BatchItem, o kv.BatchOptions) (kv.Results, error) {
+	b := &batch{items: items, owner: make([]*shardBatch, len(items)), session: o.Session}
+	if err := b.group(shards.dir.Routing(), o); err != nil {
+		return nil, err
 	}
-	if err := callerOf(req.Context()).mayAnything(); err != nil { // before the body takes memory
-		return err
-	}
-	session, err := r.sessionOf(req.Context(), req.Header)
-	if err != nil {
-		return err
-	}
-	held := r.cfg.Budget.Holder()
-	defer held.Close()
-	items, err := httpio.ReadBatch(w, req, r.cfg.MaxValueBytes, held)
-	if err != nil {
-		return err
-	}
-	if err := r.isRevoked(req.Context()); err != nil {
-		return err
-	}
-	for i, who := 0, callerOf(req.Context()); who != nil && i < len(items); i++ {
-		if items[i].Err == nil {
-			items[i].Err = who.may(&items[i].Request)
+	var running sync.WaitGroup
+	for i, g := range b.groups {
+		if i < len(b.groups)-1 {
+			running.Go(func() { g.run(ctx, shards) })
+		} else {
+			g.run(ctx, shards)
 		}
 	}
-	ctx, cancel := context.WithTimeout(req.Context(), r.cfg.RequestTimeout)
-	defer cancel()
-	if isPack {
-		r.answerPack(ctx, w, items, session)
-		return nil
+	running.Wait()
+	for _, g := range b.groups {
+		b.session = b.session.Merge(g.session)
 	}
-	groups, owner, err := r.group(items)
-	if err != nil {
-		return err
+	return b, nil
+}
+
+func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
+	byShard := map[uint32]*shardBatch{}
+	for i := range b.items {
+		item := &b.items[i]
+		if item.Err != nil {
+			continue
+		}
+		shard, err := routing.ShardOf(item.Request.Key)
+		if o.Auto {
+			if item.Err = cmp.Or(err, b.admitToAutoBatch(&item.Request, shard)); item.Err != nil {
+				continue
+			}
+		} else if err != nil {
+			return err
+		}
+		g := byShard[shard]
+		if g == nil {
+			g = &shardBatch{shard: shard, options: o}
+			byShard[shard], b.groups = g, append(b.groups, g)
+		}
+		g.requests, b.owner[i] = append(g.requests, &item.Request), g
 	}
-	seen := r.runGroups(ctx, groups)
-	defer closeGroups(groups)
-	r.setSession(w, session.Merge(seen))
-	writeBatch(httpio.NewStream(w), items, owner)
 	return nil
 }
 
-// group sorts the operations by shard. owner has the group of each operation by its position; nil
-// for a malformed line.
-func (r *Router) group(items []httpio.BatchItem) (groups map[uint32]*subBatch, owner []*subBatch, err error) {
-	routing := r.routing()
-	groups, owner = map[uint32]*subBatch{}, make([]*subBatch, len(items))
-	for i := range items {
-		if items[i].Err != nil {
-			continue
-		}
-		shard, err := routing.shardOf(items[i].Request.Key)
-		if err != nil {
-			return nil, nil, err
-		}
-		g := groups[shard]
-		if g == nil {
-			g = &subBatch{shard: shard}
-			groups[shard] = g
-		}
-		g.items, g.at = append(g.items, &items[i]), append(g.at, i)
-		owner[i] = g
+// admitToAutoBatch allows one group only, so that no operation waits for another shard.
+func (b *batch) admitToAutoBatch(req *kv.Request, shard uint32) error {
+	switch {
+	case req.IdempotencyNumber > 0:
+		return wire.Invalid("a pack has no order, so it takes no idempotency_number: leave out %s", wire.PackQuery)
+	case len(b.groups) == 0:
+	case shard != b.groups[0].shard:
+		return kv.SendAlone("the key is of another shard than the first one")
+	case len(b.groups[0].requests) == kv.MaxAutoBatch:
+		return kv.SendAlone("the pack is too long")
 	}
-	return groups, owner, nil
+	return nil
 }
 
-// runGroups carries out all groups at the same time, and returns the session after all of them.
-func (r *Router) runGroups(ctx context.Context, groups map[uint32]*subBatch) kv.Session {
-	var seen kv.Session
-	var mu sync.Mutex
-	var running sync.WaitGroup
-	for _, g := range groups {
-		running.Go(func() {
-			session := r.runGroup(ctx, g)
-			mu.Lock()
-			defer mu.Unlock()
-			seen = seen.Merge(session)
-		})
-	}
-	running.Wait()
-	return seen
-}
+func (b *batch) Session() kv.Session { return b.session }
 
-// runGroup sends a group to its shard's leader. The rules for writes hold: an operation is sent
-// again only after proof that it was not applied.
-func (r *Router) runGroup(ctx context.Context, g *subBatch) (seen kv.Session) {
-	err := r.write(ctx, g.shard, func(ctx context.Context, to target) error {
-		session, err := r.sendGroup(ctx, to, g)
-		seen = seen.Merge(session)
-		return err
-	})
-	if g.known == nil {
-		g.err = err
-		return seen
+func (b *batch) Next() (kv.Reply, error) {
+	item, g := &b.items[b.next], b.owner[b.next]
+	b.next++
+	if g == nil {
+		return kv.Reply{}, item.Err
 	}
+	reply, err := g.next()
 	if err != nil {
-		g.fail(g.refused, err)
+		err = g.finalError(&item.Request, err)
 	}
-	seen = seen.Merge(r.followMoves(ctx, g))
-	g.results = &knownResults{g.known}
-	return seen
+	return reply, err
 }
 
-func closeGroups(groups map[uint32]*subBatch) {
-	for _, g := range groups {
+func (b *batch) Close() {
+	for _, g := range b.groups {
 		if g.results != nil {
-			g.results.close()
+			g.results.Close()
 		}
 	}
 }
 
-// writeBatch writes one line per operation, and the last line.
-func writeBatch(out *httpio.Stream, items []httpio.BatchItem, owner []*subBatch) {
-	for i := range items {
-		result := owner[i].resultOf(i, &items[i])
-		if out.Result(&result) != nil {
-			return // the client has disconnected
+// shardBatch has the operations of a batch that belong to one shard, in their order.
+type shardBatch struct {
+	shard    uint32
+	options  kv.BatchOptions
+	requests []*kv.Request
+	session  kv.Session // covers the results
+
+	// After run, exactly one of these is set.
+	results kv.Results  // of one attempt; they go to the client as they come
+	kept    []kv.Result // of several attempts
+	err     error       // of all operations
+
+	refused []int // with kept: positions of the operations that the next leader may accept
+}
+
+// run finds a replica by the rules of a single read or write. So a write is sent again only after
+// proof that it was not applied.
+func (g *shardBatch) run(ctx context.Context, shards *Shards) {
+	if g.options.Auto && !kv.HasWrites(g.requests) {
+		g.err = shards.Read(ctx, g.shard, g.attempt)
+		return
+	}
+	err := shards.Write(ctx, g.shard, g.attempt)
+	if g.kept == nil {
+		g.err = err
+		return
+	}
+	for _, i := range g.refused { // there are none without an error
+		g.kept[i].Err = err
+	}
+	g.resendMoved(ctx, shards)
+}
+
+// attempt sends the operations, or those that are left. If the replica refused some that the next
+// leader may accept, it returns a refusal.
+func (g *shardBatch) attempt(ctx context.Context, to kv.Target) error {
+	requests := g.requests
+	if g.kept != nil {
+		requests = make([]*kv.Request, len(g.refused))
+		for n, i := range g.refused {
+			requests[n] = g.requests[i]
 		}
 	}
-	_ = out.End(wire.End{Complete: true, Count: len(items)})
+	results, err := to.Replica.ExecuteBatch(ctx, requests, g.options)
+	if err != nil {
+		return err
+	}
+	g.session = g.session.Merge(results.Session())
+	if g.options.Auto || g.kept == nil && !results.Incomplete() {
+		g.results = results
+		return nil
+	}
+	if g.keep(results); len(g.refused) > 0 {
+		return &wire.Error{Code: wire.CodeMisdirected, Detail: "the replica lost leadership in the middle of a batch"}
+	}
+	return nil
 }
 
-// resultOf returns the result of operation i of the batch. g may be nil if item has an error.
-func (g *subBatch) resultOf(i int, item *httpio.BatchItem) wire.BatchResult {
-	if item.Err != nil {
-		return resultFor(&item.Request, httpio.FailedResult(i, item.Err))
+// keep reads the results of an attempt that did not answer everything.
+func (g *shardBatch) keep(results kv.Results) {
+	defer results.Close()
+	if g.kept == nil {
+		g.kept = make([]kv.Result, len(g.requests))
+		for i := range g.requests {
+			g.refused = append(g.refused, i)
+		}
 	}
-	result := g.take(item.Request.Operation)
-	result.Index = i
-	return resultFor(&item.Request, result)
+	broken := false
+	for _, i := range g.refused {
+		g.kept[i].Reply, g.kept[i].Err = results.Next()
+		_, broken = g.kept[i].Err.(*kv.TransportError)
+	}
+	g.refused = slices.DeleteFunc(repeatable(g.requests, g.kept), func(i int) bool {
+		return broken || wire.AsError(g.kept[i].Err).Code != wire.CodeMisdirected
+	})
 }
 
-// take reads the group's next result, and returns it as the client gets it.
-func (g *subBatch) take(op kv.Operation) wire.BatchResult {
-	var result wire.BatchResult
-	if g.err == nil {
-		result, g.err = g.results.next()
+// resendMoved makes a new batch of the operations whose slots another shard has now.
+func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
+	var moved []kv.BatchItem
+	var positions []int
+	for _, i := range repeatable(g.requests, g.kept) {
+		if shards.followMove(ctx, g.shard, g.requests[i].Key, g.kept[i].Err) {
+			moved, positions = append(moved, kv.BatchItem{Request: *g.requests[i]}), append(positions, i)
+		}
 	}
-	if g.err != nil { // the results that follow are missing, too
-		return httpio.FailedResult(0, missingResult(op, g.err))
+	results, err := runBatch(ctx, shards, moved, g.options)
+	if err != nil {
+		return // they stay refused
 	}
-	g.taken++
-	if g.taken == len(g.items) {
-		g.results.drain()
+	defer results.Close()
+	g.session = g.session.Merge(results.Session())
+	for _, i := range positions {
+		g.kept[i].Reply, g.kept[i].Err = results.Next()
 	}
-	if result.IsForAnotherReplica() {
-		// The order of operations forbids to send this one again: see repeatable.
-		return httpio.FailedResult(0, wire.Errorf(wire.CodeNoLeader, "the leader of shard %d, or the shard of this key, changed in the middle of the batch: send this operation again", g.shard))
-	}
-	return result
 }
 
-// missingResult is the error of an operation whose result did not come. A get has changed nothing,
-// whatever became of the batch.
-func missingResult(op kv.Operation, err error) error {
-	err = finalError(err)
-	if failed := wire.AsError(err); op.Reads() && failed.Outcome() == wire.Unknown {
+// repeatable returns the positions of the operations that another replica may execute now. The
+// result of each proves that it was not applied. Left out are:
+//
+//   - an operation after which another one on the same key was executed: the order would change
+//   - a write with an idempotency key after one whose outcome is unknown. If that one is lost, the
+//     client will repeat it, and its sequence number would make it look like a duplicate.
+func repeatable(requests []*kv.Request, results []kv.Result) (positions []int) {
+	executed := map[string]int{} // the last position of each key
+	for i := range results {
+		if !kv.IsForAnotherReplica(results[i].Err) {
+			executed[string(requests[i].Key)] = i
+		}
+	}
+	isUnknown := false
+	for i, req := range requests {
+		outcome, err := results[i].Reply.Outcome, results[i].Err
+		if err != nil {
+			outcome = wire.AsError(kv.FinalError(err)).Outcome()
+		}
+		isUnknown = isUnknown || outcome == wire.Unknown
+		if kv.IsForAnotherReplica(err) && executed[string(req.Key)] <= i && !(req.IdempotencyKey != "" && isUnknown) {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+func (g *shardBatch) next() (kv.Reply, error) {
+	if g.err != nil {
+		return kv.Reply{}, g.err
+	}
+	if g.results != nil {
+		return g.results.Next()
+	}
+	result := &g.kept[0]
+	g.kept = g.kept[1:]
+	return result.Reply, result.Err
+}
+
+// finalError is the error of an operation as the client gets it.
+func (g *shardBatch) finalError(req *kv.Request, err error) error {
+	failed := wire.AsError(kv.FinalError(err))
+	switch {
+	case req.Operation.Reads() && failed.Outcome() == wire.Unknown: // a get has changed nothing
 		return wire.Errorf(wire.CodeUnreachable, "the value did not come (%s): try again", failed.Detail)
+	case g.options.Auto && g.err == nil && (kv.IsForAnotherReplica(failed) || afterWrite(failed) == writeRetriable):
+		// If the router repeated it, the other results would wait for that.
+		return kv.SendAlone("the leader, or the shard of the key, is changing")
+	case kv.IsForAnotherReplica(failed): // and repeatable has left it out
+		return wire.Errorf(wire.CodeNoLeader, "the leader of shard %d, or the shard of this key, changed in the middle of the batch: send this operation again", g.shard)
 	}
-	return err
+	return failed
 }

@@ -1,12 +1,8 @@
 package shardrouter_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"testing"
 	"time"
 
@@ -118,100 +114,4 @@ func testWriteFollowsMovedSlot(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-// TestMissingBatchResultsAreUnknownForWrites: a shard disconnects in the middle of a batch's reply.
-// Results that have arrived stay; missing ones are unknown for writes and not applied for gets.
-func TestMissingBatchResultsAreUnknownForWrites(t *testing.T) {
-	for _, incomplete := range []string{"", "true"} {
-		memnet.Run(t, "incomplete="+incomplete, func(t *testing.T) { missingBatchResults(t, incomplete) })
-	}
-}
-
-// missingBatchResults cuts the reply to a batch off. The node says before whether another one may
-// accept some of the operations.
-func missingBatchResults(t *testing.T, incomplete string) {
-	f := newFakeCluster(t, 1, nil)
-	f.lead(0)
-	calls := 0
-	f.nodes[0].set(func() {
-		f.nodes[0].batch = func(w http.ResponseWriter, r *http.Request) {
-			calls++
-			w.Header().Set(wire.HeaderSession, "0:7")
-			w.Header().Set(wire.HeaderIncomplete, incomplete)
-			_ = json.NewEncoder(w).Encode(wire.BatchResult{Status: 201, Outcome: wire.Applied, Revision: 1})
-			problem := wire.NewProblem(wire.CodeMisdirected, "scripted")
-			_ = json.NewEncoder(w).Encode(wire.BatchResult{Index: 1, Status: 421, Outcome: wire.NotApplied, Problem: &problem})
-			_ = http.NewResponseController(w).Flush()
-			panic(http.ErrAbortHandler)
-		}
-	})
-	c := &cluster{spec: f.spec}
-	var ops []wire.BatchOperation
-	for i, op := range []string{"put", "put", "put", "get", "delete"} {
-		ops = append(ops, wire.BatchOperation{Op: op, Key: fmt.Appendf(nil, "k%d", i)})
-	}
-	results := c.batch(t, f.server.URL, ops)
-	want := []struct {
-		status  int
-		outcome wire.Outcome
-	}{{201, wire.Applied}, {503, wire.NotApplied}, {504, wire.Unknown}, {503, wire.NotApplied}, {504, wire.Unknown}}
-	for i, w := range want {
-		if results[i].Status != w.status || results[i].Outcome != w.outcome {
-			t.Errorf("result %d is %+v, want %+v", i, results[i], w)
-		}
-	}
-	if calls != 1 {
-		t.Fatalf("the batch was sent %d times", calls)
-	}
-	f.nodes[0].set(func() { f.nodes[0].batch = func(w http.ResponseWriter, r *http.Request) { cutConnection(w, r) } })
-	for i, r := range c.batch(t, f.server.URL, ops) {
-		if (ops[i].Op == "get") != (r.Outcome == wire.NotApplied) || r.Outcome == wire.Applied {
-			t.Errorf("after a lost reply, %s is %+v", ops[i].Op, r)
-		}
-	}
-}
-
-// TestBatchGoesOnAtTheNextLeader: a leader that hands over in the middle of a batch refuses the
-// rest of it. Only that rest is sent to the next leader.
-func TestBatchGoesOnAtTheNextLeader(t *testing.T) { memnet.Test(t, testBatchGoesOnAtTheNextLeader) }
-
-func testBatchGoesOnAtTheNextLeader(t *testing.T) {
-	f := newFakeCluster(t, 2, nil)
-	f.lead(0)
-	answer := func(w http.ResponseWriter, results ...wire.BatchResult) {
-		w.Header().Set(wire.HeaderSession, "0:7")
-		w.Header().Set(wire.HeaderIncomplete, "true")
-		for _, result := range results {
-			_ = json.NewEncoder(w).Encode(result)
-		}
-		_ = json.NewEncoder(w).Encode(wire.End{Complete: true, Count: len(results)})
-	}
-	problem := wire.NewProblem(wire.CodeMisdirected, "scripted")
-	refused := wire.BatchResult{Status: 421, Outcome: wire.NotApplied, Problem: &problem}
-	f.nodes[0].set(func() {
-		f.nodes[0].batch = func(w http.ResponseWriter, r *http.Request) {
-			f.lead(1)
-			answer(w, wire.BatchResult{Status: 201, Outcome: wire.Applied, Revision: 1}, refused, refused)
-		}
-	})
-	var rest []byte
-	f.nodes[1].set(func() {
-		f.nodes[1].batch = func(w http.ResponseWriter, r *http.Request) {
-			rest, _ = io.ReadAll(r.Body)
-			answer(w, wire.BatchResult{Status: 201, Outcome: wire.Applied, Revision: 2}, wire.BatchResult{Status: 201, Outcome: wire.Applied, Revision: 3})
-		}
-	})
-	var operations []wire.BatchOperation
-	for i := range 3 {
-		operations = append(operations, wire.BatchOperation{Op: "put", Key: fmt.Appendf(nil, "k%d", i)})
-	}
-	for i, result := range (&cluster{spec: f.spec}).batch(t, f.server.URL, operations) {
-		if result.Outcome != wire.Applied || result.Revision != uint64(i+1) {
-			t.Errorf("operation %d: %+v", i, result)
-		}
-	}
-	if lines := bytes.Count(rest, []byte("\n")); lines != 2 {
-		t.Errorf("the next leader got %d operations: %s", lines, rest)
-	}
 }

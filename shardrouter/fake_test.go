@@ -1,26 +1,29 @@
 package shardrouter_test
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpapi"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -62,6 +65,7 @@ type fakeNode struct {
 	address string
 	server  *peer.Server
 	http    *http.Server
+	keys    *rpc.Server
 
 	mu      sync.Mutex
 	role    string
@@ -70,7 +74,6 @@ type fakeNode struct {
 	members []wire.Member
 	table   wire.Table
 	key     http.HandlerFunc // requests for keys
-	batch   http.HandlerFunc
 	rows    http.HandlerFunc
 	other   map[string]http.HandlerFunc // by path
 
@@ -93,7 +96,13 @@ func (n *fakeNode) serve(l net.Listener) {
 	n.server = peer.Serve(l, func() peer.Identity {
 		return peer.Identity{Cluster: "fake", Shard: n.shard, Node: n.id, Disk: "d" + n.id}
 	}, nil, nil)
-	n.http = &http.Server{Handler: http.HandlerFunc(n.handle)}
+	var unused struct{ kv.Node }
+	n.keys = rpc.NewServer(rpc.ServerConfig{Routing: unused, Manager: unused, MaxValueBytes: wire.MaxValueBytes,
+		RequestTimeout: time.Hour, MaxRequests: 1 << 20, Budget: budget.New(1 << 30), Registerer: prometheus.NewRegistry()})
+	n.keys.Add(kv.Target{Shard: n.shard, Replica: fakeReplica{node: n}, Admin: struct{ kv.ReplicaAdmin }{}})
+	n.http = &http.Server{Handler: http.HandlerFunc(n.handle), ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+		return context.WithValue(ctx, connectionKey{}, c)
+	}}
 	go n.http.Serve(n.server.API())
 }
 
@@ -105,7 +114,7 @@ func (n *fakeNode) stop() {
 
 func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
-	role, term, members, table, key, batch, rows, other := n.role, n.term, n.members, n.table, n.key, n.batch, n.rows, n.other[r.URL.Path]
+	role, term, members, table, key, rows, other := n.role, n.term, n.members, n.table, n.key, n.rows, n.other[r.URL.Path]
 	epoch := n.epoch
 	n.mu.Unlock()
 	w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
@@ -124,8 +133,6 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		_ = json.NewEncoder(w).Encode(table)
-	case r.URL.Path == "/v1/shard/batch" && batch != nil:
-		batch(w, r)
 	case r.URL.Path == "/v1/shard/scan" && rows != nil:
 		rows(w, r)
 	case len(r.URL.Path) > 7 && r.URL.Path[:7] == "/v1/kv/" && key != nil:
@@ -137,45 +144,39 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 		key(w, r)
 	case other != nil:
 		other(w, r)
-	case r.URL.Path == replica.PathWrites:
-		answerStream(n.answerWrite)(w, r)
+	case r.URL.Path == "/v1/shard/write-stream", r.URL.Path == "/v1/shard/key":
+		n.keys.ServeHTTP(w, r)
 	default:
 		refuse(wire.CodeNotReady, "")(w, r)
 	}
 }
 
-// answerStream makes a handler of replica.PathWrites. answer returns the frame of a result.
-func answerStream(answer func(*http.Request, replica.ForwardedWrite) []byte) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		control, frames := http.NewResponseController(w), bufio.NewReaderSize(r.Body, replica.FrameReaderBytes)
-		for _ = control.EnableFullDuplex(); control.Flush() == nil; {
-			write, err := replica.ReadForwardedWrite(frames)
-			if err != nil {
-				return
-			}
-			_, _ = w.Write(answer(r, write))
-		}
-	}
+// fakeReplica turns what a node's handler for keys writes into a reply.
+type fakeReplica struct {
+	kv.Replica
+	node *fakeNode
 }
 
-// answerWrite answers a write of a stream as the node would answer it alone.
-func (n *fakeNode) answerWrite(r *http.Request, write replica.ForwardedWrite) []byte {
-	method, code := "PUT", store.Replaced
-	if write.Delete {
-		method, code = "DELETE", store.Deleted
-	}
-	alone := httptest.NewRequestWithContext(r.Context(), method, keyPath(string(write.Key)), bytes.NewReader(write.Value))
-	alone.Header = r.Header
-	answer := httptest.NewRecorder()
-	n.handle(answer, alone)
-	h := answer.Header()
-	epoch, _ := strconv.Atoi(h.Get(wire.HeaderEpoch))
-	result := replica.ForwardedResult{Code: code, Revision: 3, Epoch: store.Epoch(epoch), Term: 1, Index: 7}
+// connectionKey finds a call's net.Conn in its context.
+type connectionKey struct{}
+
+func (f fakeReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error) {
+	defer func() {
+		if recover() != nil { // see cutConnection
+			ctx.Value(connectionKey{}).(net.Conn).Close()
+		}
+	}()
+	n, answer := f.node, httptest.NewRecorder()
+	n.handle(answer, httptest.NewRequestWithContext(ctx, strings.ToUpper(req.Operation.String()), keyPath(string(req.Key)), nil))
 	if p := (wire.Problem{}); json.Unmarshal(answer.Body.Bytes(), &p) == nil {
-		movedTo, _ := strconv.Atoi(h.Get(wire.HeaderMovedTo))
-		result.Err = &wire.Error{Code: p.Code, Detail: p.Detail, Leader: h.Get(wire.HeaderLeader), MovedTo: uint32(movedTo)}
+		return kv.Reply{}, &wire.Error{Code: p.Code, Detail: p.Detail, Leader: answer.Header().Get(wire.HeaderLeader)}
 	}
-	return result.AppendFrame(nil)
+	reply := kv.Reply{Outcome: wire.Applied, Revision: 3, Body: io.NopCloser(answer.Body), Size: max(0, answer.Result().ContentLength),
+		Receipt: kv.Receipt{Node: n.id, Shard: store.Shard(n.shard), Epoch: 1, Term: 1, Index: 7, Consistency: "linearizable; leader"}}
+	if req.Operation == kv.Delete {
+		reply.Status = kv.Deleted
+	}
+	return reply, nil
 }
 
 // ownedSlots are the slots of a shard; without a table there is one shard.
@@ -206,28 +207,10 @@ func refuse(code wire.Code, leader string) http.HandlerFunc {
 
 // accept answers as a replica that applied the write, or has the key.
 func (n *fakeNode) accept(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
-	for name, value := range map[string]string{wire.HeaderNode: n.id, wire.HeaderShard: fmt.Sprint(n.shard), wire.HeaderEpoch: "1", wire.HeaderTerm: "1", wire.HeaderIndex: "7",
-		wire.HeaderConsistency: "linearizable; leader", wire.HeaderSession: fmt.Sprintf("%d:7", n.shard), "ETag": `"3"`, wire.HeaderOutcome: "applied"} {
-		h.Set(name, value)
-	}
-	if r.Method == "DELETE" {
-		h.Del("ETag")
-		w.WriteHeader(http.StatusNoContent)
-	}
 	if r.Method == "GET" {
-		h.Set("Content-Type", "application/octet-stream")
-		h.Set("Content-Length", "5")
+		w.Header().Set("Content-Length", "5")
 		_, _ = w.Write([]byte("value"))
 	}
-}
-
-// acceptOnce accepts and closes the connection. Otherwise the next request might be sent on it
-// before its end is seen, and its outcome would be unknown. It cannot close a stream: send it a put
-// with a ttl.
-func (n *fakeNode) acceptOnce(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Connection", "close")
-	n.accept(w, r)
 }
 
 // cutConnection cuts the connection without an answer, after the whole request has come.

@@ -3,6 +3,7 @@ package shardrouter
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -35,9 +36,9 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 func (m *metrics) countForward(err error) {
 	result := "answered"
 	switch failed := err.(type) {
-	case *transportError:
+	case *kv.TransportError:
 		result = "unsent"
-		if failed.sent {
+		if failed.Sent {
 			result = "lost"
 		}
 	case *wire.Error:

@@ -10,17 +10,6 @@ import (
 // When a shard splits, the slot table of this node is old for a moment. What was refused by the old
 // owner of a slot is sent to the new one.
 
-// followMove reports whether err says that another shard has the key's slot now, and remembers
-// that: the key belongs to another shard from now on.
-func (r *Router) followMove(shard uint32, key []byte, err error) bool {
-	var refusal *wire.Error
-	if !errors.As(err, &refusal) || refusal.Code != wire.CodeSlotMoved || refusal.MovedTo == 0 {
-		return false
-	}
-	r.learnMove(shard, r.routing().function.Slot(key), refusal.MovedTo)
-	return true
-}
-
 // followMove reports whether err says which shard has the key's slot now, and there is time to go
 // there. The key is routed to that shard from now on.
 func (s *Shards) followMove(ctx context.Context, from uint32, key []byte, err error) bool {

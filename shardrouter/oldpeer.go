@@ -240,9 +240,6 @@ func (r *Router) send(ctx context.Context, to target, c call) (*http.Response, e
 	}
 	return response, err
 }
-func (r *Router) openWriteStream(ctx context.Context, to target, w io.Reader) (io.Reader, error) {
-	return r.peers.OldStream(ctx, r.newTarget(to), "/v1/shard/write-stream", w)
-}
 
 type routingTable struct {
 	*kv.Routing

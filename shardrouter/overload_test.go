@@ -26,7 +26,6 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 		f.api.SetMaxRequests(places)
 		f.nodes[0].set(func() {
 			f.nodes[0].key = func(w http.ResponseWriter, r *http.Request) {
-				f.nodes[0].accept(w, &http.Request{Method: "HEAD"})
 				w.Header().Set("Content-Length", fmt.Sprint(size))
 				_, _ = w.Write(value)
 			}
@@ -34,7 +33,6 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 		wantPlacesFreed(t, f.server, places, size)
 	})
 	memnet.Run(t, "local", func(t *testing.T) {
-		local := kv.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: value}
 		limiter := httpio.NewLimiter(places)
 		server := fakeNetwork.Serve(t, fakeHost, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if err := limiter.Enter(); err != nil {
@@ -42,7 +40,7 @@ func TestClientsThatDoNotReadLoseTheirPlaces(t *testing.T) {
 				return
 			}
 			defer limiter.Leave()
-			httpio.WriteReply(w, &local, &kv.Request{Operation: kv.Get})
+			_ = httpio.WriteValue(w, &kv.Reply{Value: value}, size)
 		}))
 		wantPlacesFreed(t, server, places, size)
 	})

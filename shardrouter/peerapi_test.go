@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -51,26 +55,32 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 	c.put(t, c.front(), "strict/a", "v")
 	c.put(t, c.front(), "strict/b", "v") // shard 2
 
+	peers := rpc.NewClient(rpc.ClientConfig{Self: peer.Identity{Cluster: "dev", Node: "router-strict"}, Budget: budget.New(8 << 20)})
+	defer peers.Close()
+	at := func(n devNode) kv.Replica { return peers.Replica(1, n.Controller().Node(), n.PeerAddress()).Replica }
+	own, other := []byte("strict/a"), []byte("strict/b")
+	misdirected := func(_ any, err error) (hint string) {
+		t.Helper()
+		if !errors.Is(err, &wire.Error{Code: wire.CodeMisdirected}) {
+			t.Fatalf("got %v", err)
+		}
+		return wire.AsError(err).Leader
+	}
 	for _, n := range []devNode{leader, follower} {
-		if r := askPeer(t, n, "GET", "/v1/kv/strict%2Fa", nil); r.status != 200 || string(r.body) != "v" || r.header.Get(wire.HeaderNode) != n.Controller().Node() {
-			t.Errorf("own key: %d %s", r.status, r.body)
+		if r, err := at(n).Execute(t.Context(), &kv.Request{Key: own}); string(r.Value) != "v" || r.Receipt.Node != n.Controller().Node() {
+			t.Errorf("own key: %+v, %v", r, err)
 		}
-		for _, query := range []string{"", "?consistency=stale"} {
-			r := askPeer(t, n, "GET", "/v1/kv/strict%2Fb"+query, nil)
-			wantStatus(t, r, http.StatusMisdirectedRequest, wire.NotApplied)
-		}
+		misdirected(at(n).Execute(t.Context(), &kv.Request{Key: other}))
+		misdirected(at(n).Execute(t.Context(), &kv.Request{Key: other, Consistency: wire.Stale}))
 		wantStatus(t, askPeer(t, n, "GET", "/v1/kv", nil), 404, wire.NotApplied)
 		wantStatus(t, askPeer(t, n, "POST", replica.PathStatus, nil), 405, wire.NotApplied)
 	}
-	wantStatus(t, askPeer(t, leader, "PUT", "/v1/kv/strict%2Fb", []byte("wrong")), http.StatusMisdirectedRequest, wire.NotApplied)
+	misdirected(at(leader).Execute(t.Context(), &kv.Request{Operation: kv.Put, Key: other}))
 
-	line := []byte(`{"op":"put","key":"strict/a","value":"w"}`)
-	for path, method := range map[string]string{"/v1/kv/strict%2Fa": "PUT", replica.PathBatch: "POST"} {
-		r := askPeer(t, follower, method, path, line)
-		wantStatus(t, r, http.StatusMisdirectedRequest, wire.NotApplied)
-		if got := r.header.Get(wire.HeaderLeader); got != leader.Controller().Node() {
-			t.Errorf("%s at a follower: the hint is %q, the leader %s", path, got, leader.Controller().Node())
-		}
+	put := &kv.Request{Operation: kv.Put, Key: own}
+	hint := misdirected(at(follower).ExecuteBatch(t.Context(), []*kv.Request{put}, kv.BatchOptions{}))
+	if single := misdirected(at(follower).Execute(t.Context(), put)); single != hint || hint != leader.Controller().Node() {
+		t.Errorf("the hints of a follower are %q and %q, the leader is %s", single, hint, leader.Controller().Node())
 	}
 	wantStatus(t, askPeer(t, follower, "POST", replica.PathTransfer, nil), http.StatusMisdirectedRequest, wire.NotApplied)
 	wantStatus(t, askPeer(t, leader, "POST", replica.PathRegister, []byte(`{"shard":1,"members":[{"id":"x"}]}`)), http.StatusMisdirectedRequest, wire.NotApplied)
@@ -83,15 +93,13 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 	if lines := bytes.Count(r.body, []byte("\n")); r.status != 200 || lines != 3 { // the header, one row of "strict/", the end
 		t.Errorf("rows of one shard: %d lines: %s", lines, r.body)
 	}
-	r = askPeer(t, leader, "POST", replica.PathBatch, []byte(`{"op":"put","key":"strict/b","value":"w"}`+"\n"+`{"op":"get","key":"strict/b"}`))
-	for range 2 {
-		line, rest, _ := bytes.Cut(r.body, []byte("\n"))
-		var result wire.BatchResult
-		if err := json.Unmarshal(line, &result); err != nil || result.Status != http.StatusMisdirectedRequest || result.Outcome != wire.NotApplied {
-			t.Errorf("another shard's key in a batch: %s (%v)", line, err)
-		}
-		r.body = rest
+	results, err := at(leader).ExecuteBatch(t.Context(), []*kv.Request{{Operation: kv.Put, Key: other}, {Key: other}}, kv.BatchOptions{})
+	if err != nil || !results.Incomplete() {
+		t.Fatal("the batch is not incomplete:", err)
 	}
+	defer results.Close()
+	misdirected(results.Next())
+	misdirected(results.Next())
 
 	// Any node passes the table on.
 	var table wire.Table

@@ -55,13 +55,13 @@ func testGetOfABatchIsForTheNextLeader(t *testing.T) {
 			_ = n.Close(given)
 		}
 	}
-	results, _, err := leader.Replicas().All()[0].Batch(t.Context(), []*kv.Request{{Operation: kv.Get, Key: []byte("k")}})
+	results, err := leader.Replicas().All()[0].ExecuteBatch(t.Context(), []*kv.Request{{Operation: kv.Get, Key: []byte("k")}}, kv.BatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer results.Close()
-	if result, _ := results.Next(); !result.IsForAnotherReplica() {
-		t.Errorf("the router would not repeat the get after %+v", result.Problem)
+	if _, err := results.Next(); !kv.IsForAnotherReplica(err) {
+		t.Errorf("the router would not repeat the get after %+v", err)
 	}
 }
 

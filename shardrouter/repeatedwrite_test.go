@@ -10,7 +10,6 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -22,7 +21,7 @@ func runRefusingShards(t *testing.T, code wire.Code) (base string) {
 	for _, n := range []*fakeNode{zero, one} {
 		n.set(func() {
 			n.role, n.table, n.key = "leader", table, refuse(code, "")
-			n.other = map[string]http.HandlerFunc{pathTransaction: n.key, replica.PathBatch: n.key, replica.PathPack: n.key}
+			n.other = map[string]http.HandlerFunc{pathTransaction: n.key, "/v1/shard/batch": n.key}
 		})
 	}
 	base = runRouter(t, shardrouter.Config{Seeds: []string{zero.address}, LeaderWait: 5 * time.Second})

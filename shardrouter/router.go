@@ -99,7 +99,6 @@ type Router struct {
 	ids      *httpio.RequestIDs
 	metrics  *metrics
 	peers    *rpc.Client
-	streams  writeStreams
 	dir      *Directory
 	shards   *Shards
 	follower tableFollower
@@ -131,7 +130,6 @@ func New(cfg Config) *Router {
 	r.follower = tableFollower{dir: r.dir, leaders: r.leaders, shards: r.shards, seeds: cfg.Seeds}
 	r.initOldPeer()
 	r.search = newAddressSearch(r.dir, cfg.Seeds)
-	r.streams.open = r.openWriteStream
 	r.metrics = newMetrics(cfg.Registerer, r)
 	return r
 }

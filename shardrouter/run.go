@@ -15,7 +15,6 @@ func (r *Router) Run(ctx context.Context) error {
 		running.Go(func() { r.search.run(ctx) })
 	}
 	running.Wait()
-	r.streams.close()
 	r.peers.Close()
 	return nil
 }

@@ -40,6 +40,7 @@ type stubReplica struct {
 	isStarting bool
 	fault      func(context.Context) error // fails all calls; nil: none
 	answer     func(context.Context) error // of a read or write; nil: success
+	data       kv.Replica
 }
 
 const stubLeaderWait = 8 * time.Second // the default
@@ -157,7 +158,7 @@ func (p stubPeers) Replica(shard uint32, node, address string) kv.Target {
 	if node != address {
 		return kv.Target{Node: node, Admin: &stubReplica{fault: isDown}}
 	}
-	return kv.Target{Shard: shard, Node: node, Admin: p.cluster.replicas[node]}
+	return kv.Target{Shard: shard, Node: node, Admin: p.cluster.replicas[node], Replica: p.cluster.replicas[node].data}
 }
 
 func (p stubPeers) Node(_, address string) kv.Node {

@@ -86,12 +86,6 @@ type BatchResult struct {
 	Receipt   *Receipt  // nil if no replica executed it; shared by results: read only
 }
 
-// IsForAnotherReplica reports whether the operation was refused because its replica does not lead
-// any more, or because another shard has the slot. It was not applied.
-func (r *BatchResult) IsForAnotherReplica() bool {
-	return r.Problem != nil && (r.Problem.Code == CodeMisdirected || r.Problem.Code == CodeSlotMoved)
-}
-
 // IdempotencyResult is the reply of GET /v1/operations/{idempotency-key}: the result of the first
 // write with this key.
 type IdempotencyResult struct {

@@ -1,6 +1,8 @@
 package wire
 
-import "time"
+import (
+	"time"
+)
 
 // Header names of requests and replies. The receipt (Node to Session) is on every reply that one
 // replica executed. Listings and batches span shards: of these headers they carry Outcome and
@@ -32,9 +34,6 @@ const (
 
 	// HeaderMovedTo, on a reply slot-moved between nodes, is the shard that has the key now.
 	HeaderMovedTo = "Kvorum-Moved-To"
-	// HeaderIncomplete, on the reply to a batch between nodes, is "true" if some of the operations
-	// were refused that another replica may accept.
-	HeaderIncomplete = "Kvorum-Incomplete"
 	// HeaderSlots, between nodes, has the slots that the shard owned in the view that was read: 64
 	// hexadecimal digits, see store.SlotSet.
 	HeaderSlots = "Kvorum-Slots"

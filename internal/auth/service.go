@@ -73,3 +73,23 @@ func (w revocableWatch) Close() {
 	w.Watch.Close()
 	w.end()
 }
+
+func (s *service) Do(ctx context.Context, req *kv.Request) (kv.Reply, error) {
+	if err := s.auth.CheckRequest(ctx, req); err != nil {
+		return kv.Reply{}, err
+	}
+	return s.inner.Do(ctx, req)
+}
+
+// Batch refuses the operations one by one, unless the token itself is not valid.
+func (s *service) Batch(ctx context.Context, items []kv.BatchItem, o kv.BatchOptions) (kv.Results, error) {
+	if err := s.auth.Check(ctx, Any); err != nil {
+		return nil, err
+	}
+	for i := range items {
+		if items[i].Err == nil {
+			items[i].Err = s.auth.CheckRequest(ctx, &items[i].Request)
+		}
+	}
+	return s.inner.Batch(ctx, items, o)
+}

@@ -63,6 +63,6 @@ func parseListing(req *http.Request) (query kv.ScanQuery, err error) {
 	case values.Has("cursor") && query.Cursor == "":
 		return query, wire.Invalid("cursor is empty: leave it out to begin a listing; the last line of a listing that is complete has none")
 	}
-	query.Consistency, query.MaxStale, err = httpio.ParseConsistency(values)
+	query.Consistency, query.MaxStale, err = parseConsistency(values)
 	return query, err
 }

@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/kvorum/kvorum/internal/auth"
-	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -67,6 +66,7 @@ type route struct {
 // that none of them has.
 func (s *Server) routes() []route {
 	old := s.cfg.Old.Bridge(s.stopping, s.cfg.Auth, s.limiter, s.fail, s.metrics.countKey, s.metrics.countOther, s.metrics.watches, noteChange)
+	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics}
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
 	transactions := transactionHandlers{s.cfg.Service, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes}
 	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.sessions}
@@ -78,8 +78,8 @@ func (s *Server) routes() []route {
 	scrape := metricsHandler{s.cfg.Gatherer, s.cfg.Budget}
 	return []route{
 		// Keys.
-		{path: httpio.KeyPath, operation: "key", permission: auth.PerKey, raw: old("serveKey")},
-		{path: pathBatch, methods: "POST", operation: "batch", permission: auth.Any, handle: old("serveBatch")},
+		{path: wire.PathKey, operation: "key", permission: auth.PerKey, handle: keys.key, uncounted: true},
+		{path: pathBatch, methods: "POST", operation: "batch", permission: auth.Any, handle: keys.batch},
 		// Transactions and other writes of many keys.
 		{path: pathTransact, methods: "POST", operation: "transaction", permission: auth.Any, handle: transactions.transact},
 		{path: pathOperations, methods: "GET", operation: "operation", permission: auth.Any, handle: transactions.findOperation},

@@ -138,8 +138,8 @@ func (s *Server) serveNoSuchPath(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	hint := "the console is at " + pathConsole + ", and the API's description is at " + pathOpenAPI
-	if strings.HasPrefix(req.URL.Path, httpio.KeyPath) {
-		hint = "percent-encode keys only, not " + httpio.KeyPath + " in front of them"
+	if strings.HasPrefix(req.URL.Path, wire.PathKey) {
+		hint = "percent-encode keys only, not " + wire.PathKey + " in front of them"
 	}
 	s.fail(w, req, "none", wire.Errorf(wire.CodeNoSuchPath, "there is nothing at this path; %s", hint), start)
 }

@@ -27,7 +27,7 @@ func (h transactionHandlers) transact(w http.ResponseWriter, req *http.Request) 
 	}
 	held := h.budget.Holder()
 	defer held.Close()
-	request, err := httpio.ReadTransaction(w, req, h.maxValueBytes, held)
+	request, err := readTransaction(w, req, h.maxValueBytes, held)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func transactionBody(request *kv.Transaction, reply kv.TransactionReply) (body w
 	}
 	body = wire.TransactionReply{Succeeded: reply.Succeeded, Replayed: reply.Replayed, Results: make([]wire.BatchResult, len(reply.Results))}
 	for i := range reply.Results {
-		body.Results[i] = httpio.BatchResult(i, executed[i].Operation, &reply.Results[i])
+		body.Results[i] = batchResult(i, executed[i].Operation, &reply.Results[i])
 		size += 2 * int64(len(body.Results[i].Value))
 	}
 	return body, size
@@ -92,8 +92,8 @@ func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Requ
 	if q.IdempotencyKey, err = httpio.TailOf(req.URL, pathOperations); err != nil {
 		return err
 	}
-	if err := httpio.CheckIdempotencyKey(q.IdempotencyKey); err != nil {
-		return err
+	if err := wire.CheckIdempotencyKey(q.IdempotencyKey); err != nil {
+		return wire.Invalid("%v", err)
 	}
 	if q.Slot, err = slotOf(req); err != nil {
 		return err
@@ -127,7 +127,7 @@ func slotOf(req *http.Request) (*store.Slot, error) {
 }
 
 func operationBody(key string, row *kv.OperationRecord) wire.IdempotencyResult {
-	status := httpio.Status(new(kv.WriteReply(&kv.Request{}, store.Result{Code: row.Result.Code})))
+	status := statusOf(new(kv.WriteReply(&kv.Request{}, store.Result{Code: row.Result.Code})))
 	outcome := wire.NotApplied
 	if row.Result.Code.Applied() {
 		outcome = wire.Applied

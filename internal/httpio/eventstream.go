@@ -21,7 +21,7 @@ func NewEventStream(w http.ResponseWriter) *EventStream {
 	h := w.Header()
 	h.Set("Content-Type", wire.MediaTypeEvents+wire.CharsetUTF8)
 	h.Set("X-Accel-Buffering", "no") // nginx would hold events back
-	h[wire.HeaderOutcome] = outcomes[wire.Applied]
+	h.Set(wire.HeaderOutcome, string(wire.Applied))
 	s := &EventStream{sink: deadlineWriter{w, http.NewResponseController(w)}}
 	s.out = bufio.NewWriterSize(s.sink, eventBuffer)
 	return s

@@ -3,6 +3,7 @@ package httpio
 import (
 	"encoding/json"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/budget"
@@ -17,7 +18,7 @@ func WriteJSON(w http.ResponseWriter, body any) error {
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/json"+wire.CharsetUTF8)
-	h[wire.HeaderOutcome] = outcomes[wire.Applied]
+	h.Set(wire.HeaderOutcome, string(wire.Applied))
 	_ = WriteBody(w, append(text, '\n')) // an error means that the client has disconnected
 	return nil
 }
@@ -51,4 +52,18 @@ func ReplyJSON(w http.ResponseWriter, out any, err error) error {
 		return err
 	}
 	return WriteJSON(w, out)
+}
+
+// Fail replies with the problem body of an error. If the error names the leader, a header tells the
+// other node.
+func Fail(w http.ResponseWriter, err error) {
+	failure := wire.AsError(err)
+	h := w.Header()
+	if failure.Leader != "" {
+		h[wire.HeaderLeader] = []string{failure.Leader}
+	}
+	if failure.MovedTo != 0 {
+		h[wire.HeaderMovedTo] = []string{strconv.FormatUint(uint64(failure.MovedTo), 10)}
+	}
+	failure.Problem().Write(w)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 func TestManyRefusedClientsComeBackInGroups(t *testing.T) {
@@ -29,4 +31,29 @@ func TestManyRefusedClientsComeBackInGroups(t *testing.T) {
 			t.Errorf("a second later: %v, want 1 for all", got)
 		}
 	})
+}
+
+func TestLimiterRefusesBeyondItsLimit(t *testing.T) {
+	l := NewLimiter(2)
+	for range 2 {
+		if err := l.Enter(); err != nil {
+			t.Fatalf("two requests are allowed: %v", err)
+		}
+	}
+	if err := l.Enter(); wire.AsError(err).Code != wire.CodeOverloaded {
+		t.Fatalf("a third: %v", err)
+	}
+	l.Leave()
+	if l.Enter() != nil || l.Requests() != 2 {
+		t.Fatalf("%d in flight", l.Requests())
+	}
+	l.SetLimit(3)
+	if err := l.Enter(); err != nil {
+		t.Fatalf("three are allowed by now: %v", err)
+	}
+	l.SetLimit(1)
+	l.Leave()
+	if err := l.Enter(); wire.AsError(err).Code != wire.CodeOverloaded {
+		t.Fatalf("beside two, where one is allowed by now: %v", err)
+	}
 }

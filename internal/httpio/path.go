@@ -3,19 +3,12 @@ package httpio
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
-
-	"github.com/gorilla/mux"
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// KeyRoute matches requests for keys. It looks at the path as it was sent, and is faster than mux's
-// PathPrefix, which uses a regular expression.
-func KeyRoute(req *http.Request, _ *mux.RouteMatch) bool {
-	return strings.HasPrefix(req.URL.EscapedPath(), KeyPath)
-}
 
 // TailOf is the rest of the decoded path after prefix. It may contain slashes.
 func TailOf(u *url.URL, prefix string) (string, error) {
@@ -24,4 +17,20 @@ func TailOf(u *url.URL, prefix string) (string, error) {
 		return "", wire.Errorf(wire.CodeNoSuchPath, "there is no path %s", kv.Quote(u.Path))
 	}
 	return tail, nil
+}
+
+// Allow returns an error and sets the header Allow unless the request has one of these methods,
+// separated by commas. GET allows HEAD, too: net/http leaves out the body.
+func Allow(w http.ResponseWriter, r *http.Request, methods string) error {
+	allowed := strings.Replace(methods, http.MethodGet, "GET, HEAD", 1)
+	if slices.Contains(strings.Split(allowed, ", "), r.Method) {
+		return nil
+	}
+	w.Header()["Allow"] = []string{allowed}
+	return MethodNotAllowed(r.Method, allowed)
+}
+
+// MethodNotAllowed is the error of a request with another method than the allowed ones.
+func MethodNotAllowed(method, allowed string) error {
+	return wire.Errorf(wire.CodeMethodNotAllowed, "%s is not allowed here: use %s", method, allowed)
 }

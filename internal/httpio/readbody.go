@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -13,24 +14,24 @@ import (
 // fit.
 const firstPiece = 4 << 10
 
-// errTooLong is a body that is longer than allowed.
-var errTooLong = errors.New("the body is too long")
+// ErrTooLong is a body that is longer than allowed.
+var ErrTooLong = errors.New("the body is too long")
 
 // ReadValue reads a value of at most limit bytes; a longer one gives CodeValueTooLarge. Its memory
 // is taken from held as the bytes arrive, so that a length that is only announced costs nothing.
 func ReadValue(w http.ResponseWriter, r *http.Request, limit int64, held *budget.Holder) ([]byte, error) {
-	value, err := readBody(w, r, limit, held)
-	if errors.Is(err, errTooLong) {
-		return nil, tooLarge(r.ContentLength, limit)
+	value, err := ReadBody(w, r, limit, held)
+	if errors.Is(err, ErrTooLong) {
+		return nil, kv.ValueTooLarge(r.ContentLength, limit)
 	}
 	return value, err
 }
 
-// readBody reads a body of at most limit bytes. Errors are errTooLong or *wire.Error. net/http
+// ReadBody reads a body of at most limit bytes. Errors are ErrTooLong or *wire.Error. net/http
 // learns through w that a body is too long, and closes the connection instead of reading the rest.
-func readBody(w http.ResponseWriter, r *http.Request, limit int64, held *budget.Holder) ([]byte, error) {
+func ReadBody(w http.ResponseWriter, r *http.Request, limit int64, held *budget.Holder) ([]byte, error) {
 	if r.ContentLength > limit {
-		return nil, errTooLong
+		return nil, ErrTooLong
 	}
 	if r.ContentLength == 0 {
 		return []byte{}, nil
@@ -40,7 +41,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int64, held *budget.
 	var refused *wire.Error
 	switch {
 	case errors.As(err, &over):
-		return nil, errTooLong
+		return nil, ErrTooLong
 	case err != nil && !errors.As(err, &refused):
 		return nil, wire.Invalid("the body could not be read to its end (%v): send it again", err)
 	}

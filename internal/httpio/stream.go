@@ -36,7 +36,7 @@ type Stream struct {
 func NewStream(w http.ResponseWriter) *Stream {
 	h := w.Header()
 	h.Set("Content-Type", ContentTypeNDJSON)
-	h[wire.HeaderOutcome] = outcomes[wire.Applied]
+	h.Set(wire.HeaderOutcome, string(wire.Applied))
 	s := &Stream{sink: deadlineWriter{w, http.NewResponseController(w)}}
 	s.out = bufio.NewWriterSize(s.sink, streamBuffer)
 	s.encoder = json.NewEncoder(s.out)

@@ -5,11 +5,13 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/kv"
 )
 
-// bufferedBytes is the size up to which a body needs no write deadline. It fits into net/http's
+// BufferedBytes is the size up to which a body needs no write deadline. It fits into net/http's
 // buffer together with the usual headers, so that the handler has returned before it is sent.
-const bufferedBytes = 2 << 10
+const BufferedBytes = 2 << 10
 
 // WriteBody sends body as SendBody does.
 func WriteBody(w http.ResponseWriter, body []byte) error {
@@ -23,7 +25,7 @@ func WriteBody(w http.ResponseWriter, body []byte) error {
 // the client reads nothing for streamWriteTimeout. Otherwise clients that do not read would use up
 // the Limiter.
 func SendBody(w http.ResponseWriter, size int64, send func(io.Writer) error) error {
-	if size >= 0 && size <= bufferedBytes {
+	if size >= 0 && size <= BufferedBytes {
 		return send(w)
 	}
 	out := deadlineWriter{w, http.NewResponseController(w)}
@@ -61,4 +63,22 @@ func (d deadlineWriter) finish() error {
 		return err
 	}
 	return nil
+}
+
+// WriteValue sends the Value or Body of a reply, which has length bytes, as SendBody does.
+func WriteValue(w http.ResponseWriter, p *kv.Reply, length int64) error {
+	if length == 0 {
+		return nil
+	}
+	if p.TrackValue != nil && p.Size > BufferedBytes {
+		sent := p.TrackValue(http.NewResponseController(w), p.Size)
+		defer sent()
+	}
+	if p.Body == nil {
+		return WriteBody(w, p.Value)
+	}
+	return SendBody(w, length, func(out io.Writer) error {
+		_, err := io.CopyN(out, p.Body, length)
+		return err
+	})
 }

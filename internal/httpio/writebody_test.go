@@ -24,10 +24,11 @@ func (d *deadlines) SetWriteDeadline(at time.Time) error {
 // TestLargeValuesHaveDeadlines: each piece of a large value has a deadline, and the last one is
 // removed. Small values need none.
 func TestLargeValuesHaveDeadlines(t *testing.T) {
-	for size, want := range map[int]int{0: 0, 100: 0, bufferedBytes: 0, bufferedBytes + 1: 2, streamBuffer: 2, streamBuffer + 1: 3, 1 << 20: 17} {
+	for size, want := range map[int]int{0: 0, 100: 0, BufferedBytes: 0, BufferedBytes + 1: 2, streamBuffer: 2, streamBuffer + 1: 3, 1 << 20: 17} {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		reply := kv.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: make([]byte, size)}
-		WriteReply(w, &reply, &kv.Request{Operation: kv.Get})
+		reply.Size = int64(len(reply.Value))
+		_ = WriteValue(w, &reply, reply.Size)
 		if w.Body.Len() != size || len(w.set) != want {
 			t.Errorf("%d of %d bytes, %d deadlines, want %d", w.Body.Len(), size, len(w.set), want)
 			continue

@@ -12,6 +12,12 @@ import (
 // or forwards a call. An error is a *wire.Error if the replica has answered, and a *TransportError
 // if not.
 type Replica interface {
+	// Execute executes a valid request for one key. A write needs the leader.
+	Execute(ctx context.Context, req *Request) (Reply, error)
+	// ExecuteBatch needs the leader, except for an auto-batch without writes. ctx does not bound
+	// the reading of the results.
+	ExecuteBatch(ctx context.Context, requests []*Request, o BatchOptions) (ShardResults, error)
+
 	// Propose has the leader apply one step of a transaction, or one piece of a delete by prefix.
 	Propose(ctx context.Context, command store.Command, locks LockPolicy) (Applied, error)
 	// Operations looks up an idempotency key in a linearizable view. It finds at most one record
@@ -26,6 +32,22 @@ type Replica interface {
 	// change in the order of the log, until it is closed or has pushed an error. The context limits
 	// only the call. It may also fail with ErrTooManyWatches.
 	Watch(context.Context, ShardWatch, *WatchQueue) (Subscription, error)
+}
+
+// WriteStarter is a Replica that can have many writes under way without a goroutine for each.
+type WriteStarter interface {
+	// StartWrite proposes a valid write and returns at once. It does nothing and returns nil if the
+	// write needs a read first: use Execute.
+	StartWrite(req *Request) PendingWrite
+}
+
+// PendingWrite is a write on its way through the log.
+type PendingWrite interface {
+	// HasEnded reports whether Wait would return at once.
+	HasEnded() bool
+	// Wait must be called once. Unlike Execute it does not wait for a transaction that holds the
+	// key: the reply has wire.CodeLocked, and the write was not applied.
+	Wait(ctx context.Context) (Reply, error)
 }
 
 // LocalReplica is what only a replica in this process can say. Only WaitView blocks.

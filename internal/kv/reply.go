@@ -2,6 +2,7 @@ package kv
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 	"time"
 
@@ -26,7 +27,12 @@ type Reply struct {
 	Code     wire.Code // of the problem body; "" when there is none
 	Detail   string
 	Revision store.Revision // the tag; on precondition-failed the key's present revision
-	Value    []byte         // get and head with 200; shared with the store: read only. Increment: the sum
+	// Value is that of a get, or the sum of an increment. It may be shared with the store: read only.
+	Value []byte
+	// Body, if not nil, replaces Value and must be closed. It has byte ranges, one after the other,
+	// or a value that is still arriving from another node. See Length.
+	Body io.ReadCloser
+	Size int64 // of the whole value, in bytes; also for a head
 	// ExpiresIn is how long the key lives, if it expires and the reply says that it is there; else
 	// 0.
 	ExpiresIn time.Duration
@@ -63,9 +69,6 @@ type Receipt struct {
 	Epoch       store.Epoch
 	Term, Index uint64
 	Consistency string
-	// Fingerprint, if not "", makes the session token one for clients. Other nodes get it without a
-	// seal: see wire.SealSession.
-	Fingerprint wire.ClusterFingerprint
 }
 
 // ReadReply evaluates the conditions of a read. "Not found" and "not modified" are answers, too,
@@ -80,7 +83,7 @@ func ReadReply(req *Request, row store.Row, found bool, receipt Receipt) Reply {
 	case !req.Conditions.NoneMatchHolds(row.Revision):
 		reply.Status = NotModified
 	default:
-		reply.Value = row.Value
+		reply.setValue(req, row.Value)
 	}
 	return reply
 }
@@ -90,7 +93,7 @@ func WriteReply(req *Request, result store.Result) Reply {
 	status, code := statusOf(result.Code)
 	reply := Reply{Status: status, Code: code, Outcome: wire.Applied, Revision: result.Revision, Replayed: result.Replayed}
 	if result.Code == store.Incremented {
-		reply.Value = strconv.AppendInt(nil, result.Number, 10)
+		reply.setValue(req, strconv.AppendInt(nil, result.Number, 10))
 	}
 	if !result.Code.Applied() {
 		reply.Outcome, reply.Detail = wire.Codes[code].Outcome, writeDetail(req, result)

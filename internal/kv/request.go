@@ -34,7 +34,7 @@ func (o Operation) Reads() bool { return o == Get || o == Head }
 type Request struct {
 	Operation Operation
 	Key       []byte
-	Value     []byte // put, restore; see ReadValue
+	Value     []byte // put, restore
 	// TTL is how long the key lives: put, restore, increment if it creates the key, and set expiry.
 	// 0: until it is deleted.
 	TTL       time.Duration
@@ -49,7 +49,7 @@ type Request struct {
 	// restore: see store.Command
 	SlotRevision store.Revision
 
-	Range, IfRange string // get: the part of the value that is asked for; see writePart
+	Ranges *Ranges // get; nil: the whole value
 
 	IdempotencyKey    string // writes; "" = none
 	IdempotencyNumber uint64 // writes that share a key; 0 = none

@@ -1,10 +1,19 @@
 package kv
 
-import "context"
+import (
+	"context"
+)
 
 // Service is the key-value store as a front end sees it. Errors are *wire.Error, whose outcome says
 // whether the operation was not applied or may have been.
 type Service interface {
+	// Do executes a valid request for one key. An absent key or an unmet condition is a reply with
+	// a Code, and no error.
+	Do(ctx context.Context, req *Request) (Reply, error)
+	// Batch executes at most wire.MaxBatchOperations requests, each with an outcome of its own.
+	// None of them has Conditions or Ranges, or is a Head. An error means that nothing was started.
+	Batch(ctx context.Context, items []BatchItem, o BatchOptions) (Results, error)
+
 	// Transact executes a transaction over any keys, as a whole or not at all. It goes on if ctx is
 	// canceled, since others wait for its keys.
 	Transact(ctx context.Context, t *Transaction) (TransactionReply, error)

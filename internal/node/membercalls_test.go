@@ -32,9 +32,18 @@ var callValues = map[byte][]string{
 	'^': {"", "Yg==", "YQ==", "YWI=", strings.Repeat("YWFh", 400)}, // in base64
 	'@': {store.SlotsOf('b').String(), store.SlotsOf('a').String(), store.SlotsOf('b', 'd').String(), store.SlotSet{}.String(), store.AllSlots().String()},
 	'!': {"false", "true"},
+	'%': {"\x02", "\x00", "\x01", "\x03", "\x04", "\x05", "\x06", "\x7f"}, // a number in a frame
 }
 
 const someMember = `{"id":"$","peer_address":"$","api_address":"$"}`
+
+// Frames of replica/rpc, for the key b.
+const (
+	batchHeader = "\x00\x00\x00\x03\x00%\x00"
+	somePut     = "\x00\x00\x00\x10\x00\x02\x01b\x00\x00\x00\x00\x00\x00%\x00\x00\x00\x001"
+	someWrite   = "\x00\x00\x00\x0f\x00%\x01b\x00\x00%%%%%%%\x00\x00"
+	someGet     = "\x00\x00\x00\x0c\x00%\x01b\x00\x00\x00%\x01%%\x00"
+)
 
 var memberCalls = []memberCall{
 	{"POST", replica.PathChangeNode, `{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`},
@@ -48,9 +57,9 @@ var memberCalls = []memberCall{
 	{"POST", wire.PathNewReplica, `{"shard":#,"configuration":#,"members":[` + someMember + `,` + someMember + `]}`},
 	{"POST", wire.PathNewReplica, `{"shard":#,"parent":#}`},
 	{"POST", "/v1/node/cluster", `{"created":!,"plan":{"id":"$","shard_count":#,"slot_function":"hash","nodes":[{"name":"$","disk":"$"}],"shards":[["$"]]},"table":{"version":#,"slots":[#]}}`},
-	{"POST", replica.PathWrites, "\x00\x07\x00\x00\x00\x01\x00b1"},
-	{"POST", replica.PathBatch, `{"op":"put","key":"$","value":"$","ttl_ms":#}` + "\n" + `{"op":"restore","key":"$","value":"","revision":#,"slot_revision":#}`},
-	{"POST", replica.PathPack, `{"op":"increment","key":"$","by":#}` + "\n" + `{"op":"get","key":"$"}`},
+	{"POST", "/v1/shard/write-stream", somePut + someWrite},
+	{"POST", "/v1/shard/batch", batchHeader + someWrite + someGet},
+	{"POST", "/v1/shard/batch", batchHeader + somePut + someGet},
 	{"POST", "/v1/shard/transaction?waits", ""}, // see transactionStep
 	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Slots: store.SlotsOf('b')}}}}))},
 	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"slots":"@","after":{"slots":"@","revisions":[#,#],"restored":{"#":#}}}`},
@@ -59,8 +68,8 @@ var memberCalls = []memberCall{
 	{"POST", "/v1/shard/release-writes", `"$"`},
 	{"POST", replica.PathTransfer, `{"to":"$"}`},
 	{"POST", replica.PathSnapshot, ""},
-	{"PUT", "/v1/kv/$?ttl=#ms", "$"},
-	{"GET", "/v1/kv/$?consistency=bounded&max_stale=#s", ""},
+	{"POST", "/v1/shard/key", someWrite},
+	{"GET", "/v1/shard/key", someGet},
 	{"POST", "/v1/shard/scan", `{"prefix":"^","after":"^","limit":#,"consistency":"bounded","max_stale":#,"position":!}`},
 	{"GET", "/v1/shard/operations?key=$", ""},
 	{"GET", replica.PathTable + "?after=#&wait=#s", ""},
@@ -145,7 +154,7 @@ func (s *callScript) next() (b byte) {
 	return b
 }
 
-var callSigns = regexp.MustCompile(`[#$^@!]`)
+var callSigns = regexp.MustCompile(`[#$^@!%]`)
 
 func (s *callScript) fill(template string) string {
 	return callSigns.ReplaceAllStringFunc(template, func(sign string) string {

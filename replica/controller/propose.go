@@ -45,25 +45,31 @@ func (c *Controller) proposeOnce(ctx context.Context, command store.Command) (Ap
 	if err != nil {
 		return Applied{}, notDecided(ctx, err)
 	}
-	if result, noEffect := c.DryRun(view, &command); noEffect {
-		return Applied{Result: result, Index: receipt.Index, Term: receipt.Term, Node: c.cfg.Node}, nil
+	if applied, isNoOp := c.ConfirmNoOp(view, receipt, command); isNoOp {
+		return applied, nil
 	}
 	return c.Start(command).Wait(ctx) // another write came first
+}
+
+// ConfirmNoOp answers a command from the view of a linearizable read, if it would change nothing.
+func (c *Controller) ConfirmNoOp(view *store.View, read ReadReceipt, command store.Command) (applied Applied, isNoOp bool) {
+	result, isNoOp := c.dryRun(view, &command)
+	return Applied{Result: result, Index: read.Index, Term: read.Term, Node: read.Node}, isNoOp
 }
 
 // IsNoOp reports whether the command would change nothing as far as this node knows, and this
 // node is the leader, which can confirm it. For a put without a condition it costs nothing, for
 // other writes a look at their key.
 func (c *Controller) IsNoOp(command *store.Command) bool {
-	_, noEffect := c.DryRun(c.View(), command)
+	_, noEffect := c.dryRun(c.View(), command)
 	return noEffect && c.Leading() && !c.life.closing.Load()
 }
 
-// DryRun reports whether the command would change nothing in view, and the result that it would
+// dryRun reports whether the command would change nothing in view, and the result that it would
 // have. It is store.View.DryRun with one more case: it refuses a write with a new idempotency key
 // if the slot had no room for such keys within the last second. The view does not know that, and
 // the state machine frees room only as time passes, which it learns from writes in the log.
-func (c *Controller) DryRun(view *store.View, command *store.Command) (result store.Result, noEffect bool) {
+func (c *Controller) dryRun(view *store.View, command *store.Command) (result store.Result, noEffect bool) {
 	result, noEffect = view.DryRun(command)
 	if noEffect && view.ShowsDueRow(WallClock(), command.Key) {
 		return store.Result{}, false // its entry removes the row first

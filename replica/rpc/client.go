@@ -30,6 +30,7 @@ type Client struct {
 	dialer     dialer
 	transports [poolCount]*http.Transport
 	watches    remoteWatches
+	streams    writeStreams
 
 	budget        *budget.Budget
 	maxValueBytes int64
@@ -39,6 +40,7 @@ type Client struct {
 func NewClient(cfg ClientConfig) *Client {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Client{dialer: dialer{cfg: cfg}, budget: cfg.Budget, maxValueBytes: cfg.MaxValueBytes}
+	c.streams.open = endpoint.openStream
 	c.dialer.adopt(cfg.Self.ClusterID)
 	for pool := range c.transports {
 		c.transports[pool] = newTransport(&c.dialer)
@@ -46,8 +48,9 @@ func NewClient(cfg ClientConfig) *Client {
 	return c
 }
 
-// Close closes the idle connections.
+// Close closes the idle connections, and each write stream after its last write.
 func (c *Client) Close() {
+	c.streams.close()
 	for _, transport := range c.transports {
 		transport.CloseIdleConnections()
 	}

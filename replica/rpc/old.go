@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"net/url"
 	"time"
@@ -13,9 +12,4 @@ import (
 // OldSend is temporary, for callers that are not in this package yet.
 func (c *Client) OldSend(ctx context.Context, to kv.Target, isNode bool, method string, at url.URL, header http.Header, body [][]byte, timeout time.Duration, p int) (*http.Response, error) {
 	return endpoint{c, to.Node, to.Address, to.Shard, isNode}.send(ctx, call{method: method, url: at, header: header, body: body, headerTimeout: timeout, pool: pool(p)})
-}
-
-// OldStream is temporary, too.
-func (c *Client) OldStream(ctx context.Context, to kv.Target, path string, body io.Reader) (io.Reader, error) {
-	return endpoint{c, to.Node, to.Address, to.Shard, false}.openStream(ctx, path, body)
 }

@@ -126,6 +126,7 @@ func newReplicaServer(local kv.Target, cfg ServerConfig, ids *httpio.RequestIDs)
 	if old, ok := local.Replica.(interface{ Handler() http.Handler }); ok { // temporary
 		s.mux.NotFoundHandler = old.Handler()
 	}
+	s.keyRoutes() // first: mux tries the routes in order
 	s.adminRoutes()
 	s.proposeRoutes()
 	s.operationsRoute()

@@ -1,7 +1,8 @@
-package shardrouter
+package rpc
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -10,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -26,7 +27,7 @@ type heldStreams struct {
 type heldRequest struct {
 	ctx     context.Context
 	begin   chan error // nil begins the reply
-	writes  chan replica.ForwardedWrite
+	writes  chan []byte
 	results *io.PipeWriter
 }
 
@@ -43,14 +44,14 @@ func withHeldStreams(t *testing.T, test func(*heldStreams)) {
 	})
 }
 
-func (h *heldStreams) hold(ctx context.Context, _ target, writes io.Reader) (io.Reader, error) {
+func (h *heldStreams) hold(_ endpoint, ctx context.Context, _ string, writes io.Reader) (io.Reader, error) {
 	reply, results := io.Pipe()
-	r := &heldRequest{ctx, make(chan error), make(chan replica.ForwardedWrite, 1000), results}
+	r := &heldRequest{ctx, make(chan error), make(chan []byte, 1000), results}
 	context.AfterFunc(ctx, func() { results.Close() })
 	go func() {
-		frames := bufio.NewReaderSize(writes, replica.FrameReaderBytes)
-		for w, err := replica.ReadForwardedWrite(frames); err == nil; w, err = replica.ReadForwardedWrite(frames) {
-			r.writes <- w
+		frames := frameReader{from: bufio.NewReader(writes)}
+		for w, err := frames.next(); err == nil; w, err = frames.next() {
+			r.writes <- bytes.Clone(w)
 		}
 	}()
 	h.requests <- r
@@ -71,20 +72,20 @@ func (h *heldStreams) accept() *heldRequest {
 }
 
 // answer gives the oldest write its own revision as the result.
-func (r *heldRequest) answer(err *wire.Error) {
-	result := replica.ForwardedResult{Revision: (<-r.writes).Revision, Err: err}
-	_, _ = r.results.Write(result.AppendFrame(nil))
+func (r *heldRequest) answer(err error) {
+	id, req, _ := decodeRequest(<-r.writes, 0)
+	_, _ = r.results.Write(appendReply(nil, id, &kv.Reply{Outcome: wire.Applied, Revision: req.Revision}, err))
 	synctest.Wait()
 }
 
 // write starts a client that waits for so long, and checks how its write ends.
-func (h *heldStreams) write(own store.Revision, patience time.Duration, want writeStep) {
+func (h *heldStreams) write(own store.Revision, timeout time.Duration, want wire.Outcome) {
 	h.clients.Go(func() {
-		ctx, cancel := context.WithTimeout(h.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(h.t.Context(), timeout)
 		defer cancel()
-		got, err := h.forward(ctx, target{}, replica.ForwardedWrite{Revision: own, Value: make([]byte, 5000)})
-		if afterWrite(err) != want || want == writeDone && (err != nil || got.Revision != own) {
-			h.t.Errorf("write %d got %+v, %v; want step %d", own, got, err, want)
+		got, err := h.execute(ctx, endpoint{}, &kv.Request{Operation: kv.Put, Revision: own, Value: make([]byte, 5000)})
+		if outcomeOf(got, err) != want || want == wire.Applied && (err != nil || got.Revision != own) {
+			h.t.Errorf("write %d got %+v, %v; want %s", own, got, err, want)
 		}
 	})
 	synctest.Wait()
@@ -92,14 +93,14 @@ func (h *heldStreams) write(own store.Revision, patience time.Duration, want wri
 
 func TestEachWriteOfAStreamGetsItsOwnResult(t *testing.T) {
 	withHeldStreams(t, func(h *heldStreams) {
-		h.write(100, time.Millisecond, writeRetriable) // it gives up before it is sent
+		h.write(100, time.Millisecond, wire.NotApplied) // it gives up before it is sent
 		for own := range store.Revision(20) {
-			h.write(own, time.Hour, writeDone)
+			h.write(own, time.Hour, wire.Applied)
 		}
 		time.Sleep(2 * time.Millisecond)
 		r := h.accept()
-		h.write(101, time.Millisecond, writeUnknown) // it gives up afterwards
-		h.write(102, time.Hour, writeDone)
+		h.write(101, time.Millisecond, wire.Unknown) // it gives up afterwards
+		h.write(102, time.Hour, wire.Applied)
 		time.Sleep(2 * time.Millisecond)
 		if len(r.writes) != 22 {
 			h.t.Fatalf("%d writes were sent", len(r.writes))
@@ -113,27 +114,27 @@ func TestEachWriteOfAStreamGetsItsOwnResult(t *testing.T) {
 func TestWriteOfAStreamIsUnknownUnlessItWasNotSent(t *testing.T) {
 	withHeldStreams(t, func(h *heldStreams) {
 		for _, failure := range []error{errors.New("reset"), wire.Errorf(wire.CodeInternal, "")} {
-			h.write(1, time.Hour, writeRetriable)
+			h.write(1, time.Hour, wire.NotApplied)
 			r := <-h.requests
 			if r.begin <- failure; len(r.writes) > 0 {
 				h.t.Error("a write was sent before the reply began")
 			}
 			synctest.Wait()
 		}
-		h.write(2, time.Hour, writeRetriable)
+		h.write(2, time.Hour, wire.NotApplied)
 		<-(<-h.requests).ctx.Done() // the reply never begins
 		synctest.Wait()
-		h.write(3, time.Hour, writeUnknown)
+		h.write(3, time.Hour, wire.Unknown)
 		h.accept().results.Close()
 	})
 }
 
 func TestNewWritesAvoidASilentStream(t *testing.T) {
 	withHeldStreams(t, func(h *heldStreams) {
-		h.write(1, time.Hour, writeDone)
+		h.write(1, time.Hour, wire.Applied)
 		silent := h.accept()
-		time.Sleep(suspectAfter + time.Millisecond)
-		h.write(2, time.Hour, writeDone)
+		time.Sleep(streamSuspectAfter + time.Millisecond)
+		h.write(2, time.Hour, wire.Applied)
 		h.accept().answer(nil)
 		if silent.answer(nil); silent.ctx.Err() == nil {
 			h.t.Error("the old stream goes on without writes")
@@ -143,18 +144,18 @@ func TestNewWritesAvoidASilentStream(t *testing.T) {
 
 func TestStreamEndsWhenItIsOfNoUse(t *testing.T) {
 	for name, steps := range map[string]func(*heldStreams, *heldRequest){
-		"idle": func(*heldStreams, *heldRequest) { time.Sleep(replica.WriteStreamIdle) },
+		"idle": func(*heldStreams, *heldRequest) { time.Sleep(writeStreamIdle) },
 		"its last client gives up": func(h *heldStreams, _ *heldRequest) {
-			h.write(2, time.Millisecond, writeUnknown)
+			h.write(2, time.Millisecond, wire.Unknown)
 			time.Sleep(time.Millisecond)
 		},
 		"its replica is closed": func(h *heldStreams, r *heldRequest) {
-			h.write(2, time.Hour, writeRetriable)
+			h.write(2, time.Hour, wire.NotApplied)
 			r.answer(wire.Errorf(wire.CodeDraining, ""))
 		},
 	} {
 		withHeldStreams(t, func(h *heldStreams) {
-			h.write(1, time.Hour, writeDone)
+			h.write(1, time.Hour, wire.Applied)
 			r := h.accept()
 			if r.answer(nil); r.ctx.Err() != nil {
 				h.t.Errorf("%s: it ends too early", name)
@@ -165,19 +166,4 @@ func TestStreamEndsWhenItIsOfNoUse(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestOlderReleaseIsRarelyAskedForAStream(t *testing.T) {
-	withHeldStreams(t, func(h *heldStreams) {
-		refusal := wire.Errorf(wire.CodeNoSuchPath, "")
-		for range 2 {
-			go func() { (<-h.requests).begin <- refusal }()
-			for range 3 {
-				if _, err := h.forward(h.t.Context(), target{}, replica.ForwardedWrite{}); err != refusal {
-					h.t.Fatal(err)
-				}
-			}
-			time.Sleep(olderReleaseFor + time.Millisecond)
-		}
-	})
 }

@@ -1,4 +1,4 @@
-package httpio
+package httpapi
 
 import (
 	"net/http"
@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -45,7 +46,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("POST", "a/increment/increment", "by=-5&ttl=1m", "", "", "")
 	f.Add("POST", "%2Fexpiry/expiry", "ttl=none", "*", "", "")
 	f.Fuzz(func(t *testing.T, method, path, query, match, noneMatch, idempotency string) {
-		target, err := url.ParseRequestURI(KeyPath + path + "?" + query)
+		target, err := url.ParseRequestURI(wire.PathKey + path + "?" + query)
 		if err != nil {
 			return
 		}
@@ -55,7 +56,7 @@ func FuzzRequest(f *testing.F) {
 				r.Header[name] = []string{value}
 			}
 		}
-		req, err := ParseRequest(r)
+		req, err := parseRequest(r)
 		if err != nil {
 			if wire.AsError(err).Outcome() != wire.NotApplied {
 				t.Fatalf("refused with %v", err)
@@ -66,7 +67,7 @@ func FuzzRequest(f *testing.F) {
 		if method == http.MethodPost {
 			key += "/" + req.Operation.String()
 		}
-		if key != target.Path[len(KeyPath):] {
+		if key != target.Path[len(wire.PathKey):] {
 			t.Fatalf("the key of %q is %q", target, req.Key)
 		}
 		if req.TTL != 0 && (req.TTL < wire.MinTTL || req.TTL > wire.MaxTTL || req.Operation.Reads() || req.Operation == kv.Delete) {
@@ -103,11 +104,11 @@ func TestExpiryAndIncrementAreParsed(t *testing.T) {
 		"POST k/expiry?ttl=1s&by=1": {}, "POST k": {}, "POST k/incr": {}, "POST k/increment/": {}, "POST increment": {}, "POST /increment?by=1": {},
 	} {
 		method, path, _ := strings.Cut(text, " ")
-		target, err := url.ParseRequestURI(KeyPath + path)
+		target, err := url.ParseRequestURI(wire.PathKey + path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := ParseRequest(&http.Request{Method: method, URL: target})
+		got, err := parseRequest(&http.Request{Method: method, URL: target})
 		if want.Operation == kv.Get { // the zero value stands for a refusal
 			if err == nil || wire.AsError(err).Outcome() != wire.NotApplied {
 				t.Errorf("%s was taken: %+v, %v", text, got, err)
@@ -129,10 +130,10 @@ func uintText(v uint64) string {
 // appending to one does not change another.
 func TestHeaderValuesAreIndependent(t *testing.T) {
 	w := httptest.NewRecorder()
-	reply := kv.Reply{Outcome: wire.Applied, Revision: 12, Value: make([]byte, bufferedBytes+1), Receipt: kv.Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: "linearizable; leader"}}
-	writeSuccess(w.Header(), &reply, kv.Get, nil)
-	want := map[string]string{wire.HeaderNode: "n", wire.HeaderShard: "1", wire.HeaderEpoch: "2", wire.HeaderTerm: "3", wire.HeaderIndex: "4", wire.HeaderSession: "1:4",
-		wire.HeaderConsistency: "linearizable; leader", "Etag": `"12"`, "Content-Length": strconv.Itoa(bufferedBytes + 1), "Content-Type": "application/octet-stream"}
+	reply := kv.Reply{Outcome: wire.Applied, Revision: 12, Size: httpio.BufferedBytes + 1, Receipt: kv.Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: "linearizable; leader"}}
+	writeSuccess(w.Header(), &reply, &kv.Request{}, "abcd")
+	want := map[string]string{wire.HeaderNode: "n", wire.HeaderShard: "1", wire.HeaderEpoch: "2", wire.HeaderTerm: "3", wire.HeaderIndex: "4", wire.HeaderSession: string(wire.SealSession([]byte("1:4"), 0, "abcd")),
+		wire.HeaderConsistency: "linearizable; leader", "Etag": `"12"`, "Content-Length": strconv.Itoa(httpio.BufferedBytes + 1), "Content-Type": "application/octet-stream"}
 	for name := range want {
 		w.Header().Add(name, "more")
 	}
@@ -142,33 +143,21 @@ func TestHeaderValuesAreIndependent(t *testing.T) {
 		}
 	}
 	again := http.Header{}
-	writeSuccess(again, &reply, kv.Get, nil)
+	writeSuccess(again, &reply, &kv.Request{}, "abcd")
 	if again.Get("Content-Type") != "application/octet-stream" {
 		t.Errorf("a shared value was changed: %q", again)
 	}
 }
 
-func TestLimiterRefusesBeyondItsLimit(t *testing.T) {
-	l := NewLimiter(2)
-	for range 2 {
-		if err := l.Enter(); err != nil {
-			t.Fatalf("two requests are allowed: %v", err)
+// A write can stay in the queue of a leader after its request has ended. The queue counts only its
+// key and value, so they must not keep the whole body alive.
+func TestWriteOfABatchSharesNoMemoryWithTheBody(t *testing.T) {
+	for text, value := range map[string]string{`{"op":"put","key":"k","value":"v"}`: "v", `{"op":"delete","key":"k"}`: ""} {
+		line := []byte(text)
+		item := parseBatchLine(line, 1)
+		clear(line)
+		if got := item.Request; item.Err != nil || string(got.Key) != "k" || string(got.Value) != value {
+			t.Errorf("%s: key %q, value %q, %v", text, got.Key, got.Value, item.Err)
 		}
-	}
-	if err := l.Enter(); wire.AsError(err).Code != wire.CodeOverloaded {
-		t.Fatalf("a third: %v", err)
-	}
-	l.Leave()
-	if l.Enter() != nil || l.Requests() != 2 {
-		t.Fatalf("%d in flight", l.Requests())
-	}
-	l.SetLimit(3)
-	if err := l.Enter(); err != nil {
-		t.Fatalf("three are allowed by now: %v", err)
-	}
-	l.SetLimit(1)
-	l.Leave()
-	if err := l.Enter(); wire.AsError(err).Code != wire.CodeOverloaded {
-		t.Fatalf("beside two, where one is allowed by now: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package httpio
+package httpapi
 
 import (
 	"net/http"

@@ -1,42 +1,46 @@
-package shardrouter
+package rpc
 
 import (
 	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// streamOpenTimeout bounds the time until the reply to a new stream begins.
-const streamOpenTimeout = 3 * dialTimeout
+const (
+	// streamOpenTimeout bounds the time until the reply to a new stream begins.
+	streamOpenTimeout = 3 * dialTimeout
+	// streamSuspectAfter is how long writes may wait without any reply before later ones get a new
+	// stream.
+	streamSuspectAfter = time.Second
+)
 
 var (
 	errStreamUnused  = errors.New("no client waits for this stream")
-	errStreamUnasked = errors.New("a result came for no write")
-	errStreamSilent  = fmt.Errorf("no answer within %s: %w", streamOpenTimeout, context.DeadlineExceeded)
+	errStreamTimeout = fmt.Errorf("no answer within %s: %w", streamOpenTimeout, context.DeadlineExceeded)
 )
 
 // streamedWrite is a write in a stream. The stream's mu guards it until done is closed.
 type streamedWrite struct {
-	write  replica.ForwardedWrite
-	sent   bool // a byte of it may have left this node
-	ended  bool
-	done   chan struct{} // closed when result or err is set
-	result replica.ForwardedResult
-	err    error
+	request *kv.Request
+	sent    bool // a byte of it may have left this node
+	ended   bool
+	done    chan struct{} // closed when result is set
+	result  kv.Result
 }
 
-// writeStream is one request to replica.PathWrites. It is the body of that request: Read gives the
+// writeStream is one request to pathWrites. It is the body of that request: Read gives the
 // writes, but only after the reply has begun.
 type writeStream struct {
-	to     target
+	to     endpoint
 	ctx    context.Context // ends with the stream
 	cancel context.CancelCauseFunc
 	wake   chan struct{} // has a token when Read may have something to send
@@ -46,40 +50,37 @@ type writeStream struct {
 	mu struct {
 		sync.Mutex
 		unsent     []*streamedWrite
-		unanswered []*streamedWrite // in the order in which they were sent
-		waiters    int              // writes of both lists that have not ended
-		progress   time.Time        // of the last result, or of a write that came when none waited
-		accepted   bool             // the reply has begun
-		retired    bool             // it takes no more writes, and ends with its last waiter
-		refusal    error            // of an older release, for all writes
+		unanswered map[uint64]*streamedWrite // by id
+		nextID     uint64
+		waiters    int       // those of both that have not ended
+		progress   time.Time // of the last result, or of a write that came when none waited
+		accepted   bool      // the reply has begun
+		retired    bool      // it takes no more writes, and ends with its last waiter
 	}
 }
 
-func newWriteStream(to target, first *streamedWrite) *writeStream {
+func newWriteStream(to endpoint, first *streamedWrite) *writeStream {
 	s := &writeStream{to: to, wake: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	s.mu.unanswered = map[uint64]*streamedWrite{}
 	s.add(first)
 	return s
 }
 
-// add reports whether the stream has taken the write. One whose replica has been silent for
-// suspectAfter takes none: its connection may be lost, and each write would be unknown.
+// add reports whether the stream has taken the write. One whose replica has not replied for
+// streamSuspectAfter takes none: its connection may be lost, and each write would be unknown.
 func (s *writeStream) add(w *streamedWrite) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.waiters == 0 {
 		s.mu.progress = time.Now()
-	} else if time.Since(s.mu.progress) > suspectAfter {
+	} else if time.Since(s.mu.progress) > streamSuspectAfter {
 		s.mu.retired = true
 	}
 	if s.mu.retired {
 		return false
 	}
 	s.mu.waiters++
-	if s.mu.refusal != nil {
-		s.end(w, s.mu.refusal)
-		return true
-	}
 	s.mu.unsent = append(s.mu.unsent, w)
 	s.signal()
 	return true
@@ -96,11 +97,11 @@ func (s *writeStream) signal() {
 }
 
 // end wakes the client of a write, unless it has given up. The caller holds mu.
-func (s *writeStream) end(w *streamedWrite, err error) {
+func (s *writeStream) end(w *streamedWrite, result kv.Result) {
 	if w.ended {
 		return
 	}
-	w.ended, w.err, w.write = true, err, replica.ForwardedWrite{}
+	w.ended, w.result, w.request = true, result, nil
 	close(w.done)
 	if s.mu.waiters--; s.mu.waiters == 0 && s.mu.retired {
 		s.cancel(errStreamUnused)
@@ -115,7 +116,7 @@ func (s *writeStream) abandon(w *streamedWrite, cause error) {
 	if !w.ended && s.mu.waiters == 1 {
 		s.mu.retired = true
 	}
-	s.end(w, &transportError{to: s.to, sent: w.sent, err: cause})
+	s.end(w, kv.Result{Err: &kv.TransportError{To: s.to.String(), Sent: w.sent, Err: cause}})
 }
 
 func (s *writeStream) retire() {
@@ -148,29 +149,24 @@ func (s *writeStream) encodeUnsent(bytes int) {
 	defer s.mu.Unlock()
 	s.frames, s.read = s.frames[:0], 0
 	for len(s.mu.unsent) > 0 && len(s.frames) < bytes {
-		if w := popFirst(&s.mu.unsent); !w.ended {
-			w.sent, s.frames = true, w.write.AppendFrame(s.frames)
-			s.mu.unanswered = append(s.mu.unanswered, w)
+		w := s.mu.unsent[0]
+		s.mu.unsent[0], s.mu.unsent = nil, s.mu.unsent[1:]
+		if !w.ended {
+			w.sent, s.frames = true, append(appendRequest(s.frames, s.mu.nextID, w.request), w.request.Value...)
+			s.mu.unanswered[s.mu.nextID] = w
+			s.mu.nextID++
 		}
 	}
 	s.signal()
 }
 
-func popFirst(list *[]*streamedWrite) *streamedWrite {
-	first := (*list)[0]
-	(*list)[0], *list = nil, (*list)[1:]
-	return first
-}
-
 // run makes the request, and returns when all writes of the stream have ended.
-func (s *writeStream) run(open func(context.Context, target, io.Reader) (io.Reader, error)) {
-	silence := time.AfterFunc(streamOpenTimeout, func() { s.cancel(errStreamSilent) })
-	results, err := open(s.ctx, s.to, s)
-	silence.Stop()
+func (s *writeStream) run(open streamOpener) {
+	timeout := time.AfterFunc(streamOpenTimeout, func() { s.cancel(errStreamTimeout) })
+	results, err := open(s.to, s.ctx, pathWrites, s)
+	timeout.Stop()
 	if err == nil {
-		err = s.receive(bufio.NewReaderSize(results, replica.FrameReaderBytes))
-	} else if errors.Is(err, &wire.Error{Code: wire.CodeNoSuchPath}) {
-		s.refuseAll(err)
+		err = s.receive(bufio.NewReaderSize(results, streamBufferBytes))
 	}
 	if cause := context.Cause(s.ctx); cause != nil {
 		err = cause
@@ -184,53 +180,38 @@ func (s *writeStream) receive(results *bufio.Reader) error {
 	s.mu.accepted = true
 	s.signal()
 	s.mu.Unlock()
-	idle := time.AfterFunc(replica.WriteStreamIdle, s.retire)
+	idle := time.AfterFunc(writeStreamIdle, s.retire)
 	defer idle.Stop()
-	for {
-		result, err := replica.ReadForwardedResult(results)
+	for replies := newReplyReader(results); ; {
+		if err := replies.next(false); err != nil {
+			return err
+		}
+		result, err := replies.result()
 		if err == nil {
-			err = s.answer(result)
+			err = s.answer(replies.last.id, result)
 		}
 		if err != nil {
 			return err
 		}
 		if results.Buffered() == 0 {
-			idle.Reset(replica.WriteStreamIdle)
+			idle.Reset(writeStreamIdle)
 		}
 	}
 }
 
-func (s *writeStream) answer(result replica.ForwardedResult) error {
+func (s *writeStream) answer(id uint64, result kv.Result) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.mu.unanswered) == 0 {
-		return errStreamUnasked
+	w := s.mu.unanswered[id]
+	if w == nil {
+		return errUnasked
 	}
-	w := popFirst(&s.mu.unanswered)
+	delete(s.mu.unanswered, id)
 	s.mu.progress = time.Now()
-	if result.Err == nil {
-		w.result = result // not read by a client that has given up
-		s.end(w, nil)
-		return nil
-	}
 	// The node may have a new replica of the shard, which only a new stream reaches.
-	s.mu.retired = s.mu.retired || result.Err.Code == wire.CodeDraining
-	s.end(w, result.Err)
+	s.mu.retired = s.mu.retired || isDraining(result.Err)
+	s.end(w, result)
 	return nil
-}
-
-// refuseAll answers all writes with the refusal of an older release, for olderReleaseFor.
-func (s *writeStream) refuseAll(refusal error) {
-	s.mu.Lock()
-	s.mu.refusal = refusal
-	for _, w := range s.mu.unsent {
-		s.end(w, refusal)
-	}
-	s.mu.Unlock()
-	select {
-	case <-time.After(olderReleaseFor):
-	case <-s.ctx.Done():
-	}
 }
 
 // fail ends the stream. Its sent writes are unknown, and the others are not applied.
@@ -239,11 +220,15 @@ func (s *writeStream) fail(cause error) {
 	defer s.mu.Unlock()
 	s.mu.retired = true
 	s.cancel(cause)
-	for _, w := range s.mu.unanswered {
-		s.end(w, &transportError{to: s.to, sent: true, err: cause})
+	for _, id := range slices.Sorted(maps.Keys(s.mu.unanswered)) {
+		s.end(s.mu.unanswered[id], kv.Result{Err: s.to.lost(cause)})
+	}
+	notSent := s.to.unsent(cause)
+	if refusal, ok := errors.AsType[*wire.Error](cause); ok && refusal.Outcome() == wire.NotApplied {
+		notSent = refusal
 	}
 	for _, w := range s.mu.unsent {
-		s.end(w, errorOfUnsent(s.to, cause))
+		s.end(w, kv.Result{Err: notSent})
 	}
 	s.mu.unsent, s.mu.unanswered = nil, nil
 }

@@ -1,4 +1,4 @@
-package httpio
+package httpapi
 
 import (
 	"bytes"
@@ -9,47 +9,37 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// BatchItem is one line of a batch: a request, or the error of a line that is not one.
-type BatchItem struct {
-	Request kv.Request
-	Err     error  // *wire.Error
-	Line    []byte // as it came, without the newline
-}
-
-// itemOverhead is the memory that an operation of a batch takes beside its own bytes, its result
-// included, in bytes.
-const itemOverhead = 512
-
-// ReadBatch reads the NDJSON body of a batch: at most wire.MaxBatchOperations, and
+// readBatch reads the NDJSON body of a batch: at most wire.MaxBatchOperations, and
 // wire.MaxBatchBytes or what the largest value needs, else the error has CodeValueTooLarge. A
 // malformed line fails only itself. Empty lines are skipped and not counted. held has the memory of
 // all that is returned.
-func ReadBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) ([]BatchItem, error) {
+func readBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) ([]kv.BatchItem, error) {
 	if len(r.Header[wire.HeaderIdempotencyKey]) > 0 {
 		return nil, wire.Invalid("a batch takes no %s header: each line has its own idempotency_key", wire.HeaderIdempotencyKey)
 	}
 	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
 		return nil, wire.Invalid("a batch takes no If-Match and no If-None-Match: each line has its own if_revision, if_present or if_absent")
 	}
-	limit := max(wire.MaxBatchBytes, longestOperation(maxValue))
-	body, err := readBody(w, r, limit, held)
-	if errors.Is(err, errTooLong) {
+	limit := kv.MaxBatchBytes(maxValue)
+	body, err := httpio.ReadBody(w, r, limit, held)
+	if errors.Is(err, httpio.ErrTooLong) {
 		return nil, wire.Errorf(wire.CodeValueTooLarge, "the batch has more than %d bytes: send several batches", limit)
 	}
 	if err != nil {
 		return nil, err
 	}
 	most := min(bytes.Count(body, []byte{'\n'})+1, wire.MaxBatchOperations)
-	if err := TakeMemory(held, int64(len(body)+most*itemOverhead+StreamBytes)); err != nil {
+	if err := httpio.TakeMemory(held, int64(len(body)+most*kv.BatchItemBytes+httpio.StreamBytes)); err != nil {
 		// the operations have copies of their keys and values; then comes the reply
 		return nil, err
 	}
-	items := make([]BatchItem, 0, most)
+	items := make([]kv.BatchItem, 0, most)
 	for line := range bytes.SplitSeq(body, []byte{'\n'}) {
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 {
@@ -63,12 +53,8 @@ func ReadBatch(w http.ResponseWriter, r *http.Request, maxValue int64, held *bud
 	return items, nil
 }
 
-// longestOperation is the length of the longest line that an operation needs, in bytes: JSON may
-// write a byte of text as six. Keys can be restored only in batches, so the largest value must fit.
-func longestOperation(maxValue int64) int64 { return 6*(maxValue+wire.MaxKeyBytes) + 4<<10 }
-
-func parseBatchLine(line []byte, maxValue int64) BatchItem {
-	item := BatchItem{Line: line}
+func parseBatchLine(line []byte, maxValue int64) kv.BatchItem {
+	var item kv.BatchItem
 	item.Request, item.Err = parseBatchOperation(line, maxValue)
 	return item
 }
@@ -131,8 +117,8 @@ func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
 		return req, err
 	}
 	if op.IdempotencyKey != "" {
-		if err := CheckIdempotencyKey(op.IdempotencyKey); err != nil {
-			return req, err
+		if err := wire.CheckIdempotencyKey(op.IdempotencyKey); err != nil {
+			return req, wire.Invalid("%v", err)
 		}
 	}
 	err := batchCondition(op, &req)
@@ -143,11 +129,11 @@ func checkBatchKey(op wire.BatchOperation, maxValue int64) error {
 	if len(op.Key) == 0 {
 		return wire.Invalid("the key is missing or empty: give key, or key_base64 for bytes that are no text, 1 to %d bytes", wire.MaxKeyBytes)
 	}
-	if err := checkKey(len(op.Key)); err != nil {
+	if err := kv.CheckKey(len(op.Key)); err != nil {
 		return err
 	}
 	if int64(len(op.Value)) > maxValue {
-		return tooLarge(int64(len(op.Value)), maxValue)
+		return kv.ValueTooLarge(int64(len(op.Value)), maxValue)
 	}
 	return nil
 }
@@ -173,35 +159,12 @@ func batchCondition(op wire.BatchOperation, req *kv.Request) error {
 	return nil
 }
 
-// BatchResult is the reply as the i-th result line of a batch.
-func BatchResult(i int, op kv.Operation, p *kv.Reply) wire.BatchResult {
-	result := wire.BatchResult{Index: i, Status: Status(p), Outcome: p.Outcome, Revision: uint64(p.Revision)}
-	if p.Code != "" {
-		problem := p.Problem()
-		result.Problem = &problem
-	} else if op == kv.Get || op == kv.Increment {
-		result.Value, result.HasValue = p.Value, true
-	}
-	return result
-}
-
-// FailedResult is the result line of an operation that failed with err.
-func FailedResult(i int, err error) wire.BatchResult {
-	problem := wire.AsError(err).Problem()
-	return wire.BatchResult{Index: i, Status: problem.Status, Outcome: problem.Outcome, Problem: problem}
-}
-
-// IsPack reads the query string of a batch: see wire.PackQuery. Errors are *wire.Error.
-func IsPack(rawQuery string) (bool, error) {
-	query, err := ParseQuery(rawQuery, "a batch", "packed")
+// isAutoBatch reads the query string of a batch: see wire.PackQuery. Errors are *wire.Error.
+func isAutoBatch(rawQuery string) (bool, error) {
+	query, err := httpio.ParseQuery(rawQuery, "a batch", "packed")
 	packed := query.Get("packed")
 	if query.Has("packed") && packed != "true" && packed != "false" {
 		err = wire.Invalid("packed is %s: use true or false", kv.Quote(packed))
 	}
 	return packed == "true", err
-}
-
-// SendAlone is the error of an operation that is not carried out as a part of its pack.
-func SendAlone(reason string) error {
-	return wire.Errorf(wire.CodeSendAlone, "%s: send this operation as a request of its own", reason)
 }

@@ -1,4 +1,4 @@
-package httpio
+package httpapi
 
 import (
 	"bytes"
@@ -28,7 +28,7 @@ func FuzzTransaction(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		held := budget.New(1 << 30).Holder()
 		defer held.Close()
-		txn, err := ReadTransaction(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/txn", bytes.NewReader(body)), maxValue, held)
+		txn, err := readTransaction(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/txn", bytes.NewReader(body)), maxValue, held)
 		if err != nil {
 			if wire.AsError(err).Outcome() != wire.NotApplied {
 				t.Fatalf("refused with %v", err)

@@ -15,10 +15,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -85,33 +85,8 @@ func TestPackCannotFillTheQueueOfWrites(t *testing.T) {
 	for _, code := range c.packCodes(t, c.front(), strings.Repeat(`{"op":"put","key":"long-pack","value":""}`+"\n", wire.MaxBatchOperations)) {
 		got[code]++
 	}
-	if got[""] != replica.MaxPackOperations || got[wire.CodeSendAlone] != wire.MaxBatchOperations-got[""] {
+	if got[""] != kv.MaxAutoBatch || got[wire.CodeSendAlone] != wire.MaxBatchOperations-got[""] {
 		t.Errorf("results by code: %v", got)
-	}
-}
-
-// An older release ignores the query of a batch. Its results lack the time to live, the receipt and
-// the mark of a replay.
-func TestOlderReplicaDoesNotTakeAPackForABatch(t *testing.T) {
-	memnet.Test(t, testOlderReplicaDoesNotTakeAPackForABatch)
-}
-
-func testOlderReplicaDoesNotTakeAPackForABatch(t *testing.T) {
-	f := newFakeCluster(t, 1, patientRouter)
-	f.lead(0)
-	n := f.nodes[0]
-	n.set(func() {
-		n.other = map[string]http.HandlerFunc{replica.PathPack: refuse(wire.CodeNoSuchPath, "")}
-		n.batch = func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set(wire.HeaderSession, "0:7")
-			fmt.Fprintln(w, `{"index":0,"status":200,"outcome":"applied","revision":1,"value":"1"}`)
-		}
-	})
-	for _, line := range []string{`{"op":"get","key":"a"}`, `{"op":"increment","key":"a"}`} {
-		got := (&cluster{spec: f.spec}).packCodes(t, f.server.URL, line)
-		if !slices.Equal(got, []wire.Code{wire.CodeSendAlone}) {
-			t.Errorf("%s: %q", line, got)
-		}
 	}
 }
 

@@ -1,4 +1,4 @@
-package httpio
+package httpapi
 
 import (
 	"crypto/sha256"
@@ -7,13 +7,14 @@ import (
 	"net/http"
 
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// ReadTransaction reads POST /v1/txn.
-func ReadTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) (kv.Transaction, error) {
+// readTransaction reads POST /v1/txn.
+func readTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, held *budget.Holder) (kv.Transaction, error) {
 	var t kv.Transaction
 	if len(r.Header["If-Match"])+len(r.Header["If-None-Match"]) > 0 {
 		return t, wire.Invalid("a transaction takes no If-Match and no If-None-Match: its body has compare")
@@ -22,14 +23,14 @@ func ReadTransaction(w http.ResponseWriter, r *http.Request, maxValue int64, hel
 	if t.IdempotencyKey, err = idempotencyKeyOf(r.Header); err != nil {
 		return t, err
 	}
-	body, err := readBody(w, r, wire.MaxTransactionBytes, held)
-	if errors.Is(err, errTooLong) {
+	body, err := httpio.ReadBody(w, r, wire.MaxTransactionBytes, held)
+	if errors.Is(err, httpio.ErrTooLong) {
 		return t, wire.Errorf(wire.CodeValueTooLarge, "the transaction has more than %d bytes", wire.MaxTransactionBytes)
 	}
 	if err != nil {
 		return t, err
 	}
-	if err := TakeMemory(held, 3*int64(len(body))); err != nil { // for its copies on the way
+	if err := httpio.TakeMemory(held, 3*int64(len(body))); err != nil { // for its copies on the way
 		return t, err
 	}
 	sum := sha256.Sum256(body)
@@ -53,7 +54,7 @@ func parseTransaction(t *kv.Transaction, request wire.TransactionRequest, maxVal
 		return kv.EmptyTransactionError()
 	}
 	for _, c := range request.Compare {
-		if err := checkKey(len(c.Key)); err != nil {
+		if err := kv.CheckKey(len(c.Key)); err != nil {
 			return err
 		}
 		t.Compare = append(t.Compare, comparison(c))

@@ -1,0 +1,82 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Values that many replies share. Nobody changes a header's value list in place.
+var (
+	octetStream = []string{"application/octet-stream"}
+	plainText   = []string{"text/plain" + wire.CharsetUTF8}
+	zeroLength  = []string{"0"}
+	trueValue   = []string{"true"}
+	bytesUnit   = []string{"bytes"}
+	applied     = []string{string(wire.Applied)}
+)
+
+// writeSuccess sets all headers of a reply that has no problem body.
+func writeSuccess(h http.Header, p *kv.Reply, req *kv.Request, cluster wire.ClusterFingerprint) {
+	op := req.Operation
+	h[wire.HeaderOutcome] = applied
+	var scratch [192]byte
+	var f headerValues
+	text := formatReceipt(p.Receipt, scratch[:0], &f, req.Session, cluster)
+	if p.Revision != 0 && p.Status != kv.Deleted {
+		text = strconv.AppendUint(append(text, '"'), uint64(p.Revision), 10)
+		text = f.cut(append(text, '"'))
+	}
+	tag := f.n
+	// net/http gives the length of what it holds back, without a header here
+	long := !req.WantsWholeValue() || p.Size > httpio.BufferedBytes
+	if long {
+		text = f.uint(text, uint64(p.Size))
+	}
+	values := f.values(text, 2)
+	setReceipt(h, p.Receipt, values)
+	if p.ExpiresIn > 0 {
+		h[wire.HeaderExpiresIn] = []string{strconv.FormatFloat(p.ExpiresIn.Seconds(), 'f', 3, 64)}
+	}
+	if !p.ExpiresAt.IsZero() {
+		h[wire.HeaderExpiresAt] = []string{wire.FormatDeadline(p.ExpiresAt)}
+	}
+	if tag > receiptValues {
+		h["Etag"] = single(values, receiptValues)
+	}
+	switch {
+	case op.Reads() && p.Status == kv.OK:
+		h["Content-Type"] = octetStream
+		if long {
+			h["Accept-Ranges"] = bytesUnit
+			h["Content-Length"] = single(values, tag)
+		}
+	case op == kv.Increment:
+		h["Content-Type"] = plainText
+	case p.Status != kv.Deleted && p.Status != kv.NotModified:
+		h["Content-Length"] = zeroLength
+	}
+}
+
+// statusOf is the HTTP status of a reply.
+func statusOf(p *kv.Reply) int {
+	if p.Code != "" {
+		return wire.Codes[p.Code].Status
+	}
+	return [...]int{kv.OK: http.StatusOK, kv.Created: http.StatusCreated, kv.Deleted: http.StatusNoContent, kv.NotModified: http.StatusNotModified}[p.Status]
+}
+
+// batchResult is the reply as the i-th result line of a batch.
+func batchResult(i int, op kv.Operation, p *kv.Reply) wire.BatchResult {
+	result := wire.BatchResult{Index: i, Status: statusOf(p), Outcome: p.Outcome, Revision: uint64(p.Revision)}
+	if p.Code != "" {
+		problem := p.Problem()
+		result.Problem = &problem
+	} else if op == kv.Get || op == kv.Increment {
+		result.Value, result.HasValue = p.Value, true
+	}
+	return result
+}

@@ -1,0 +1,208 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// keyMethods are the methods of a key's path, for the header Allow.
+const keyMethods = "GET, HEAD, PUT, DELETE, POST"
+
+// parseRequest reads everything but the value and the session. The path as it was sent must begin
+// with wire.PathKey. Errors are *wire.Error, with a detail that says what to do.
+func parseRequest(r *http.Request) (kv.Request, error) {
+	var req kv.Request
+	path := r.URL.Path
+	switch r.Method {
+	case http.MethodPost:
+		var err error
+		if path, req.Operation, err = cutAction(path); err != nil {
+			return req, err
+		}
+		if r.ContentLength != 0 { // curl -d by=5 would otherwise add 1
+			return req, wire.Invalid("a POST to a key takes no body: give parameters in the URL, as in /increment?by=5 or /expiry?ttl=30s; to store a value use PUT")
+		}
+	case http.MethodGet:
+		req.Operation = kv.Get
+	case http.MethodHead:
+		req.Operation = kv.Head
+	case http.MethodPut:
+		req.Operation = kv.Put
+	case http.MethodDelete:
+		req.Operation = kv.Delete
+	default:
+		return req, httpio.MethodNotAllowed(r.Method, keyMethods)
+	}
+	key, err := keyOf(path)
+	if err != nil {
+		return req, err
+	}
+	req.Key = key
+	if err := parseKeyQuery(r.URL.RawQuery, &req); err != nil {
+		return req, err
+	}
+	if err := parseConditions(r.Header, &req); err != nil {
+		return req, err
+	}
+	if req.Operation == kv.Get {
+		req.Ranges = parseRanges(r.Header)
+	}
+	if req.Operation.Reads() {
+		return req, nil
+	}
+	req.IdempotencyKey, err = idempotencyKeyOf(r.Header)
+	if err == nil && req.NeedsRead && req.IdempotencyKey != "" {
+		return req, wire.Invalid("with an Idempotency-Key a condition names one revision, or *: what decides among several is not remembered")
+	}
+	return req, err
+}
+
+// cutAction takes the last part of a path, which says what a POST does to the key before it.
+func cutAction(path string) (rest string, op kv.Operation, err error) {
+	for _, action := range []kv.Operation{kv.Increment, kv.SetExpiry} {
+		rest, found := strings.CutSuffix(path, "/"+action.String())
+		if found && strings.HasPrefix(rest, wire.PathKey) {
+			return rest, action, nil
+		}
+	}
+	return "", 0, wire.Errorf(wire.CodeMethodNotAllowed, "POST needs /increment or /expiry after the key: to store a value use PUT")
+}
+
+// keyOf takes the key from the path. The path is not cleaned: "a//b" and ".." are keys like others.
+func keyOf(path string) ([]byte, error) {
+	key, found := strings.CutPrefix(path, wire.PathKey)
+	if !found {
+		return nil, wire.Invalid("the path does not begin with " + wire.PathKey)
+	}
+	return []byte(key), kv.CheckKey(len(key))
+}
+
+func idempotencyKeyOf(h http.Header) (string, error) {
+	given := h[wire.HeaderIdempotencyKey]
+	if len(given) == 0 {
+		return "", nil
+	}
+	if len(given) > 1 {
+		return "", wire.Invalid("there is more than one Idempotency-Key: send one")
+	}
+	key, err := wire.ParseIdempotencyKey(given[0])
+	if err != nil {
+		return "", wire.Invalid("%v", err)
+	}
+	return key, nil
+}
+
+func parseKeyQuery(raw string, req *kv.Request) error {
+	req.Consistency = wire.Linearizable
+	if req.Operation == kv.Increment {
+		req.Step = 1
+	}
+	if raw == "" && req.Operation != kv.SetExpiry {
+		return nil
+	}
+	if !req.Operation.Reads() {
+		return parseWriteQuery(raw, req)
+	}
+	values, err := httpio.ParseQuery(raw, "a read of a key", "consistency", "max_stale")
+	if err != nil {
+		return err
+	}
+	req.Consistency, req.MaxStale, err = parseConsistency(values)
+	return err
+}
+
+func parseWriteQuery(raw string, req *kv.Request) error {
+	var known []string
+	switch req.Operation {
+	case kv.Put, kv.SetExpiry:
+		known = []string{"ttl", "expires_at"}
+	case kv.Increment:
+		known = []string{"by", "ttl", "expires_at"}
+	}
+	values, err := httpio.ParseQuery(raw, "this write of a key", known...)
+	if err != nil {
+		return err
+	}
+	if err := parseExpiry(values, req); err != nil {
+		return err
+	}
+	if values.Has("by") {
+		if req.Step, err = strconv.ParseInt(values.Get("by"), 10, 64); err != nil {
+			return wire.Invalid("by %s is not a whole number of 64 bits, such as 5 or -1", kv.Quote(values.Get("by")))
+		}
+	}
+	return nil
+}
+
+// parseExpiry reads the parameters ttl and expires_at.
+func parseExpiry(values url.Values, req *kv.Request) (err error) {
+	ttl := values.Get("ttl")
+	switch {
+	case values.Has("ttl") && values.Has("expires_at"):
+		return wire.Invalid("ttl and expires_at exclude each other: give one")
+	case values.Has("expires_at"):
+		// The + of a zone arrives as a space unless it was percent-encoded.
+		if req.ExpiresAt, err = wire.ParseDeadline(strings.ReplaceAll(values.Get("expires_at"), " ", "+")); err != nil {
+			return wire.Invalid("%v", err)
+		}
+	case req.Operation == kv.SetExpiry && ttl == "":
+		return wire.Invalid("ttl is missing: give how long the key lives from now on, such as ttl=30s, or ttl=none, or a time as expires_at")
+	case req.Operation == kv.SetExpiry && ttl == "none":
+	case values.Has("ttl"):
+		req.TTL, err = parseTTL(ttl)
+	}
+	return err
+}
+
+// parseTTL reads a time to live. The machine counts whole ms, so a part of one is rounded up.
+func parseTTL(text string) (time.Duration, error) {
+	ttl, err := time.ParseDuration(text)
+	if err != nil {
+		return 0, wire.Invalid("ttl %s is not a duration: use one such as 30s, 10m or 24h", kv.Quote(text))
+	}
+	if err := checkTTL(ttl); err != nil {
+		return 0, err
+	}
+	return (ttl + time.Millisecond - 1).Truncate(time.Millisecond), nil
+}
+
+func checkTTL(ttl time.Duration) error {
+	if ttl < wire.MinTTL || ttl > wire.MaxTTL {
+		return wire.Invalid("the time to live is %s: use one from %s to %d days", ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
+	}
+	return nil
+}
+
+// parseConsistency reads the parameters consistency and max_stale. Without them a read is
+// linearizable.
+func parseConsistency(values url.Values) (wire.Consistency, time.Duration, error) {
+	consistency := wire.Linearizable
+	if values.Has("consistency") {
+		consistency = wire.Consistency(values.Get("consistency"))
+	}
+	switch consistency {
+	case wire.Linearizable, wire.Stale:
+		if values.Has("max_stale") {
+			return "", 0, wire.Invalid("max_stale goes with consistency=bounded only: add that, or leave max_stale out")
+		}
+		return consistency, 0, nil
+	case wire.Bounded:
+	default:
+		return "", 0, wire.Invalid("consistency %s is unknown: use linearizable (the default), bounded or stale", kv.Quote(string(consistency)))
+	}
+	if !values.Has("max_stale") {
+		return "", 0, wire.Invalid("consistency=bounded needs max_stale, a duration such as 500ms")
+	}
+	bound, err := time.ParseDuration(values.Get("max_stale"))
+	if err != nil || bound <= 0 {
+		return "", 0, wire.Invalid("max_stale %s is not a duration above zero: use one such as 500ms or 2s", kv.Quote(values.Get("max_stale")))
+	}
+	return consistency, bound, nil
+}

@@ -1,0 +1,156 @@
+package httpapi
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// keyHandlers answers requests for single keys, and batches of them.
+type keyHandlers struct {
+	service  kv.Service
+	auth     *auth.Authorizer
+	sessions sessions
+	budget   *budget.Budget
+	maxValue int64
+	metrics  *metrics
+}
+
+// key answers /v1/kv/{key}.
+func (h *keyHandlers) key(w http.ResponseWriter, httpReq *http.Request) error {
+	start := time.Now()
+	req, err := parseRequest(httpReq)
+	if err != nil {
+		if wire.AsError(err).Code == wire.CodeMethodNotAllowed {
+			w.Header()["Allow"] = []string{keyMethods}
+		}
+		return err
+	}
+	// The service checks this, too. But a caller without permission must not make a value take
+	// memory.
+	if err := h.auth.CheckRequest(httpReq.Context(), &req); err != nil {
+		return err
+	}
+	if req.Session, err = h.sessions.read(httpReq); err != nil {
+		return err
+	}
+	if req.Operation == kv.Put {
+		held := h.budget.Holder()
+		defer held.Close()
+		if req.Value, err = httpio.ReadValue(w, httpReq, h.maxValue, held); err != nil {
+			return err
+		}
+	}
+	reply, err := h.service.Do(httpReq.Context(), &req)
+	if err != nil {
+		return err
+	}
+	if reply.Body != nil {
+		defer reply.Body.Close()
+	}
+	h.metrics.countKey(req.Operation, reply.Outcome, reply.Code, start)
+	if h.writeReply(w, httpReq, &req, &reply) != nil && reply.Body != nil {
+		// The reply has a Content-Length: from a closed connection the client knows that the value
+		// is not complete.
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+// writeReply fails if the client, or the node that has the value, disconnects.
+func (h *keyHandlers) writeReply(w http.ResponseWriter, httpReq *http.Request, req *kv.Request, p *kv.Reply) error {
+	if p.Replayed {
+		w.Header()[wire.HeaderReplayed] = trueValue
+	}
+	if p.Code != "" {
+		h.sessions.writeReceipt(w, p.Receipt, req.Session)
+		p.Problem().Write(w)
+		return nil
+	}
+	writeSuccess(w.Header(), p, req, h.sessions.fingerprint())
+	if selected, partial := req.Ranges.Select(p); partial {
+		return writeRanges(w, p, selected, httpReq.Header.Get("Range"))
+	}
+	w.WriteHeader(statusOf(p))
+	return httpio.WriteValue(w, p, p.Length(req))
+}
+
+// batch answers /v1/batch. Nothing is started before the whole request was read.
+func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error) {
+	var o kv.BatchOptions
+	if o.Auto, err = isAutoBatch(req.URL.RawQuery); err != nil {
+		return err
+	}
+	if o.Session, err = h.sessions.read(req); err != nil {
+		return err
+	}
+	held := h.budget.Holder()
+	defer held.Close()
+	items, err := readBatch(w, req, h.maxValue, held)
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	results, err := h.service.Batch(req.Context(), items, o)
+	if err != nil {
+		return err
+	}
+	defer results.Close()
+	h.sessions.write(w, results.Session())
+	out, lines := httpio.NewStream(w), resultLines{auto: o.Auto}
+	for i := range items {
+		line, code := lines.next(i, &items[i].Request, results)
+		if o.Auto && code != wire.CodeSendAlone { // that one is counted when it comes again
+			h.metrics.countKey(items[i].Request.Operation, line.Outcome, code, start)
+		}
+		if out.Result(&line) != nil {
+			return nil // the client has disconnected
+		}
+	}
+	_ = out.End(wire.End{Complete: true, Count: len(items)})
+	return nil
+}
+
+// resultLines formats the results of a batch.
+type resultLines struct {
+	auto    bool
+	receipt *wire.Receipt // the last one, which the next lines share if theirs is equal
+}
+
+// next returns line i, and the code of its problem, if any.
+func (l *resultLines) next(i int, req *kv.Request, results kv.Results) (line wire.BatchResult, code wire.Code) {
+	if reply, err := results.Next(); err != nil {
+		problem := wire.AsError(err).Problem()
+		line = wire.BatchResult{Index: i, Status: problem.Status, Outcome: problem.Outcome, Problem: problem}
+	} else if line = batchResult(i, req.Operation, &reply); l.auto {
+		l.addHeaders(&line, &reply)
+	}
+	if line.Problem == nil {
+		return line, ""
+	}
+	if req.IdempotencyKey != "" && !req.Operation.Reads() && line.Problem.Code.IsTemporary() {
+		line.Outcome, line.Problem.Outcome = wire.Unknown, wire.Unknown // see problemFor
+	}
+	return line, line.Problem.Code
+}
+
+// addHeaders adds what the reply to a single request has in its headers.
+func (l *resultLines) addHeaders(line *wire.BatchResult, reply *kv.Reply) {
+	of := &reply.Receipt
+	receipt := wire.Receipt{Node: of.Node, Shard: uint32(of.Shard), Epoch: uint64(of.Epoch), Term: of.Term, Index: of.Index, Consistency: of.Consistency}
+	if l.receipt == nil || *l.receipt != receipt {
+		l.receipt = new(receipt)
+	}
+	line.Receipt, line.Replayed = l.receipt, reply.Replayed
+	if line.ExpiresAt = reply.ExpiresAt; line.ExpiresAt.IsZero() {
+		line.TTL = uint64(reply.ExpiresIn.Round(time.Millisecond).Milliseconds())
+	}
+	if reply.Status == kv.Deleted { // a single delete has no ETag
+		line.Revision = 0
+	}
+}

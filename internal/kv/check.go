@@ -1,0 +1,89 @@
+package kv
+
+import (
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Check returns a *wire.Error unless a front end could have made the request. Requests of other
+// nodes must pass it: an invalid command in the log would stop all replicas. maxValue is in bytes.
+func (r *Request) Check(maxValue int64) error {
+	if err := CheckKey(len(r.Key)); err != nil {
+		return err
+	}
+	if size := int64(len(r.Value)); size > maxValue {
+		return ValueTooLarge(size, maxValue)
+	}
+	var field string
+	switch {
+	case r.Operation >= Operations:
+		field = "operation"
+	case len(r.Value) > 0 && r.Operation != Put && r.Operation != Restore:
+		field = "value"
+	case !r.hasValidCondition():
+		field = "condition"
+	case !r.hasValidExpiry():
+		field = "expiry"
+	case !r.hasValidIdempotency():
+		field = "idempotency key"
+	case r.Operation.Reads() && !r.hasValidConsistency():
+		field = "consistency"
+	case !r.Ranges.isValid(), r.Ranges != nil && r.Operation != Get:
+		field = "range"
+	default:
+		return nil
+	}
+	return wire.Invalid("the %s of the request is invalid", field)
+}
+
+func (r *Request) hasValidCondition() bool {
+	if r.Operation == Restore {
+		return r.Condition == store.Always && !r.NeedsRead && r.Revision > 0 && r.Revision <= r.SlotRevision
+	}
+	switch r.Condition {
+	case store.Always, store.IfAbsent, store.IfPresent:
+		return r.Revision == 0 && !r.NeedsRead
+	case store.IfRevision:
+		return r.Revision != 0
+	}
+	return false
+}
+
+func (r *Request) hasValidExpiry() bool {
+	if !r.ExpiresAt.IsZero() {
+		return r.TTL == 0 && wire.CheckDeadline(r.ExpiresAt) == nil
+	}
+	return r.TTL == 0 || r.TTL >= wire.MinTTL && r.TTL <= wire.MaxTTL
+}
+
+func (r *Request) hasValidIdempotency() bool {
+	if r.IdempotencyKey == "" {
+		return r.IdempotencyNumber == 0
+	}
+	return r.Operation != Restore && !r.NeedsRead &&
+		r.IdempotencyNumber <= wire.MaxIdempotencyNumber && wire.CheckIdempotencyKey(r.IdempotencyKey) == nil
+}
+
+func (r *Request) hasValidConsistency() bool {
+	return r.Consistency == "" || r.Consistency == wire.Linearizable || r.Consistency == wire.Stale ||
+		r.Consistency == wire.Bounded && r.MaxStale > 0
+}
+
+// CheckKey returns a *wire.Error unless a key may have so many bytes.
+func CheckKey(size int) error {
+	switch {
+	case size == 0:
+		return wire.Invalid("the key is empty: put a key of 1 to %d bytes, percent-encoded, after %s", wire.MaxKeyBytes, wire.PathKey)
+	case size > wire.MaxKeyBytes:
+		return wire.Errorf(wire.CodeKeyTooLong, "the key has %d bytes: use at most %d", size, wire.MaxKeyBytes)
+	}
+	return nil
+}
+
+// ValueTooLarge is the error for a value of size bytes (-1: not known).
+func ValueTooLarge(size, limit int64) error {
+	if size < 0 {
+		return wire.Errorf(wire.CodeValueTooLarge, "the value has more than %d bytes, the limit of this server", limit)
+	}
+	return wire.Errorf(wire.CodeValueTooLarge, "the value has %d bytes: the limit of this server is %d", size, limit)
+}

@@ -1,0 +1,235 @@
+package rpc
+
+import (
+	"errors"
+	"io"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// This is the one encoding of key operations between nodes. Each request has an id, which its reply
+// repeats. The value of a request is the rest of its frame. The value of a reply follows its frame,
+// so that it can be passed on while it arrives.
+
+func (c *codec) request(id *uint64, r *kv.Request) {
+	number(c, id)
+	number(c, &r.Operation)
+	c.bytes(&r.Key)
+	c.tags(&r.Conditions.Match)
+	c.tags(&r.Conditions.NoneMatch)
+	if r.Operation.Reads() {
+		text(c, &r.Consistency)
+		number(c, &r.MaxStale)
+		c.session(&r.Session)
+		c.ranges(&r.Ranges)
+		return
+	}
+	number(c, &r.Condition)
+	number(c, &r.Revision)
+	number(c, &r.SlotRevision)
+	c.flag(&r.NeedsRead)
+	number(c, &r.TTL)
+	c.deadline(&r.ExpiresAt)
+	number(c, &r.Step)
+	text(c, &r.IdempotencyKey)
+	number(c, &r.IdempotencyNumber)
+}
+
+func (c *codec) tags(field **kv.Tags) {
+	if !optional(c, field) {
+		return
+	}
+	tags := *field
+	c.flag(&tags.Any)
+	c.flag(&tags.Impossible)
+	for i := range list(c, &tags.Revisions) {
+		number(c, &tags.Revisions[i])
+	}
+}
+
+func (c *codec) ranges(field **kv.Ranges) {
+	if !optional(c, field) {
+		return
+	}
+	ranges := *field
+	number(c, &ranges.IfRevision)
+	for i := range list(c, &ranges.List) {
+		number(c, &ranges.List[i].First)
+		number(c, &ranges.List[i].Last)
+	}
+}
+
+func (c *codec) session(field *kv.Session) {
+	for i := range list(c, field) {
+		marks := *field
+		number(c, &marks[i].Shard)
+		number(c, &marks[i].Index)
+		c.failed = c.failed || i > 0 && marks[i-1].Shard >= marks[i].Shard
+	}
+}
+
+// appendRequest appends a frame up to the request's value, which must follow.
+func appendRequest(dst []byte, id uint64, req *kv.Request) []byte {
+	c := encoder(dst)
+	c.request(&id, req)
+	return c.frame(len(req.Value))
+}
+
+// decodeRequest returns a valid request, which refers to content, or a *wire.Error.
+func decodeRequest(content []byte, maxValue int64) (id uint64, req kv.Request, err error) {
+	c := decoder(content)
+	req.Consistency = wire.Linearizable // see text
+	c.request(&id, &req)
+	if c.failed {
+		return id, req, wire.Invalid("%v", errMalformedFrame)
+	}
+	req.Value = c.data
+	return id, req, req.Check(maxValue)
+}
+
+// batchHeader is the first frame of a batch, and of its results.
+type batchHeader struct {
+	session    kv.Session
+	auto       bool // of a batch
+	incomplete bool // of results
+}
+
+func (c *codec) batchHeader(h *batchHeader) {
+	c.session(&h.session)
+	c.flag(&h.auto)
+	c.flag(&h.incomplete)
+}
+
+func (h batchHeader) encode() []byte {
+	c := encoder(nil)
+	c.batchHeader(&h)
+	return c.frame(0)
+}
+
+func decodeBatchHeader(content []byte) (h batchHeader, err error) {
+	c := decoder(content)
+	c.batchHeader(&h)
+	return h, c.err()
+}
+
+// replyFrame is the result of a request, without its value.
+type replyFrame struct {
+	id      uint64
+	refusal *wire.Error
+	reply   kv.Reply // unless there is a refusal
+}
+
+func (c *codec) reply(f *replyFrame) {
+	number(c, &f.id)
+	if optional(c, &f.refusal) {
+		text(c, &f.refusal.Code)
+		text(c, &f.refusal.Detail)
+		text(c, &f.refusal.Leader)
+		number(c, &f.refusal.MovedTo)
+		number(c, &f.refusal.RetryAfter)
+		return
+	}
+	p := &f.reply
+	number(c, &p.Status)
+	text(c, &p.Outcome)
+	text(c, &p.Code)
+	text(c, &p.Detail)
+	number(c, &p.Revision)
+	number(c, &p.Size)
+	number(c, &p.ExpiresIn)
+	c.deadline(&p.ExpiresAt)
+	c.flag(&p.Replayed)
+	text(c, &p.Receipt.Node)
+	number(c, &p.Receipt.Shard)
+	number(c, &p.Receipt.Epoch)
+	number(c, &p.Receipt.Term)
+	number(c, &p.Receipt.Index)
+	text(c, &p.Receipt.Consistency)
+}
+
+// maxDetailBytes keeps an error within maxFrameBytes.
+const maxDetailBytes = 2 << 10
+
+// appendReply appends the frame of err, or else of reply, whose value must follow.
+func appendReply(dst []byte, id uint64, reply *kv.Reply, err error) []byte {
+	f := replyFrame{id: id, reply: *reply}
+	if err != nil {
+		f.refusal = new(*wire.AsError(err))
+		f.refusal.Detail = f.refusal.Detail[:min(len(f.refusal.Detail), maxDetailBytes)]
+	}
+	c := encoder(dst)
+	c.reply(&f)
+	return c.frame(0)
+}
+
+// replyReader reads replies.
+type replyReader struct {
+	frames frameReader
+	last   replyFrame // the next one shares the strings that are equal
+}
+
+func newReplyReader(from io.Reader) *replyReader {
+	return &replyReader{frames: frameReader{from: from}}
+}
+
+// next reads a frame into last. isRead says what it answers.
+func (r *replyReader) next(isRead bool) error {
+	content, err := r.frames.next()
+	if err != nil {
+		return err
+	}
+	c := decoder(content)
+	r.last.refusal = nil
+	c.reply(&r.last)
+	c.failed = c.failed || !r.last.isValid(isRead)
+	return c.err()
+}
+
+// nextFor is next if it is known which request must be answered.
+func (r *replyReader) nextFor(id uint64, req *kv.Request) error {
+	err := r.next(req.Operation.Reads())
+	if err == nil && r.last.id != id {
+		return errUnasked
+	}
+	return err
+}
+
+var errUnasked = errors.New("a reply came for no request")
+
+// result returns what the last frame says, and reads the whole value that follows it.
+func (r *replyReader) result() (result kv.Result, err error) {
+	if r.last.refusal != nil {
+		return kv.Result{Err: r.last.refusal}, nil
+	}
+	result.Reply = r.last.reply
+	if size := result.Reply.Size; size > 0 {
+		result.Reply.Value = make([]byte, size)
+		_, err = io.ReadFull(r.frames.from, result.Reply.Value)
+	}
+	return result, err
+}
+
+// maxSumBytes bounds the only value that a write returns: the sum of an increment.
+const maxSumBytes = int64(len("-9223372036854775808"))
+
+func (f *replyFrame) isValid(isRead bool) bool {
+	if f.refusal != nil {
+		_, known := wire.Codes[f.refusal.Code]
+		return known
+	}
+	p, outcome, maxSize := &f.reply, wire.Applied, maxSumBytes
+	if isRead {
+		maxSize = wire.HighestMaxValueBytes
+	}
+	if p.Code != "" {
+		row, known := wire.Codes[p.Code]
+		if !known {
+			return false
+		}
+		if !isRead { // a read that finds no key was applied
+			outcome = row.Outcome
+		}
+	}
+	return p.Outcome == outcome && p.Status <= kv.NotModified && p.Size >= 0 && p.Size <= maxSize
+}

@@ -1,0 +1,117 @@
+package shardrouter
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
+	const applied, moved, unknown = wire.Code(""), wire.CodeSlotMoved, wire.CodeUnknownOutcome
+	const refused = wire.CodeMisdirected
+	type operation struct {
+		key            string
+		result         wire.Code
+		idempotencyKey string
+	}
+	for name, test := range map[string]struct {
+		operations []operation
+		want       []int
+	}{
+		"refused at the end":                          {[]operation{{"a", applied, ""}, {"a", refused, ""}, {"b", refused, ""}}, []int{1, 2}},
+		"a later operation on the key was applied":    {[]operation{{"a", refused, ""}, {"b", refused, ""}, {"a", applied, ""}}, []int{1}},
+		"a later operation on the key is unknown":     {[]operation{{"a", refused, ""}, {"a", unknown, ""}}, nil},
+		"the key's slot moved":                        {[]operation{{"a", applied, ""}, {"a", moved, ""}, {"a", moved, ""}}, []int{1, 2}},
+		"an earlier operation is unknown":             {[]operation{{"a", unknown, ""}, {"a", refused, ""}}, []int{1}},
+		"an earlier one is unknown, this is numbered": {[]operation{{"a", unknown, "k"}, {"a", refused, "k"}, {"b", refused, ""}}, []int{2}},
+	} {
+		var items []*kv.Request
+		var results []kv.Result
+		for _, o := range test.operations {
+			item := &kv.Request{Key: []byte(o.key), IdempotencyKey: o.idempotencyKey}
+			result := kv.Result{}
+			if o.result != applied {
+				result.Err = &wire.Error{Code: o.result}
+			}
+			items, results = append(items, item), append(results, result)
+		}
+		if got := repeatable(items, results); !slices.Equal(got, test.want) {
+			t.Errorf("%s: %v are repeated, want %v", name, got, test.want)
+		}
+	}
+}
+
+// scriptedBatches is a replica, and its results: the next errors of a list.
+type scriptedBatches struct {
+	kv.Replica
+	errs       []error
+	incomplete bool
+	refusal    error    // of whole batches
+	got        []string // the keys of each batch
+}
+
+func (s *scriptedBatches) ExecuteBatch(_ context.Context, requests []*kv.Request, _ kv.BatchOptions) (kv.ShardResults, error) {
+	keys := ""
+	for _, req := range requests {
+		keys += string(req.Key)
+	}
+	s.got = append(s.got, keys)
+	return s, s.refusal
+}
+
+func (s *scriptedBatches) Next() (_ kv.Reply, err error) {
+	err, s.errs = s.errs[0], s.errs[1:]
+	return kv.Reply{}, err
+}
+
+func (s *scriptedBatches) Session() kv.Session { return nil }
+func (s *scriptedBatches) Incomplete() bool    { return s.incomplete }
+func (s *scriptedBatches) Close()              {}
+
+// The batch puts a, b and c, and gets d.
+func TestBatchRepeatsOnlyWhatWasRefused(t *testing.T) {
+	lost, refused := &kv.TransportError{Sent: true}, &wire.Error{Code: wire.CodeMisdirected}
+	moved := &wire.Error{Code: wire.CodeSlotMoved, MovedTo: 1}
+	const cut = "ok no-leader outcome-unknown shard-unreachable"
+	for name, test := range map[string]struct {
+		replica    scriptedBatches
+		auto       bool
+		sent, want string
+	}{
+		"cut":             {scriptedBatches{errs: []error{nil, refused, lost, lost}}, false, "abcd", cut},
+		"cut, incomplete": {scriptedBatches{errs: []error{nil, refused, lost, lost}, incomplete: true}, false, "abcd", cut},
+		"no reply":        {scriptedBatches{refusal: lost}, false, "abcd", strings.Repeat("outcome-unknown ", 3) + "shard-unreachable"},
+		"next leader":     {scriptedBatches{errs: []error{nil, refused, refused, nil, wire.Invalid(""), nil}, incomplete: true}, false, "abcd bc", "ok invalid-request ok ok"},
+		"moved":           {scriptedBatches{errs: []error{moved, nil, nil, moved, nil, wire.Invalid("")}, incomplete: true}, false, "abcd ad", "ok ok ok invalid-request"},
+		"auto-batch":      {scriptedBatches{errs: []error{moved, refused, lost, lost}, incomplete: true}, true, "abcd", "send-alone send-alone outcome-unknown shard-unreachable"},
+	} {
+		withStubs(t, func(t *testing.T, c *stubCluster) {
+			c.dir.Install(wire.Table{Version: 1, SlotFunction: store.LastByte.String(), Slots: make([]uint32, store.SlotCount), Shards: map[uint32][]wire.Member{0: membersAt("n1")}})
+			c.elect(c.n1)
+			c.leaders.Learn(1, "n1")
+			c.n1.data = &test.replica
+			var items []kv.BatchItem
+			for i, op := range []kv.Operation{kv.Put, kv.Put, kv.Put, kv.Get} {
+				items = append(items, kv.BatchItem{Request: kv.Request{Operation: op, Key: []byte{'a' + byte(i)}}})
+			}
+			results, err := c.Batch(t.Context(), items, kv.BatchOptions{Auto: test.auto})
+			if err != nil {
+				t.Fatal(err)
+			}
+			codes := slices.Repeat([]string{"ok"}, len(items))
+			for i := range items {
+				if _, err := results.Next(); err != nil {
+					codes[i] = string(wire.AsError(err).Code)
+				}
+			}
+			if strings.Join(codes, " ") != test.want || strings.Join(test.replica.got, " ") != test.sent {
+				t.Errorf("%s: %q after the batches %q", name, codes, test.replica.got)
+			}
+		})
+	}
+}
