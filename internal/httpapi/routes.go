@@ -65,7 +65,6 @@ type route struct {
 // routes lists all operations. If several have the same path, the last one also gets the methods
 // that none of them has.
 func (s *Server) routes() []route {
-	old := s.cfg.Old.Bridge(s.stopping, s.cfg.Auth, s.limiter, s.fail, s.metrics.countKey, s.metrics.countOther, s.metrics.watches, noteChange)
 	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics}
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
 	transactions := transactionHandlers{s.cfg.Service, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes}

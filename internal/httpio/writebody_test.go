@@ -1,13 +1,11 @@
 package httpio
 
 import (
-	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // deadlines records what a reply asks of its connection.
@@ -26,9 +24,7 @@ func (d *deadlines) SetWriteDeadline(at time.Time) error {
 func TestLargeValuesHaveDeadlines(t *testing.T) {
 	for size, want := range map[int]int{0: 0, 100: 0, BufferedBytes: 0, BufferedBytes + 1: 2, streamBuffer: 2, streamBuffer + 1: 3, 1 << 20: 17} {
 		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
-		reply := kv.Reply{Status: http.StatusOK, Outcome: wire.Applied, Value: make([]byte, size)}
-		reply.Size = int64(len(reply.Value))
-		_ = WriteValue(w, &reply, reply.Size)
+		_ = WriteValue(w, &kv.Reply{Value: make([]byte, size)}, int64(size))
 		if w.Body.Len() != size || len(w.set) != want {
 			t.Errorf("%d of %d bytes, %d deadlines, want %d", w.Body.Len(), size, len(w.set), want)
 			continue

@@ -72,7 +72,9 @@ func ofFeatures() []Protocol {
 			entry("expiring-put", ""), entry("set-expiry", ""), entry("tick", ""),
 		),
 		Protocol{Name: "counter", UsedBy: []string{"counters", "repeats", "writes"}, Frequent: true}.with(
-			call("increment", "POST /v1/kv/", "forwarder", ""), entry("increment", ""),
+			message("forwarded", "more request POST /v1/shard/write-stream", "forwarder", ""),
+			message("result", "more reply POST /v1/shard/write-stream", "", "forwarder"),
+			entry("increment", ""),
 		),
 		Protocol{Name: "listing", UsedBy: []string{"listings"}, Frequent: true}.with(clientCall("GET /v1/kv ", "lister")),
 		Protocol{Name: "prefix delete", UsedBy: []string{"prefix-deletes", "bulk", "listings", "events"}}.with(
