@@ -21,7 +21,7 @@ func runRefusingShards(t *testing.T, code wire.Code) (base string) {
 	for _, n := range []*fakeNode{zero, one} {
 		n.set(func() {
 			n.role, n.table, n.key = "leader", table, refuse(code, "")
-			n.other = map[string]http.HandlerFunc{pathTransaction: n.key, "/v1/shard/batch": n.key}
+			n.other = map[string]http.HandlerFunc{pathTransaction: n.key, "/v1/shard/delete-prefix": n.key, "/v1/shard/batch": n.key}
 		})
 	}
 	base = runRouter(t, shardrouter.Config{Seeds: []string{zero.address}, LeaderWait: 5 * time.Second})
@@ -94,5 +94,14 @@ func TestRepeatedTransactionIsUnknownDuringASplit(t *testing.T) {
 		base := runRefusingShards(t, wire.CodeSlotMoved)
 		r, _ := (&cluster{}).transact(t, base, incrementBoth, "Idempotency-Key", "i")
 		wantStatus(t, r, http.StatusServiceUnavailable, wire.Unknown)
+	})
+}
+
+func TestDeleteByPrefixDoesNotSkipMovedSlots(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r, err := (&cluster{}).try(request{method: "DELETE", base: runRefusingShards(t, wire.CodeSlotMoved), path: "/v1/kv?prefix=p"})
+		if err != nil || !strings.Contains(string(r.body), "not all keys could be deleted") {
+			t.Errorf("%d %s, %v", r.status, r.body, err)
+		}
 	})
 }
