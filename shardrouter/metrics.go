@@ -11,7 +11,6 @@ import (
 type metrics struct {
 	forwarded *prometheus.CounterVec
 	waits     prometheus.Counter
-	bridgeMetrics
 }
 
 func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {

@@ -107,8 +107,6 @@ type Router struct {
 	search  *addressSearch
 
 	transactions *txn.Coordinator
-
-	bridge
 }
 
 // New makes a router. Its slot table stays up to date only while Run is running.

@@ -56,7 +56,6 @@ type route struct {
 	// stream replaces handle for a reply without end. While rest runs, the request does not count
 	// as in flight. rest may be nil.
 	stream func(http.ResponseWriter, *http.Request) (rest func(), err error)
-	raw    func(http.ResponseWriter, *http.Request) error
 
 	unlimited bool // does not count toward Config.MaxRequests
 	uncounted bool // only errors go to the metrics; the handler may count the rest

@@ -42,10 +42,6 @@ func (s *Server) newMux(routes []route) http.Handler {
 
 // serve answers a request and counts it.
 func (s *Server) serve(r *route, w http.ResponseWriter, req *http.Request) {
-	if r.raw != nil {
-		_ = r.raw(w, req)
-		return
-	}
 	start := time.Now()
 	rest, err := s.admit(r, w, req)
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/manager"
-	"github.com/kvorum/kvorum/shardrouter"
 )
 
 // Config describes a Server. Only the fields for host names and Gatherer are optional.
@@ -27,8 +26,6 @@ type Config struct {
 	Manager *manager.Manager
 	Cluster Cluster
 	Health  Health
-
-	Old *shardrouter.Router // has the handlers that were not moved yet
 
 	ClusterName, Node string
 

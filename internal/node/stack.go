@@ -57,7 +57,6 @@ func NewStack(cfg StackConfig) *Stack {
 
 	api := cfg.API
 	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
-	api.Old = s.Router
 	api.Backup = &backup.Coordinator{Shards: s.Router.Shards(), Directory: s.Router.Directory(), RequestTimeout: routing.RequestTimeout, ReadAttempt: routing.ReadAttempt}
 	api.Manager = s.manager
 	api.ClusterName, api.Node = routing.Self.Cluster, routing.Self.Node

@@ -1,0 +1,42 @@
+package httpapi
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/budget"
+)
+
+type noCluster struct{}
+
+func (noCluster) ClusterID() string { return "" }
+
+// The budget is too small for any body: a handler that takes memory first would answer 429.
+func TestCallerIsRefusedBeforeItsBodyIsRead(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	s := New(Config{
+		Auth: auth.New(auth.Config{AdminTokens: []string{"admin"}}, nil, log), Cluster: noCluster{},
+		MaxRequests: 1, Budget: budget.New(1), Registerer: prometheus.NewRegistry(), Logger: log,
+	})
+	for _, r := range s.routes() {
+		if r.permission == auth.Public || r.methods != "" && r.methods != http.MethodPost {
+			continue
+		}
+		w, body := httptest.NewRecorder(), strings.NewReader("{}")
+		s.ServeHTTP(w, httptest.NewRequest(cmp.Or(r.methods, http.MethodPut), strings.Replace(r.path, "/kv/", "/kv/k", 1), body))
+		if w.Code != http.StatusUnauthorized || body.Len() == 0 {
+			t.Errorf("%s: %d %s, %d bytes unread", r.path, w.Code, w.Body, body.Len())
+		}
+	}
+	w := httptest.NewRecorder()
+	if s.serve(&route{}, w, httptest.NewRequest(http.MethodGet, "/", nil)); w.Code != http.StatusForbidden {
+		t.Errorf("a route without a permission answers %d", w.Code)
+	}
+}
