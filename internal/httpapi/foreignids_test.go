@@ -1,0 +1,182 @@
+package httpapi_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/httpapi"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// listed gives the keys and the last line of a listing.
+func (c *cluster) listed(t *testing.T, base, query string) (keys []string, end wire.End) {
+	t.Helper()
+	entries, end := c.list(t, base, query)
+	for _, entry := range entries {
+		keys = append(keys, string(entry.Key))
+	}
+	return keys, end
+}
+
+// TestCursorsAreChecked: a cursor that was cut, changed or made for another listing is refused. It
+// never means another key.
+func TestCursorsAreChecked(t *testing.T) {
+	c := sharedCluster(t)
+	for _, key := range []string{"hand/aa", "hand/ab", "hand/b"} {
+		c.put(t, c.front(), key, "v")
+	}
+	keys, end := c.listed(t, c.front(), "prefix=hand/&limit=1")
+	if fmt.Sprint(keys) != "[hand/aa]" || end.Cursor == "" {
+		t.Fatalf("%v, %+v", keys, end)
+	}
+	for _, base := range c.bases() { // any node takes it
+		if keys, end := c.listed(t, base, "prefix=hand/&cursor="+end.Cursor); fmt.Sprint(keys) != "[hand/ab hand/b]" || end.Cursor != "" {
+			t.Errorf("%s went on with %v, %+v", base, keys, end)
+		}
+	}
+	refuse := func(prefix, cursor, says string) {
+		t.Helper()
+		r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/kv?prefix=" + prefix + "&cursor=" + url.QueryEscape(cursor)})
+		if r.status != 400 || !strings.Contains(string(r.body), says) || !strings.Contains(string(r.body), "leave") {
+			t.Errorf("cursor %q: %d %.300s", cursor, r.status, r.body)
+		}
+	}
+	refuse("hand/a", end.Cursor, "another prefix")
+	refuse("", end.Cursor, "another prefix")
+	refuse("hand/", "", "empty")
+	for i := 1; i < len(end.Cursor); i++ {
+		refuse("hand/", end.Cursor[:i], "cut or changed")
+		refuse("hand/", end.Cursor[i:], "cut or changed")
+		other := "_"
+		if end.Cursor[i:i+1] == other {
+			other = "-"
+		}
+		refuse("hand/", end.Cursor[:i]+other+end.Cursor[i+1:], "cut or changed")
+	}
+}
+
+// TestSessionsOfOtherClustersAreRefused: also if their indexes exist here. Several tokens of this
+// cluster are merged.
+func TestSessionsOfOtherClustersAreRefused(t *testing.T) {
+	c := sharedCluster(t)
+	first, second := c.put(t, c.front(), "tokens/a", "v"), c.put(t, c.front(), "tokens/b", "v")
+	both := first.header.Get(wire.HeaderSession) + ", " + second.header.Get(wire.HeaderSession)
+	for _, base := range c.bases() {
+		q := request{method: "GET", base: base, path: keyPath("tokens/a"), header: map[string]string{wire.HeaderSession: sealedFor("production", "0:1")}}
+		r := c.do(t, q)
+		wantStatus(t, r, 409, wire.NotApplied)
+		if !strings.Contains(string(r.body), "another cluster") {
+			t.Errorf("%s", r.body)
+		}
+		q.header = map[string]string{wire.HeaderSession: both}
+		r = c.do(t, q)
+		if got := unsealed(r.header.Get(wire.HeaderSession)); r.status != 200 || !strings.HasPrefix(got, "1:") || !strings.Contains(got, ",2:") {
+			t.Errorf("with %q: %d, then %q", both, r.status, got)
+		}
+	}
+}
+
+// TestQuotedIdempotencyKeyIsTheSame: at every node, and when the operation is looked up.
+func TestQuotedIdempotencyKeyIsTheSame(t *testing.T) {
+	c := sharedCluster(t)
+	for i, key := range []string{"quoted", "quoted,2"} {
+		replayed := ""
+		for _, base := range c.bases() {
+			for _, value := range []string{`"` + key + `"`, wire.FormatIdempotencyKey(key)} {
+				r := c.do(t, request{method: "PUT", base: base, path: fmt.Sprintf("/v1/kv/quoted%d", i), body: []byte("v"), header: map[string]string{wire.HeaderIdempotencyKey: value}})
+				wantStatus(t, r, 201, wire.Applied)
+				if got := r.header.Get(wire.HeaderReplayed); got != replayed {
+					t.Errorf("%s with %s at %s: replayed %q, want %q", key, value, base, got, replayed)
+				}
+				replayed = "true"
+			}
+		}
+		wantStatus(t, c.do(t, request{method: "GET", base: c.front(), path: "/v1/operations/" + url.PathEscape(key)}), 200, wire.Applied)
+	}
+}
+
+func TestAllowedHostNamesAreChecked(t *testing.T) {
+	for name, ok := range map[string]bool{"kv.example.org": true, "kv.example.org:8443": true, "*": true, "": false, "http://kv.example.org": false, "a/b": false, "a b": false, "a:b:c": false} {
+		if err := httpapi.CheckHostNames([]string{name}); (err == nil) != ok {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+}
+
+// TestConditionOnSeveralRevisionsIsAtomic: the machine cannot check such a condition in one step.
+// Still no two concurrent writes replace the same revision.
+func TestConditionOnSeveralRevisionsIsAtomic(t *testing.T) {
+	c := sharedCluster(t)
+	path := keyPath("several-revisions")
+	c.put(t, c.front(), "several-revisions", "0")
+	const writers, each = 4, 5
+	var writing sync.WaitGroup
+	for w := range writers {
+		writing.Go(func() {
+			for done := 0; done < each; {
+				read, err := c.try(request{method: "GET", base: c.bases()[w], path: path})
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				count, _ := strconv.Atoi(string(read.body))
+				r, err := c.try(request{method: "PUT", base: c.bases()[w+1], path: path, body: []byte(strconv.Itoa(count + 1)),
+					header: map[string]string{"If-Match": `"18446744073709551614", ` + read.header.Get("ETag")}})
+				switch {
+				case err != nil || r.status != 200 && r.status != 412:
+					t.Errorf("%d %s, %v", r.status, r.body, err)
+					return
+				case r.status == 200:
+					done++
+				}
+			}
+		})
+	}
+	writing.Wait()
+	if r := c.get(t, c.front(), "several-revisions"); string(r.body) != strconv.Itoa(writers*each) {
+		t.Errorf("%d writes counted to %s", writers*each, r.body)
+	}
+}
+
+// TestClustersOfOneNameAreDistinguished: cursors and sessions of another cluster with the same name
+// are refused, too.
+func TestClustersOfOneNameAreDistinguished(t *testing.T) {
+	t.Parallel()
+	c, other := sharedCluster(t), ownCluster(t, 1, 1)
+	var token, cursor string
+	eventually(t, "all know their cluster's id", func() error { // before, they can't tell
+		ids := map[string]bool{}
+		for _, base := range append(c.bases(), other.bases()...) {
+			var table wire.Table
+			r, err := other.try(request{method: "GET", base: base, path: "/v1/cluster/table"})
+			if err != nil || json.Unmarshal(r.body, &table) != nil || table.ID == "" {
+				return fmt.Errorf("%s: %v %.100s", base, err, r.body)
+			}
+			ids[table.ID] = true
+		}
+		if len(ids) != 2 {
+			t.Fatalf("two clusters have the ids %v", ids)
+		}
+		return nil
+	})
+	for _, key := range []string{"same/1", "same/2"} {
+		token = other.put(t, other.front(), key, "v").header.Get(wire.HeaderSession)
+	}
+	_, end := other.list(t, other.front(), "prefix=same/&limit=1")
+	cursor = end.Cursor
+	for _, base := range other.bases() {
+		wantStatus(t, other.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=same/&cursor=" + cursor, header: map[string]string{wire.HeaderSession: token}}), 200, wire.Applied)
+	}
+	for _, base := range c.bases() {
+		wantStatus(t, c.do(t, request{method: "GET", base: base, path: keyPath("k"), header: map[string]string{wire.HeaderSession: token}}), 409, wire.NotApplied)
+		r := c.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=same/&cursor=" + cursor})
+		if r.status != 400 || !strings.Contains(string(r.body), "another cluster") {
+			t.Errorf("%s took the cursor: %d %.200s", base, r.status, r.body)
+		}
+	}
+}
