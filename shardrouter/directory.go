@@ -36,14 +36,14 @@ type Directory struct {
 	}
 }
 
-func newDirectory(cfg Config, local kv.LocalReplicas, peers kv.Peers) *Directory {
+func newDirectory(cfg Config) *Directory {
 	d := &Directory{
-		name: cfg.Self.Node, isNode: cfg.Waiting != nil, local: local, peers: peers,
+		name: cfg.Node, isNode: cfg.Waiting != nil, local: cfg.Local, peers: cfg.Peers,
 		addresses: cfg.Addresses, refresh: make(chan struct{}, 1),
 	}
 	d.mu.reported = map[uint32][]wire.Member{}
-	d.current.Store(&kv.Routing{Table: wire.Table{Cluster: cfg.Self.Cluster}})
-	d.SetCluster(peers.ClusterID(), cfg.ShardCount, cfg.SlotFunction, nil)
+	d.current.Store(&kv.Routing{Table: wire.Table{Cluster: cfg.Cluster}})
+	d.SetCluster(cfg.Peers.ClusterID(), cfg.ShardCount, cfg.SlotFunction, nil)
 	return d
 }
 

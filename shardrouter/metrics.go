@@ -13,7 +13,7 @@ type metrics struct {
 	waits     prometheus.Counter
 }
 
-func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
+func newMetrics(registerer prometheus.Registerer, dir *Directory) *metrics {
 	m := &metrics{
 		forwarded: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "kvorum_forwards_total", Help: "Requests for keys sent to other nodes: answered, refused (not applied), unsent, lost (no reply).",
@@ -26,8 +26,8 @@ func newMetrics(registerer prometheus.Registerer, r *Router) *metrics {
 	gauge := func(name, help string, value func() float64) {
 		registerer.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	gauge("kvorum_table_epoch", "Epoch of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(r.routing().table.Epoch) })
-	gauge("kvorum_table_version", "Version of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(r.routing().table.Version) })
+	gauge("kvorum_table_epoch", "Epoch of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(dir.Routing().Table.Epoch) })
+	gauge("kvorum_table_version", "Version of the slot table that this node goes by; 0: not known yet.", func() float64 { return float64(dir.Routing().Table.Version) })
 	return m
 }
 

@@ -2,17 +2,13 @@ package shardrouter
 
 import (
 	"context"
-	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/replica"
-	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter/txn"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -20,9 +16,10 @@ import (
 
 // Config describes one router.
 type Config struct {
-	Self peer.Identity // who dials; with Local, the local node
-	// Local has the replicas of the local node; nil: a standalone router.
-	Local *replica.Set
+	Cluster string           // its name
+	Node    string           // the name of the local node, or of the standalone router
+	Peers   kv.Peers         // required
+	Local   kv.LocalReplicas // nil: a standalone router
 	// Waiting says what the local node waits for before it belongs to a cluster; nil: nothing.
 	Waiting func() string
 	Seeds   []string // peer addresses, host:port, of any nodes of the cluster
@@ -38,16 +35,11 @@ type Config struct {
 	LeaderWait time.Duration
 	// how long one replica may take for a read before another is asked; default 3 s, at most
 	// half of RequestTimeout
-	ReadAttempt   time.Duration
-	MaxValueBytes int64 // largest value; default wire.MaxValueBytes
-	// of what clients make this process hold; more gets 429; default: one of 256 MiB
+	ReadAttempt time.Duration
+	// of what clients make this process hold; default: one of 256 MiB
 	Budget *budget.Budget
 
-	Security *peer.Security // of connections to nodes
-	Dial     peer.DialFunc  // opens them; default: network.Dial
-
 	Registerer prometheus.Registerer
-	Logger     *slog.Logger
 }
 
 // WithDefaults returns the configuration with its defaults filled in.
@@ -56,15 +48,11 @@ func (c Config) WithDefaults() Config {
 	c.LeaderWait = leaderWait(c.LeaderWait, c.RequestTimeout)
 	setDefault(&c.ReadAttempt, 3*time.Second)
 	c.ReadAttempt = min(c.ReadAttempt, c.RequestTimeout/2) // or a dead node could take all the time
-	setDefault(&c.MaxValueBytes, wire.MaxValueBytes)
 	if c.Budget == nil {
 		c.Budget = budget.New(256 << 20)
 	}
 	if c.SlotFunction == 0 {
 		c.SlotFunction = store.LastByte
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.Registerer == nil {
 		c.Registerer = prometheus.NewRegistry()
@@ -84,52 +72,47 @@ func leaderWait(wanted, request time.Duration) time.Duration {
 	return min(wanted, most)
 }
 
-func setDefault[T int64 | time.Duration](field *T, value T) {
+func setDefault(field *time.Duration, value time.Duration) {
 	if *field <= 0 {
 		*field = value
 	}
 }
 
-// Router is the public API of a node, or of a standalone router. Its handlers join all goroutines
-// that they start, except those of forwardGroups and short probes of other nodes. What goes on
-// between requests runs in Run.
+// Router implements kv.Service by calls to replicas. It checks no permissions.
 type Router struct {
-	cfg      Config
-	log      *slog.Logger
-	ids      *httpio.RequestIDs
-	metrics  *metrics
-	peers    *rpc.Client
-	dir      *Directory
-	shards   *Shards
-	follower tableFollower
-	oldPeer
-	leaders *Leaders
-	search  *addressSearch
-
+	cfg          Config
+	metrics      *metrics
+	dir          *Directory
+	leaders      *Leaders
+	shards       *Shards
+	follower     tableFollower
+	search       *addressSearch
 	transactions *txn.Coordinator
 }
 
-// New makes a router. Its slot table stays up to date only while Run is running.
+// New makes a router. It starts no goroutines.
 func New(cfg Config) *Router {
 	cfg = cfg.WithDefaults()
-	r := &Router{
-		cfg: cfg, log: cfg.Logger,
-		ids: httpio.NewRequestIDs(),
-	}
-	r.peers = rpc.NewClient(rpc.ClientConfig{Self: cfg.Self, IsNode: cfg.Waiting != nil, Seeds: cfg.Seeds, Security: cfg.Security, Dial: cfg.Dial, Budget: cfg.Budget, MaxValueBytes: cfg.MaxValueBytes, Logger: cfg.Logger})
-	var local kv.LocalReplicas
-	if cfg.Local != nil {
-		local = cfg.Local
-	}
-	r.dir = newDirectory(cfg, local, r.peers)
+	r := &Router{cfg: cfg, dir: newDirectory(cfg)}
+	r.metrics = newMetrics(cfg.Registerer, r.dir)
 	r.leaders = newLeaders(r.dir, cfg.Seeds)
-	r.shards = newShards(cfg, r.dir, r.leaders, func() { r.metrics.waits.Inc() })
-	r.transactions = txn.New(r.shards, r.dir, cfg.RequestTimeout)
+	r.shards = newShards(cfg, r.dir, r.leaders, r.metrics.waits.Inc)
 	r.follower = tableFollower{dir: r.dir, leaders: r.leaders, shards: r.shards, seeds: cfg.Seeds}
-	r.initOldPeer()
 	r.search = newAddressSearch(r.dir, cfg.Seeds)
-	r.metrics = newMetrics(cfg.Registerer, r)
+	r.transactions = txn.New(r.shards, r.dir, cfg.RequestTimeout)
 	return r
+}
+
+// Run keeps the slot table and the addresses up to date, and repairs transactions, until ctx ends.
+// It joins its goroutines.
+func (r *Router) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { r.follower.run(ctx) })
+	loops.Go(func() { r.transactions.Run(ctx) })
+	if r.cfg.Local != nil {
+		loops.Go(func() { r.search.run(ctx) })
+	}
+	loops.Wait()
 }
 
 // Directory has the slot table and the addresses of replicas.
@@ -162,20 +145,4 @@ func (r *Router) checkSession(ctx context.Context, session kv.Session) error {
 		}
 	}
 	return nil
-}
-
-// local is the replica of a shard in this process; nil if there is none.
-func (r *Router) local(shard uint32) *replica.Replica {
-	if r.cfg.Local == nil {
-		return nil
-	}
-	return r.cfg.Local.Get(shard)
-}
-
-// locals are all replicas in this process.
-func (r *Router) locals() []*replica.Replica {
-	if r.cfg.Local == nil {
-		return nil
-	}
-	return r.cfg.Local.All()
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -53,8 +52,7 @@ func withStubs(t *testing.T, test func(*testing.T, *stubCluster)) {
 			c.replicas[name] = &stubReplica{cluster: c, status: wire.NodeStatus{Node: name, Term: 1, Members: membersAt("n0", "n1", "n2")}}
 		}
 		c.n0, c.n1, c.n2 = c.replicas["n0"], c.replicas["n1"], c.replicas["n2"]
-		c.Router = New(Config{Self: peer.Identity{Node: "n0"}, Seeds: []string{"n1"}})
-		c.dir.peers, c.dir.local = stubPeers{c}, stubPeers{c}
+		c.Router = New(Config{Node: "n0", Peers: stubPeers{c}, Local: stubPeers{c}, Seeds: []string{"n1"}})
 		test(t, c)
 	})
 }

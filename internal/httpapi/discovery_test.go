@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
@@ -23,9 +21,7 @@ func runRouter(t *testing.T, cfg shardrouter.Config) string {
 
 func startRouter(t *testing.T, cfg shardrouter.Config) (*shardrouter.Router, string) {
 	t.Helper()
-	cfg.Self = peer.Identity{Cluster: "fake", Node: "router-test"}
-	cfg.Dial = fakeNetwork.Dial
-	r := node.NewStack(node.StackConfig{Router: cfg})
+	r := fakeStack(cfg)
 	server := fakeNetwork.Serve(t, fakeHost, r.API)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

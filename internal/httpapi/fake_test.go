@@ -240,16 +240,21 @@ func newFakeCluster(t *testing.T, replicas int, change func(*shardrouter.Config)
 		n.set(func() { n.members = members })
 	}
 	cfg := shardrouter.Config{
-		Self: peer.Identity{Cluster: "fake", Node: "router-test"}, Seeds: seeds, ShardCount: 1, Dial: fakeNetwork.Dial,
+		Seeds: seeds, ShardCount: 1,
 		RequestTimeout: 2 * time.Second, LeaderWait: 600 * time.Millisecond, ReadAttempt: 300 * time.Millisecond,
 	}
 	if change != nil {
 		change(&cfg)
 	}
-	stack := node.NewStack(node.StackConfig{Router: cfg})
+	stack := fakeStack(cfg)
 	f.router, f.api = stack.Router, stack.API
 	f.server = fakeNetwork.Serve(t, fakeHost, f.api)
 	return f
+}
+
+func fakeStack(cfg shardrouter.Config) *node.Stack {
+	self := peer.Identity{Cluster: "fake", Node: "router-test"}
+	return node.NewStack(node.StackConfig{Router: cfg, Peers: rpc.ClientConfig{Self: self, Dial: fakeNetwork.Dial}})
 }
 
 // patientRouter is for tests in which no time limit is to be reached.

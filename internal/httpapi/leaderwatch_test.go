@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
 )
 
-// leaderNews collects what WatchLeaders tells.
+// leaderNews collects what Leaders.Watch tells.
 type leaderNews struct {
 	mu   sync.Mutex
 	list []shardrouter.Leader
@@ -46,16 +47,18 @@ func TestWatchLeadersTellsEachLeaderOnce(t *testing.T) {
 	for _, n := range c.nodes() {
 		seeds = append(seeds, n.PeerAddress())
 	}
-	r := shardrouter.New(shardrouter.Config{Self: peer.Identity{Cluster: "dev", Node: "router-watch"}, Seeds: seeds[len(seeds)-1:]})
-	before, changed := r.Table()
+	peers := rpc.NewClient(rpc.ClientConfig{Self: peer.Identity{Cluster: "dev", Node: "router-watch"}})
+	defer peers.Close()
+	r := shardrouter.New(shardrouter.Config{Cluster: "dev", Peers: peers, Seeds: seeds[len(seeds)-1:]})
+	before, changed := r.Directory().Table()
 	if before.Version != 0 {
 		t.Fatalf("a table before Run: %+v", before)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	news := &leaderNews{}
-	running.Go(func() { _ = r.Run(ctx) })
-	running.Go(func() { r.WatchLeaders(ctx, news.tell) })
+	running.Go(func() { r.Run(ctx) })
+	running.Go(func() { r.Leaders().Watch(ctx, news.tell) })
 	defer func() { cancel(); running.Wait() }()
 	select {
 	case <-changed:

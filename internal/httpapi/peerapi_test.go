@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -32,7 +31,7 @@ func askPeer(t *testing.T, n devNode, method, path string, body []byte) reply {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if path != replica.PathTable { // this one is for the node
+	if path != "/v1/shard/table" { // this one is for the node
 		req.Header.Set(wire.HeaderShard, fmt.Sprint(n.Controller().Shard()))
 	}
 	response, err := transport.RoundTrip(req)
@@ -73,7 +72,7 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 		misdirected(at(n).Execute(t.Context(), &kv.Request{Key: other}))
 		misdirected(at(n).Execute(t.Context(), &kv.Request{Key: other, Consistency: wire.Stale}))
 		wantStatus(t, askPeer(t, n, "GET", "/v1/kv", nil), 404, wire.NotApplied)
-		wantStatus(t, askPeer(t, n, "POST", replica.PathStatus, nil), 405, wire.NotApplied)
+		wantStatus(t, askPeer(t, n, "POST", "/v1/shard/status", nil), 405, wire.NotApplied)
 	}
 	misdirected(at(leader).Execute(t.Context(), &kv.Request{Operation: kv.Put, Key: other}))
 
@@ -82,8 +81,8 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 	if single := misdirected(at(follower).Execute(t.Context(), put)); single != hint || hint != leader.Controller().Node() {
 		t.Errorf("the hints of a follower are %q and %q, the leader is %s", single, hint, leader.Controller().Node())
 	}
-	wantStatus(t, askPeer(t, follower, "POST", replica.PathTransfer, nil), http.StatusMisdirectedRequest, wire.NotApplied)
-	wantStatus(t, askPeer(t, leader, "POST", replica.PathRegister, []byte(`{"shard":1,"members":[{"id":"x"}]}`)), http.StatusMisdirectedRequest, wire.NotApplied)
+	wantStatus(t, askPeer(t, follower, "POST", "/v1/shard/transfer-leader", nil), http.StatusMisdirectedRequest, wire.NotApplied)
+	wantStatus(t, askPeer(t, leader, "POST", "/v1/shard/register", []byte(`{"shard":1,"members":[{"id":"x"}]}`)), http.StatusMisdirectedRequest, wire.NotApplied)
 	if got := c.get(t, c.front(), "strict/a"); string(got.body) != "v" {
 		t.Errorf("a refused write took effect: %q", got.body)
 	}
@@ -103,7 +102,7 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 
 	// Any node passes the table on.
 	var table wire.Table
-	if r := askPeer(t, follower, "GET", replica.PathTable, nil); json.Unmarshal(r.body, &table) != nil || table.Version == 0 {
+	if r := askPeer(t, follower, "GET", "/v1/shard/table", nil); json.Unmarshal(r.body, &table) != nil || table.Version == 0 {
 		t.Errorf("the table at shard 1: %d %.200s", r.status, r.body)
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -40,7 +39,7 @@ func testUnansweredManagementRequestIsUnknown(t *testing.T) {
 		return nil
 	})
 	wantStatus(t, post("snapshot"), 503, wire.NotApplied) // all refused
-	lost := map[string]http.HandlerFunc{replica.PathSnapshot: cutConnection, replica.PathTransfer: cutConnection}
+	lost := map[string]http.HandlerFunc{"/v1/shard/snapshot": cutConnection, "/v1/shard/transfer-leader": cutConnection}
 	zero.set(func() { zero.other = lost })
 	wantStatus(t, post("snapshot"), 504, wire.Unknown)
 	wantStatus(t, post("transfer-leader"), 504, wire.Unknown)

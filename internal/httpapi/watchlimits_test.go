@@ -200,7 +200,7 @@ func testWatchesLeaveConnectionsForOtherRequests(t *testing.T) {
 	const connections = 1024
 	c := memoryCluster(t, 1, 1)
 	c.put(t, c.front(), "k", "old")
-	c.leader(t, 0).Replicas().All()[0].SetMaxRequests(10) // a watch that has begun does not count
+	c.leader(t, 0).SetMaxRequests(10) // a watch that has begun does not count
 	front, _ := url.Parse(c.front())
 	transport, release := transportTo(front.Hostname())
 	defer release()

@@ -1,7 +1,6 @@
 package httpio
 
 import (
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,17 +66,3 @@ func (l *Limiter) Leave() { l.requests.Add(-1) }
 
 // Requests is the number of requests in flight.
 func (l *Limiter) Requests() int64 { return l.requests.Load() }
-
-// Serve gives the request its id, checks limiter and method (GET allows HEAD, too), and calls
-// handle. After an error no reply was begun: the caller sends one with Fail.
-func Serve(w http.ResponseWriter, r *http.Request, ids *RequestIDs, limiter *Limiter, method string, handle func(http.ResponseWriter, *http.Request) error) error {
-	ids.Name(w, r)
-	if err := limiter.Enter(); err != nil {
-		return err
-	}
-	defer limiter.Leave()
-	if err := Allow(w, r, method); err != nil {
-		return err
-	}
-	return handle(w, r)
-}

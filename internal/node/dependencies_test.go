@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -48,9 +49,8 @@ func wantReadiness(t *testing.T, r *Stack, reason string) {
 
 // runRouter starts a standalone router that knows one node.
 func (c *virtualCluster) runRouter(security Security, seed int) *Stack {
-	r := NewStack(StackConfig{Auth: security.authConfig(), Router: shardrouter.Config{
-		Self: peer.Identity{Cluster: "virtual", Node: "router"}, Seeds: []string{c.hosts[seed] + ":7080"},
-		Security: peer.NewSecurity(security.Secrets), Dial: c.dialFrom("router"),
+	r := NewStack(StackConfig{Auth: security.authConfig(), Peers: rpc.ClientConfig{Self: peer.Identity{Cluster: "virtual", Node: "router"}, Security: peer.NewSecurity(security.Secrets), Dial: c.dialFrom("router")}, Router: shardrouter.Config{
+		Seeds: []string{c.hosts[seed] + ":7080"},
 	}})
 	go r.Run(c.t.Context())
 	return r

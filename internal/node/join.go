@@ -82,7 +82,7 @@ func (n *Node) stayMember(ctx context.Context) error {
 	var running sync.WaitGroup
 	running.Go(func() { n.host.splitLoop(ctx) })
 	running.Go(func() { n.host.removalLoop(ctx, n.router.Shards().CommittedMembers) })
-	saver := tableSaver{n.router.Table, n.member, n.cfg.Logger}
+	saver := tableSaver{n.router.Directory().Table, n.member, n.cfg.Logger}
 	running.Go(func() { saver.run(ctx) })
 	running.Go(func() { n.warnWithoutJoin(ctx) })
 	err := n.stack.manager.Registrar.NodeLoop(ctx, n.self.node())

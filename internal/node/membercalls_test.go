@@ -17,7 +17,6 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -46,14 +45,14 @@ const (
 )
 
 var memberCalls = []memberCall{
-	{"POST", replica.PathChangeNode, `{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`},
-	{"POST", replica.PathPlanSplit, `{"Parent":#,"Slots":"@"}`},
-	{"POST", replica.PathAdvanceSplit, `{"NewShard":#,"State":#}`},
-	{"POST", replica.PathSplit, `{"NewShard":#,"Epoch":#,"Slots":"@"}`},
-	{"POST", replica.PathReleasePart, `{"NewShard":#}`},
-	{"POST", replica.PathRegister, `{"shard":#,"members":[` + someMember + `]}`},
-	{"POST", replica.PathMembers, `{"change":#,"id":"$","configuration":#}`},
-	{"POST", replica.PathTokens, `{"token":{"name":"$","id":"$","hash":"#0","read":["$"],"admin":!,"created":#},"revoke":!}`},
+	{"POST", "/v1/shard/change-node", `{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`},
+	{"POST", "/v1/shard/plan-split", `{"Parent":#,"Slots":"@"}`},
+	{"POST", "/v1/shard/advance-split", `{"NewShard":#,"State":#}`},
+	{"POST", "/v1/shard/split", `{"NewShard":#,"Epoch":#,"Slots":"@"}`},
+	{"POST", "/v1/shard/release-part", `{"NewShard":#}`},
+	{"POST", "/v1/shard/register", `{"shard":#,"members":[` + someMember + `]}`},
+	{"POST", "/v1/shard/members", `{"change":#,"id":"$","configuration":#}`},
+	{"POST", "/v1/shard/tokens", `{"token":{"name":"$","id":"$","hash":"#0","read":["$"],"admin":!,"created":#},"revoke":!}`},
 	{"POST", wire.PathNewReplica, `{"shard":#,"configuration":#,"members":[` + someMember + `,` + someMember + `]}`},
 	{"POST", wire.PathNewReplica, `{"shard":#,"parent":#}`},
 	{"POST", "/v1/node/cluster", `{"created":!,"plan":{"id":"$","shard_count":#,"slot_function":"hash","nodes":[{"name":"$","disk":"$"}],"shards":[["$"]]},"table":{"version":#,"slots":[#]}}`},
@@ -66,17 +65,17 @@ var memberCalls = []memberCall{
 	{"POST", "/v1/shard/prepare-restore", `#`},
 	{"POST", "/v1/shard/hold-writes", `"$"`},
 	{"POST", "/v1/shard/release-writes", `"$"`},
-	{"POST", replica.PathTransfer, `{"to":"$"}`},
-	{"POST", replica.PathSnapshot, ""},
+	{"POST", "/v1/shard/transfer-leader", `{"to":"$"}`},
+	{"POST", "/v1/shard/snapshot", ""},
 	{"POST", "/v1/shard/key", someWrite},
 	{"GET", "/v1/shard/key", someGet},
 	{"POST", "/v1/shard/scan", `{"prefix":"^","after":"^","limit":#,"consistency":"bounded","max_stale":#,"position":!}`},
 	{"GET", "/v1/shard/operations?key=$", ""},
-	{"GET", replica.PathTable + "?after=#&wait=#s", ""},
-	{"GET", replica.PathLeader + "?after=#&wait=#s", ""},
-	{"GET", replica.PathConfirmed, ""},
-	{"GET", replica.PathMembers, ""},
-	{"GET", replica.PathStatus, ""},
+	{"GET", "/v1/shard/table?after=#&wait=#s", ""},
+	{"GET", "/v1/shard/leader?after=#&wait=#s", ""},
+	{"GET", "/v1/shard/table/confirmed", ""},
+	{"GET", "/v1/shard/members", ""},
+	{"GET", "/v1/shard/status", ""},
 	{"POST", "/v1/shard/dump", "!"},
 	{"GET", "/v1/shard/summary", ""},
 	{"GET", "/v1/node", ""},

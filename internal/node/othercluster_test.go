@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
 )
 
@@ -37,7 +38,7 @@ func (c *growingCluster) wantOwner(kv *client.Client, want string) {
 // startRouter starts a standalone router, and returns a function that sends it a request for the
 // key of setOwner.
 func (c *growingCluster) startRouter(seeds ...string) func(method string) *httptest.ResponseRecorder {
-	router := NewStack(StackConfig{Router: shardrouter.Config{Self: peer.Identity{Cluster: "grow", Node: "router-test"}, Seeds: seeds, Dial: c.network.Dial, RequestTimeout: time.Second}})
+	router := NewStack(StackConfig{Peers: rpc.ClientConfig{Self: peer.Identity{Cluster: "grow", Node: "router-test"}, Dial: c.network.Dial}, Router: shardrouter.Config{Seeds: seeds, RequestTimeout: time.Second}})
 	var running sync.WaitGroup
 	running.Go(func() { _ = router.Run(c.t.Context()) })
 	c.t.Cleanup(running.Wait)

@@ -155,8 +155,7 @@ func (h *replicaHost) openReplica(config controller.Config) error {
 	cfg := h.cfg
 	plan, _ := h.member.Plan()
 	r := replica.New(c, replica.Options{
-		MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, Budget: cfg.Budget,
-		Version: cfg.Version, APIAddress: h.self.node().APIAddress,
+		Budget: cfg.Budget, Version: cfg.Version, APIAddress: h.self.node().APIAddress,
 		Late: h.hasJoined.Load(), ClusterID: plan.ID,
 	})
 	h.peerAPI.Add(r.Target())

@@ -80,7 +80,7 @@ func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	r := startRouter(limits, stack, front, protection)
 	if cfg.HAProxySocket != "" {
 		haproxy := proxysync.Config{Socket: proxysync.Socket(cfg.HAProxySocket), Logger: cfg.Logger, Registerer: registry}
-		r.tasks.start(proxysync.New(haproxy, r.stack.Router).Run)
+		r.tasks.start(proxysync.New(haproxy, r.stack.Router.Directory(), r.stack.Router.Leaders()).Run)
 	}
 	return r, nil
 }

@@ -130,7 +130,7 @@ func (c *virtualCluster) restartEach(security Security, nodes ...int) {
 	for _, i := range nodes {
 		c.restart(i, security)
 		for _, r := range c.nodes[i].replicas.All() {
-			c.waitUntil(i, "caught up", func() bool { return r.Status().Ready })
+			c.waitUntil(i, "caught up", func() bool { return r.Controller().Status().Ready })
 		}
 	}
 }

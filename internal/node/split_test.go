@@ -46,7 +46,7 @@ func TestClosedReplicaGivesNoTable(t *testing.T) {
 	n := openAlone(t)
 	closed := n.replicas.Get(0)
 	for version := uint64(0); version == 0; {
-		table, err := closed.Table(t.Context(), 0, time.Second)
+		table, err := closed.Admin().Table(t.Context(), 0, time.Second)
 		if err == nil {
 			version = table.Version
 		}
@@ -55,7 +55,7 @@ func TestClosedReplicaGivesNoTable(t *testing.T) {
 	if err := n.host.drop(t.Context(), made); err != nil {
 		t.Fatal(err)
 	}
-	if table, err := closed.Table(t.Context(), 1<<60, time.Minute); err == nil {
+	if table, err := closed.Admin().Table(t.Context(), 1<<60, time.Minute); err == nil {
 		t.Errorf("version %d of a closed replica", table.Version)
 	}
 }

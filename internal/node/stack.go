@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -15,15 +16,19 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/manager"
 	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // StackConfig describes a Stack.
 type StackConfig struct {
-	Router shardrouter.Config
+	Router shardrouter.Config // NewStack adds Cluster, Node and Peers
+	Peers  rpc.ClientConfig   // needs only Self, Security and Dial
 	Auth   auth.Config
 	// API needs only its own settings. NewStack adds the services, and what Router has, too.
-	API httpapi.Config
+	API    httpapi.Config
+	Logger *slog.Logger // nil: none
 
 	health       healthConfig
 	host         manager.Host  // nil: a standalone router
@@ -36,6 +41,7 @@ type Stack struct {
 	Service kv.Service // with permission checks
 	Router  *shardrouter.Router
 
+	peers   *rpc.Client
 	auth    *auth.Authorizer
 	manager *manager.Manager
 }
@@ -44,13 +50,21 @@ type Stack struct {
 func NewStack(cfg StackConfig) *Stack {
 	s := &Stack{}
 	routing := cfg.Router.WithDefaults()
-	health := &health{healthConfig: cfg.health, node: routing.Self.Node, started: time.Now()}
+	logger := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	maxValueBytes := cmp.Or(cfg.API.MaxValueBytes, wire.MaxValueBytes)
+	peers := cfg.Peers
+	peers.IsNode, peers.Seeds = routing.Local != nil, routing.Seeds
+	peers.Budget, peers.MaxValueBytes, peers.Logger = routing.Budget, maxValueBytes, logger
+	s.peers = rpc.NewClient(peers)
+	routing.Cluster, routing.Node, routing.Peers = peers.Self.Cluster, peers.Self.Node, s.peers
+
+	health := &health{healthConfig: cfg.health, node: routing.Node, started: time.Now()}
 	s.Router = shardrouter.New(routing)
-	s.auth = auth.New(cfg.Auth, s.Router.TokenStore(), routing.Logger)
+	s.auth = auth.New(cfg.Auth, s.Router.TokenStore(), logger)
 	s.Service = s.auth.Wrap(s.Router)
 	s.manager = manager.New(manager.Config{
 		Directory: s.Router.Directory(), Shards: s.Router.Shards(), Leaders: s.Router.Leaders(),
-		Host: cfg.host, Node: routing.Self.Node, NotReady: health.ofServer, Logger: routing.Logger,
+		Host: cfg.host, Node: routing.Node, NotReady: health.ofServer, Logger: logger,
 		RequestTimeout: routing.RequestTimeout, LeaderWait: routing.LeaderWait, ReplaceAfter: cmp.Or(cfg.replaceAfter, DefaultReplaceAfter),
 	})
 	health.dir, health.auth, health.shardStatus = s.Router.Directory(), s.auth, s.manager.Status.Shard
@@ -59,9 +73,9 @@ func NewStack(cfg StackConfig) *Stack {
 	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
 	api.Backup = &backup.Coordinator{Shards: s.Router.Shards(), Directory: s.Router.Directory(), RequestTimeout: routing.RequestTimeout, ReadAttempt: routing.ReadAttempt}
 	api.Manager = s.manager
-	api.ClusterName, api.Node = routing.Self.Cluster, routing.Self.Node
-	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, routing.MaxValueBytes, maxRequests(api.MaxRequests)
-	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, routing.Logger
+	api.ClusterName, api.Node = routing.Cluster, routing.Node
+	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, maxValueBytes, maxRequests(api.MaxRequests)
+	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, logger
 	if api.Gatherer == nil {
 		api.Gatherer, _ = api.Registerer.(prometheus.Gatherer)
 	}
@@ -72,24 +86,26 @@ func NewStack(cfg StackConfig) *Stack {
 // Run does the work between requests until ctx ends, and joins its goroutines.
 func (s *Stack) Run(ctx context.Context) error {
 	var loops sync.WaitGroup
-	defer loops.Wait()
 	loops.Go(func() { s.auth.Run(ctx) })
 	loops.Go(func() { s.manager.Run(ctx) })
-	return s.Router.Run(ctx)
+	loops.Go(func() { s.Router.Run(ctx) })
+	loops.Wait()
+	s.peers.Close()
+	return nil
 }
 
 // stackConfig has the settings that are the same for serve, router and dev.
 func (c Config) stackConfig(self peer.Identity, registry *prometheus.Registry, tls *protection) StackConfig {
 	return StackConfig{
 		Router: shardrouter.Config{
-			Self: self, Seeds: c.Join, Addresses: c.Addresses, ShardCount: c.ShardCount, SlotFunction: c.SlotFunction,
-			MaxValueBytes: c.MaxValueBytes, Budget: c.Budget,
+			Seeds: c.Join, Addresses: c.Addresses, ShardCount: c.ShardCount, SlotFunction: c.SlotFunction,
 			RequestTimeout: c.RequestTimeout, LeaderWait: c.Timing.LeaderWait, ReadAttempt: c.Timing.ReadAttempt,
-			Security: tls.peers, Dial: c.dial,
-			Logger: c.Logger, Registerer: registry,
+			Budget: c.Budget, Registerer: registry,
 		},
+		Peers:  rpc.ClientConfig{Self: self, Security: tls.peers, Dial: c.dial},
+		Logger: c.Logger,
 		Auth:   c.Security.authConfig(),
-		API:    httpapi.Config{MaxRequests: c.MaxRequests, AllowedHosts: c.AllowedHosts, OwnHosts: c.ownHosts()},
+		API:    httpapi.Config{MaxValueBytes: c.MaxValueBytes, MaxRequests: c.MaxRequests, AllowedHosts: c.AllowedHosts, OwnHosts: c.ownHosts()},
 		health: healthConfig{notReady: tls.notReady},
 	}
 }

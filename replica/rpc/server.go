@@ -32,7 +32,6 @@ type ServerConfig struct {
 // Server answers the calls of other nodes. A request with the header Kvorum-Shard is for the node's
 // replica of that shard. Others are for the node itself.
 type Server struct {
-	ids  *httpio.RequestIDs
 	node http.Handler
 
 	mu       sync.RWMutex
@@ -42,14 +41,14 @@ type Server struct {
 
 // NewServer returns a server without replicas.
 func NewServer(cfg ServerConfig) *Server {
-	return &Server{cfg: cfg, ids: httpio.NewRequestIDs(), node: nodeRoutes(cfg), replicas: map[uint32]*replicaServer{}}
+	return &Server{cfg: cfg, node: nodeRoutes(cfg), replicas: map[uint32]*replicaServer{}}
 }
 
 // Add serves a replica. The server must have none of its shard.
 func (s *Server) Add(local kv.Target) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.replicas[local.Shard] = newReplicaServer(local, s.cfg, s.ids)
+	s.replicas[local.Shard] = newReplicaServer(local, s.cfg)
 }
 
 // Remove stops serving the replica of a shard, and removes its metrics. Calls in flight go on.
@@ -113,19 +112,15 @@ type replicaServer struct {
 	cfg     ServerConfig
 	limiter *httpio.Limiter
 	metrics *metrics
-	ids     *httpio.RequestIDs
 	mux     *mux.Router
 }
 
-func newReplicaServer(local kv.Target, cfg ServerConfig, ids *httpio.RequestIDs) *replicaServer {
+func newReplicaServer(local kv.Target, cfg ServerConfig) *replicaServer {
 	s := &replicaServer{
 		replica: local.Replica, admin: local.Admin, shard: local.Shard,
-		cfg: cfg, limiter: httpio.NewLimiter(cfg.MaxRequests), ids: ids, mux: newMux(),
+		cfg: cfg, limiter: httpio.NewLimiter(cfg.MaxRequests), mux: newMux(),
 	}
 	s.metrics = newMetrics(prometheus.WrapRegistererWith(prometheus.Labels{"shard": fmt.Sprint(s.shard)}, cfg.Registerer), s.limiter)
-	if old, ok := local.Replica.(interface{ Handler() http.Handler }); ok { // temporary
-		s.mux.NotFoundHandler = old.Handler()
-	}
 	s.keyRoutes() // first: mux tries the routes in order
 	s.adminRoutes()
 	s.proposeRoutes()

@@ -18,10 +18,14 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Cluster is where the slot table and the leaders come from: a shardrouter.Router.
-type Cluster interface {
+// Directory has the slot table: see shardrouter.Directory.
+type Directory interface {
 	Table() (wire.Table, <-chan struct{})
-	WatchLeaders(ctx context.Context, tell func(shardrouter.Leader))
+}
+
+// Leaders reports new leaders: see shardrouter.Leaders.
+type Leaders interface {
+	Watch(ctx context.Context, tell func(shardrouter.Leader))
 }
 
 // Config says where HAProxy is.
@@ -35,9 +39,10 @@ type Config struct {
 
 // Sync keeps the servers and the slot map of one HAProxy up to date. Run does all the work.
 type Sync struct {
-	cfg     Config
-	cluster Cluster
-	metrics *metrics
+	cfg       Config
+	dir       Directory
+	elections Leaders
+	metrics   *metrics
 
 	mu        sync.Mutex // held while talking to HAProxy; guards the fields below
 	leaders   map[uint32]string
@@ -48,25 +53,25 @@ type Sync struct {
 }
 
 // New makes a Sync.
-func New(cfg Config, cluster Cluster) *Sync {
+func New(cfg Config, dir Directory, elections Leaders) *Sync {
 	if cfg.Every <= 0 {
 		cfg.Every = time.Second
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Sync{cfg: cfg, cluster: cluster, metrics: newMetrics(cfg.Registerer), leaders: map[uint32]string{}}
+	return &Sync{cfg: cfg, dir: dir, elections: elections, metrics: newMetrics(cfg.Registerer), leaders: map[uint32]string{}}
 }
 
 // Run follows the cluster until ctx ends, and then waits for its goroutines. HAProxy may be
 // restarted at any time.
 func (s *Sync) Run(ctx context.Context) error {
 	var watching sync.WaitGroup
-	watching.Go(func() { s.cluster.WatchLeaders(ctx, func(l shardrouter.Leader) { s.lead(ctx, l) }) })
+	watching.Go(func() { s.elections.Watch(ctx, func(l shardrouter.Leader) { s.lead(ctx, l) }) })
 	tick := time.NewTicker(s.cfg.Every)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		table, news := s.cluster.Table()
+		table, news := s.dir.Table()
 		if table.Version > 0 {
 			s.resolve(ctx, table)
 			s.note(ctx, s.follow(ctx, table))
@@ -89,7 +94,7 @@ func (s *Sync) lead(ctx context.Context, l shardrouter.Leader) {
 	err := s.setLeader(ctx, l)
 	s.mu.Unlock()
 	if err != nil { // HAProxy has no such row yet, or was restarted
-		table, _ := s.cluster.Table()
+		table, _ := s.dir.Table()
 		if table.Version == 0 {
 			return // Run tells HAProxy as soon as the table is known
 		}

@@ -201,7 +201,7 @@ func (c *fakeCluster) Table() (wire.Table, <-chan struct{}) {
 	return c.table, c.news
 }
 
-func (c *fakeCluster) WatchLeaders(ctx context.Context, tell func(shardrouter.Leader)) {
+func (c *fakeCluster) Watch(ctx context.Context, tell func(shardrouter.Leader)) {
 	for {
 		select {
 		case l := <-c.tell:
@@ -272,7 +272,7 @@ func startSync(t *testing.T, table wire.Table) running {
 	t.Helper()
 	f, socket := startFake(t)
 	r := running{f, &fakeCluster{table: table, news: make(chan struct{}), tell: make(chan shardrouter.Leader)}, prometheus.NewRegistry()}
-	s := New(Config{Socket: socket, Every: 5 * time.Millisecond, Registerer: r.registry}, r.cluster)
+	s := New(Config{Socket: socket, Every: 5 * time.Millisecond, Registerer: r.registry}, r.cluster, r.cluster)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- s.Run(ctx) }()
@@ -377,7 +377,7 @@ func TestServerIsDrainedBeforeItGoes(t *testing.T) {
 
 func TestNoHAProxy(t *testing.T) {
 	for _, socket := range []Socket{Socket(filepath.Join(t.TempDir(), "none")), "127.0.0.1:1"} {
-		err := New(Config{Socket: socket}, nil).follow(t.Context(), tableAt(1, "n1"))
+		err := New(Config{Socket: socket}, nil, nil).follow(t.Context(), tableAt(1, "n1"))
 		if err == nil || !strings.Contains(err.Error(), "admin socket") {
 			t.Errorf("%s: %v", socket, err)
 		}
@@ -388,7 +388,7 @@ func TestRefusedCommandIsAnError(t *testing.T) {
 	for refuse, want := range map[string]string{"show map": "no map", "show servers": "no servers", "prepare": "refused", "addr": "did not carry out"} {
 		f, socket := startFake(t)
 		f.refuse = refuse
-		s := New(Config{Socket: socket}, nil)
+		s := New(Config{Socket: socket}, nil, nil)
 		table := tableAt(1, "n1")
 		s.resolve(t.Context(), table)
 		if err := s.follow(t.Context(), table); err == nil || !strings.Contains(err.Error(), want) {
