@@ -82,7 +82,7 @@ func allowedSleeps() map[string]allowedSleep {
 	return map[string]allowedSleep{
 		"internal/node/dev_test.go":        {1, "polls a condition over HTTP, at most 30 s"},
 		"jepsen-lite/proxy_leader_test.go": {1, "polls who leads, until the context ends"},
-		"shardrouter/harness_test.go":      {2, "polls conditions until a deadline"},
+		"internal/httpapi/harness_test.go": {2, "polls conditions until a deadline"},
 		"replica/controller/bench_test.go": {1, "paces writers in virtual time"},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -68,12 +69,13 @@ func TestMain(m *testing.M) {
 // leftBehind gives the stacks of goroutines that routers and replicas have not joined. It gives
 // them some time to end.
 func leftBehind() string {
+	ours := regexp.MustCompile(`kvorum/(shardrouter(/txn)?|replica(/rpc)?|internal/(httpapi|auth|manager|backup))\.`)
 	for deadline := time.Now().Add(5 * time.Second); ; <-time.After(20 * time.Millisecond) {
 		all := make([]byte, 4<<20)
 		all = all[:runtime.Stack(all, true)]
 		left := ""
 		for stack := range strings.SplitSeq(string(all), "\n\n") {
-			if !strings.Contains(stack, "TestMain") && (strings.Contains(stack, "kvorum/shardrouter.") || strings.Contains(stack, "kvorum/replica.")) {
+			if !strings.Contains(stack, "TestMain") && ours.MatchString(stack) {
 				left += stack + "\n\n"
 			}
 		}

@@ -38,7 +38,7 @@ func spans(cell string) []string {
 
 func readPage(t *testing.T, name string) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/" + name)
+	page, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

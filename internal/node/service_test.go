@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// TestServiceWorksWithoutHTTP is what a front end for another protocol would do. All servers for
+// clients are closed, and the node leads no shard.
+func TestServiceWorksWithoutHTTP(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		secret := access.NewSecret()
+		c := newVirtualCluster(t, withSecrets(secret), threeMachines...)
+		for _, r := range c.nodes[0].replicas.All() {
+			c.waitUntil(0, "found a leader", func() bool { return r.Controller().Leader() != "" && r.Controller().HasCaughtUp() })
+		}
+		leads := func(r *replica.Replica) bool { return r.Controller().Leading() }
+		var follower *Node
+		for _, n := range c.nodes {
+			c.must(n.api.Close())
+			if !slices.ContainsFunc(n.replicas.All(), leads) {
+				follower = n
+			}
+		}
+		service := follower.stack.Service
+		put := kv.Request{Operation: kv.Put, Key: []byte("k0"), Value: []byte("put")}
+		if _, err := service.Do(t.Context(), &put); err == nil || wire.AsError(err).Code != wire.CodeUnauthorized {
+			t.Fatalf("a put without a caller: %v", err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		ctx, err := follower.stack.auth.Authenticate(ctx, auth.Credentials{Token: secret.AdminToken(), HasToken: true})
+		c.must(err)
+		watch, err := service.Watch(ctx, kv.WatchQuery{Prefix: []byte("k"), FromNow: true})
+		c.must(err)
+		defer watch.Close()
+
+		_, err = service.Do(ctx, &put)
+		c.must(err)
+		both := kv.Transaction{Keys: [][]byte{[]byte("k0"), []byte("k1")}} // one in each shard
+		for _, key := range both.Keys {
+			both.Then = append(both.Then, kv.Request{Operation: kv.Put, Key: key, Value: []byte("txn")})
+		}
+		if reply, err := service.Transact(ctx, &both); err != nil || !reply.Succeeded || len(reply.Session) != 2 {
+			t.Fatalf("the transaction: %+v, %v", reply, err)
+		}
+
+		var seen []string
+		for len(seen) < 3 {
+			c.must(watch.Receive(func(e kv.Event) error {
+				if e.Change.HasValue {
+					seen = append(seen, fmt.Sprintf("%s=%s", e.Change.Key, e.Change.Value))
+				}
+				return nil
+			}))
+		}
+		slices.Sort(seen) // events of different shards have no order
+		if !slices.Equal(seen, []string{"k0=put", "k0=txn", "k1=txn"}) {
+			t.Errorf("the watch saw %q", seen)
+		}
+		if slices.ContainsFunc(follower.replicas.All(), leads) {
+			t.Error("the node has become a leader, so nothing may have been forwarded")
+		}
+	})
+}
