@@ -47,9 +47,9 @@ func TestServiceWorksWithoutHTTP(t *testing.T) {
 
 		_, err = service.Do(ctx, &put)
 		c.must(err)
-		both := kv.Transaction{Keys: [][]byte{[]byte("k0"), []byte("k1")}} // one in each shard
-		for _, key := range both.Keys {
-			both.Then = append(both.Then, kv.Request{Operation: kv.Put, Key: key, Value: []byte("txn")})
+		var both kv.Transaction
+		for _, key := range []string{"k0", "k1"} { // one in each shard
+			both.Then = append(both.Then, kv.Request{Operation: kv.Put, Key: []byte(key), Value: []byte("txn")})
 		}
 		if reply, err := service.Transact(ctx, &both); err != nil || !reply.Succeeded || len(reply.Session) != 2 {
 			t.Fatalf("the transaction: %+v, %v", reply, err)
