@@ -85,7 +85,7 @@ func (s *addressSearch) ownContact() (own kv.Contact, hasJoined bool) {
 	addresses := append(s.callers(), self.PeerAddress)
 	addresses = append(addresses, s.seeds...)
 	for _, n := range routing.Table.Nodes {
-		addresses = append(addresses, n.PeerAddress, s.dir.Locate(kv.MemberOf(n)).PeerAddress)
+		addresses = append(addresses, n.PeerAddress, s.dir.locate(kv.MemberOf(n)).PeerAddress)
 	}
 	for _, members := range routing.Members {
 		for _, m := range members {

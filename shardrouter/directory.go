@@ -13,9 +13,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Directory has the slot table, and says where replicas are. It takes the addresses of a shard's replicas from the first of
-// these that has them: what a node said of its own shard since the slot table last changed for that
-// shard; the slot table; how the cluster was created.
+// Directory has the slot table, and says where replicas are. It takes the addresses of a shard's
+// replicas from the first of these that has them: what a node said of its own shard since the slot
+// table last changed for that shard; the slot table; how the cluster was created.
 type Directory struct {
 	name      string // of this node or standalone router
 	isNode    bool
@@ -169,7 +169,7 @@ func (d *Directory) mergeMembers(table wire.Table) map[uint32][]wire.Member {
 			if now, known := registered[m.ID]; known && d.isNode {
 				m = now
 			}
-			members[shard][i] = d.Locate(m)
+			members[shard][i] = d.locate(m)
 		}
 	}
 	return members
@@ -183,8 +183,8 @@ func (d *Directory) Refresh() {
 	}
 }
 
-// NoteEpoch compares the epoch of a reply with the table's.
-func (d *Directory) NoteEpoch(epoch uint64) {
+// noteEpoch compares the epoch of a reply with the table's.
+func (d *Directory) noteEpoch(epoch uint64) {
 	if h := d.Routing(); h.Table.Version > 0 && epoch > h.Table.Epoch {
 		d.Refresh()
 	}

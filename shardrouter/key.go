@@ -36,13 +36,13 @@ func (r *Router) executeIn(ctx context.Context, shard uint32, req *kv.Request, l
 	try := func(ctx context.Context, to kv.Target) (err error) {
 		if reply, err = to.Replica.Execute(ctx, req); !to.IsLocal() {
 			r.metrics.countForward(err)
-			r.dir.NoteEpoch(uint64(reply.Receipt.Epoch))
+			r.dir.noteEpoch(uint64(reply.Receipt.Epoch))
 		}
 		return err
 	}
 	if req.Operation.Reads() {
 		spread := req.Consistency == wire.Stale || req.Consistency == wire.Bounded
-		err = r.shards.ReadWith(ctx, shard, ReadOptions{Spread: spread, LocalFailed: localFailed}, try)
+		err = r.shards.readWith(ctx, shard, readOptions{spread: spread, localFailed: localFailed}, try)
 	} else {
 		err = r.shards.Write(ctx, shard, try)
 	}

@@ -102,9 +102,9 @@ func (l *Leaders) find(ctx context.Context, shard uint32, news <-chan struct{}) 
 	return answer
 }
 
-// queryReplicas asks all replicas at once and takes the leader of the highest term: one that was cut
-// off may still believe that it leads in an older term. It returns as soon as no better answer can
-// come.
+// queryReplicas asks all replicas at once and takes the leader of the highest term: one that was
+// cut off may still believe that it leads in an older term. It returns as soon as no better answer
+// can come.
 func (l *Leaders) queryReplicas(ctx context.Context, shard uint32) (found leaderAnswer) {
 	targets := l.dir.Targets(shard)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -187,7 +187,7 @@ const (
 // the table have changed. Requests at the same time share one query.
 func (l *Leaders) querySeeds(ctx context.Context) {
 	l.seedQuery.Get(ctx, seedsFresh, func() (struct{}, bool) {
-		l.SeedReports(ctx, l.learnReport)
+		l.queryAllSeeds(ctx)
 		return struct{}{}, ctx.Err() == nil
 	})
 }
@@ -201,8 +201,7 @@ func (l *Leaders) learnReport(report wire.NodeReport) {
 	}
 }
 
-// SeedReports calls use with the report of each seed that answers, from several goroutines.
-func (l *Leaders) SeedReports(ctx context.Context, use func(wire.NodeReport)) {
+func (l *Leaders) queryAllSeeds(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -212,7 +211,7 @@ func (l *Leaders) SeedReports(ctx context.Context, use func(wire.NodeReport)) {
 		asking.Go(func() {
 			defer func() { <-slots }()
 			if report, err := l.dir.NodeAt("", address).Report(ctx); err == nil {
-				use(report)
+				l.learnReport(report)
 			}
 		})
 	}

@@ -100,11 +100,11 @@ type rowSource struct {
 // openMerge scans these shards at once, each at any replica, and reads the first row of each.
 func openMerge(ctx context.Context, s *Shards, shards []uint32, scan kv.ShardScan, session kv.Session) (*merge, error) {
 	m := &merge{sources: make([]rowSource, len(shards))}
-	options := ReadOptions{Spread: scan.Consistency != wire.Linearizable}
+	options := readOptions{spread: scan.Consistency != wire.Linearizable}
 	err := await.All(shards, func(i int, shard uint32) error {
 		source, scan := &m.sources[i], scan
 		source.shard, scan.MinIndex = store.Shard(shard), session.Index(store.Shard(shard))
-		return s.ReadWith(ctx, shard, options, func(ctx context.Context, to kv.Target) (err error) {
+		return s.readWith(ctx, shard, options, func(ctx context.Context, to kv.Target) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, s.readAttempt)
 			defer cancel()
 			source.rows, source.header, err = to.Replica.Scan(ctx, scan)

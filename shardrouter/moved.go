@@ -46,7 +46,7 @@ func (s *Shards) AtKey(ctx context.Context, key []byte, try func(shard uint32) e
 // refusal does not say which of them have moved, so it waits for a newer table in between, as long
 // as a request may wait for a leader. It returns the last error of try.
 func (s *Shards) FollowMoves(ctx context.Context, try func() error) error {
-	wait := s.NewBackoff()
+	wait := s.newBackoff()
 	for {
 		news := s.dir.Changed() // before routing: a change in between is not missed
 		err := try()

@@ -11,33 +11,33 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// ReadOptions change the order in which a read tries the replicas.
-type ReadOptions struct {
-	Spread      bool // the read needs no leader: begin with another replica each time
-	LocalFailed bool // the local replica has just failed to answer: leave it out of the first pass
+// readOptions change the order in which a read tries the replicas.
+type readOptions struct {
+	spread      bool // the read needs no leader: begin with another replica each time
+	localFailed bool // the local replica has just failed to answer: leave it out of the first pass
 }
 
 // Read carries out a read at any replica that answers. It tries them all, again and again, until
 // one answers or the time to wait is over.
 func (s *Shards) Read(ctx context.Context, shard uint32, try kv.Attempt) error {
-	return s.ReadWith(ctx, shard, ReadOptions{}, try)
+	return s.readWith(ctx, shard, readOptions{}, try)
 }
 
-// ReadOnce is Read with at most one attempt at each replica. It does not wait for an election.
-func (s *Shards) ReadOnce(ctx context.Context, shard uint32, try kv.Attempt) error {
+// readOnce is Read with at most one attempt at each replica. It does not wait for an election.
+func (s *Shards) readOnce(ctx context.Context, shard uint32, try kv.Attempt) error {
 	if reached, err := s.tryInOrder(ctx, shard, s.readOrder(shard, false), try); err != nil || !reached {
 		return s.gaveUpError(shard, err)
 	}
 	return nil
 }
 
-// ReadWith is Read with options.
-func (s *Shards) ReadWith(ctx context.Context, shard uint32, opt ReadOptions, try kv.Attempt) error {
-	wait := s.NewBackoff()
+// readWith is Read with options.
+func (s *Shards) readWith(ctx context.Context, shard uint32, opt readOptions, try kv.Attempt) error {
+	wait := s.newBackoff()
 	for pass := 0; ; pass++ {
 		news := s.leaders.changed(shard) // before the pass: a change in between is not missed
-		order := s.readOrder(shard, opt.Spread)
-		if opt.LocalFailed && pass == 0 {
+		order := s.readOrder(shard, opt.spread)
+		if opt.localFailed && pass == 0 {
 			order = slices.DeleteFunc(order, func(to kv.Target) bool { return to.IsLocal() })
 		}
 		reached, last := s.tryInOrder(ctx, shard, order, try)

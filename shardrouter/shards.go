@@ -35,8 +35,8 @@ func newShards(cfg Config, dir *Directory, leaders *Leaders, countWait func()) *
 	return s
 }
 
-// NewBackoff paces retries for as long as a request may wait for a leader.
-func (s *Shards) NewBackoff() *await.Backoff { return await.NewBackoff(s.leaderWait, s.countWait) }
+// newBackoff paces retries for as long as a request may wait for a leader.
+func (s *Shards) newBackoff() *await.Backoff { return await.NewBackoff(s.leaderWait, s.countWait) }
 
 // Attempt calls try once, and ends it early if the node hangs while another one leads.
 func (s *Shards) Attempt(ctx context.Context, to kv.Target, try kv.Attempt) error {

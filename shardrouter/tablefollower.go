@@ -64,7 +64,7 @@ func (f *tableFollower) nodes(pass int) []string {
 	addresses := slices.Clone(f.seeds)
 	others := slices.DeleteFunc(slices.Clone(f.dir.Routing().Table.Nodes), func(n wire.Node) bool { return n.Name == f.dir.name })
 	if len(others) > 0 {
-		addresses = append(addresses, f.dir.Locate(kv.MemberOf(others[pass%len(others)])).PeerAddress)
+		addresses = append(addresses, f.dir.locate(kv.MemberOf(others[pass%len(others)])).PeerAddress)
 	}
 	return addresses
 }

@@ -62,7 +62,7 @@ func (d *Directory) targetOf(shard uint32, node string) (kv.Target, bool) {
 
 // Node returns a node of the cluster at its present address.
 func (d *Directory) Node(n wire.Node) kv.Node {
-	return d.peers.Node(n.Name, d.Locate(kv.MemberOf(n)).PeerAddress)
+	return d.peers.Node(n.Name, d.locate(kv.MemberOf(n)).PeerAddress)
 }
 
 // NodeAt returns the node at a peer address. With the name "" it is whichever node is there.
@@ -78,12 +78,12 @@ func (d *Directory) Self() *wire.Node { return d.self.Load() }
 func (d *Directory) Member(name string) (wire.Member, bool) {
 	n, known := d.Routing().Node(name)
 	n.Name = name
-	now := d.Locate(kv.MemberOf(n))
+	now := d.locate(kv.MemberOf(n))
 	return now, known || now.PeerAddress != ""
 }
 
-// Locate returns a node with its present addresses.
-func (d *Directory) Locate(node wire.Member) wire.Member {
+// locate returns a node with its present addresses.
+func (d *Directory) locate(node wire.Member) wire.Member {
 	if now, known := d.addresses[node.ID]; known {
 		return now
 	}

@@ -70,7 +70,7 @@ func (s *TokenStore) change(ctx context.Context, id string, change kv.TokenChang
 
 // Confirm reads the table from shard 0. It does not wait for an election.
 func (s *TokenStore) Confirm(ctx context.Context) error {
-	return s.shards.ReadOnce(ctx, 0, func(ctx context.Context, to kv.Target) error {
+	return s.shards.readOnce(ctx, 0, func(ctx context.Context, to kv.Target) error {
 		table, err := to.Admin.ConfirmedTable(ctx)
 		if err == nil {
 			s.dir.Install(table)

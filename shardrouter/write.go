@@ -14,7 +14,7 @@ import (
 // Write carries a write out at its shard's leader. It retries only after proof that the attempt
 // before had no effect: see afterWrite. While there is no leader it waits for one.
 func (s *Shards) Write(ctx context.Context, shard uint32, try kv.Attempt) error {
-	retry := &writeRetry{dir: s.dir, leaders: s.leaders, shard: shard, wait: s.NewBackoff(), refusedBy: refusedBy{}}
+	retry := &writeRetry{dir: s.dir, leaders: s.leaders, shard: shard, wait: s.newBackoff(), refusedBy: refusedBy{}}
 	for {
 		to, term, err := retry.nextLeader(ctx)
 		if err != nil {

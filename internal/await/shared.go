@@ -22,8 +22,8 @@ type question[T any] struct {
 }
 
 // Get returns the answer of fetch, called by this request or a short time ago by another one. An
-// answer stays valid for freshFor. fetch reports whether its answer is complete. abandoned means that
-// another request asked, and that one of the two gave up before there was an answer.
+// answer stays valid for freshFor. fetch reports whether its answer is complete. abandoned means
+// that another request asked, and that one of the two gave up before there was an answer.
 func (s *Shared[T]) Get(ctx context.Context, freshFor time.Duration, fetch func() (answer T, complete bool)) (answer T, abandoned bool) {
 	s.mu.Lock()
 	q := s.latest

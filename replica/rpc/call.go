@@ -88,7 +88,6 @@ func refusalOf(response *http.Response) error {
 type call struct {
 	method        string
 	url           url.URL       // path and query
-	header        http.Header   // may be nil
 	body          [][]byte      // sent one after the other, without a copy
 	headerTimeout time.Duration // for the reply to begin; 0: as long as the context
 	pool          pool
@@ -134,13 +133,11 @@ func traceSending(ctx context.Context, sent *atomic.Bool) context.Context {
 // request makes the HTTP request of a call.
 func (c call) request(ctx context.Context, to endpoint) *http.Request {
 	c.url.Scheme, c.url.Host = "http", to.host()
-	if c.header == nil {
-		c.header = http.Header{}
-	}
+	header := http.Header{}
 	if !to.isNode {
-		c.header[wire.HeaderShard] = []string{strconv.FormatUint(uint64(to.shard), 10)}
+		header[wire.HeaderShard] = []string{strconv.FormatUint(uint64(to.shard), 10)}
 	}
-	request := &http.Request{Method: c.method, URL: &c.url, Host: "kvorum", Header: c.header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	request := &http.Request{Method: c.method, URL: &c.url, Host: "kvorum", Header: header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	for _, piece := range c.body {
 		request.ContentLength += int64(len(piece))
 	}
