@@ -161,8 +161,8 @@ func (w pendingWrite) Wait(ctx context.Context) (kv.Reply, error) {
 	return w.replica.answerWrite(w.request, applied)
 }
 
-// answerWrite turns the machine's result into a reply, or into an error if this shard may not write
-// the key.
+// answerWrite turns the state machine's result into a reply, or into an error if this shard may not
+// write the key.
 func (r *Replica) answerWrite(req *kv.Request, applied controller.Applied) (kv.Reply, error) {
 	result := applied.Result
 	if err := r.notForShard(result); err != nil {

@@ -35,7 +35,7 @@ func parseConditions(h http.Header, req *kv.Request) (err error) {
 		return wire.Invalid("If-None-Match names a tag that no key can have, so the write would depend on nothing: %s", kv.TagForms)
 	}
 	var single bool
-	req.Condition, req.Revision, single = c.ForMachine()
+	req.Condition, req.Revision, single = c.ForStateMachine()
 	req.NeedsRead = !single
 	return nil
 }

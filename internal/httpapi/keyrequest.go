@@ -161,7 +161,7 @@ func parseExpiry(values url.Values, req *kv.Request) (err error) {
 	return err
 }
 
-// parseTTL reads a time to live. The machine counts whole ms, so a part of one is rounded up.
+// parseTTL reads a time to live. The state machine counts whole ms, so a part of one is rounded up.
 func parseTTL(text string) (time.Duration, error) {
 	ttl, err := time.ParseDuration(text)
 	if err != nil {

@@ -50,9 +50,9 @@ func (c *Conditions) Hold(present store.Revision) bool {
 // NoRevision is a revision that no key reaches.
 const NoRevision store.Revision = math.MaxUint64
 
-// ForMachine gives the one condition of the store's machine that means the same. If there is none,
-// single is false, and the condition returned never holds.
-func (c *Conditions) ForMachine() (condition store.Condition, revision store.Revision, single bool) {
+// ForStateMachine gives the one condition of the state machine that means the same. If there is
+// none, single is false, and the condition returned never holds.
+func (c *Conditions) ForStateMachine() (condition store.Condition, revision store.Revision, single bool) {
 	match, none := c.Match, c.NoneMatch
 	switch {
 	case match == nil && none == nil:

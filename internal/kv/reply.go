@@ -27,7 +27,8 @@ type Reply struct {
 	Code     wire.Code // of the problem body; "" when there is none
 	Detail   string
 	Revision store.Revision // the tag; on precondition-failed the key's present revision
-	// Value is that of a get, or the sum of an increment. It may be shared with the store: read only.
+	// Value is that of a get, or the sum of an increment. It may be shared with the store: read
+	// only.
 	Value []byte
 	// Body, if not nil, replaces Value and must be closed. It has byte ranges, one after the other,
 	// or a value that is still arriving from another node. See Length.

@@ -7,7 +7,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// TestEveryResultHasAReply: every result of the machine has a status, and the right outcome.
+// TestEveryResultHasAReply: every result of the state machine has a status, and the right outcome.
 func TestEveryResultHasAReply(t *testing.T) {
 	for code := store.OK; code <= store.IdempotencyFull; code++ {
 		if code == 8 { // no longer used

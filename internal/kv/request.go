@@ -42,7 +42,7 @@ type Request struct {
 	Step      int64     // increment
 
 	Conditions Conditions // of the headers; lines of a batch have none
-	// Condition and Revision are what the store's machine checks when it writes: the Conditions of
+	// Condition and Revision are what the state machine checks when it writes: the Conditions of
 	// the headers if it can check them (see NeedsRead), or the condition of a line.
 	Condition store.Condition
 	Revision  store.Revision // with IfRevision; restore: of the key
@@ -59,8 +59,8 @@ type Request struct {
 	AttemptTimeout time.Duration    // reads: how long this replica may take; 0: as long as the context
 	Session        Session
 
-	// The machine cannot check the Conditions of this write. Whoever carries it out must read the
-	// key first and evaluate them.
+	// The state machine cannot check the Conditions of this write. Whoever carries it out must read
+	// the key first and evaluate them.
 	NeedsRead bool
 }
 
