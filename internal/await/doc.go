@@ -1,3 +1,3 @@
-// Package await has three ways to wait, each ended by a context: for some time, between retries,
-// and for an answer that several requests share.
+// Package await has the ways in which goroutines wait: for some time, between retries, for each
+// other, and for an answer that several requests share.
 package await
