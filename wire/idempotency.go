@@ -23,7 +23,7 @@ func CheckIdempotencyKey(key string) error {
 }
 
 // ParseIdempotencyKey reads the value of the header Idempotency-Key. The draft of the IETF
-// (httpio-idempotency-key-header) has the key in double quotes, most clients send it without: both
+// (httpapi-idempotency-key-header) has the key in double quotes, most clients send it without: both
 // name the same key.
 func ParseIdempotencyKey(value string) (string, error) {
 	key, quoted := value, false

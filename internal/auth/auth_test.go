@@ -131,9 +131,9 @@ func TestTransactionNeedsThePermissionOfEachOperation(t *testing.T) {
 	withFixture(t, Config{}, func(f *fixture) {
 		ctx, compare := f.as(f.app), []store.Comparison{{Key: []byte("r:1")}}
 		put := func(key string) []kv.Request { return []kv.Request{{Operation: kv.Put, Key: []byte(key)}} }
-		f.want(f.CheckTransaction(ctx, &kv.Transaction{Compare: compare, Then: put("w:1")}), "")
-		f.want(f.CheckTransaction(ctx, &kv.Transaction{Compare: compare, Then: put("r:1")}), wire.CodeForbidden)
-		f.want(f.CheckTransaction(ctx, &kv.Transaction{Then: put("w:1"), Else: put("r:1")}), wire.CodeForbidden)
+		f.want(f.checkTransaction(ctx, &kv.Transaction{Compare: compare, Then: put("w:1")}), "")
+		f.want(f.checkTransaction(ctx, &kv.Transaction{Compare: compare, Then: put("r:1")}), wire.CodeForbidden)
+		f.want(f.checkTransaction(ctx, &kv.Transaction{Then: put("w:1"), Else: put("r:1")}), wire.CodeForbidden)
 	})
 }
 

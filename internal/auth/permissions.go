@@ -42,8 +42,8 @@ func (a *Authorizer) CheckRead(ctx context.Context, prefix []byte) error {
 	return a.check(ctx, func(c *Caller) error { return c.mayRead(prefix) })
 }
 
-// CheckWrite returns an error unless the caller may write all keys that begin with prefix.
-func (a *Authorizer) CheckWrite(ctx context.Context, prefix []byte) error {
+// checkWrite returns an error unless the caller may write all keys that begin with prefix.
+func (a *Authorizer) checkWrite(ctx context.Context, prefix []byte) error {
 	return a.check(ctx, func(c *Caller) error { return c.mayWrite(prefix) })
 }
 
@@ -53,9 +53,9 @@ func (a *Authorizer) CheckRequest(ctx context.Context, request *kv.Request) erro
 	return a.check(ctx, func(c *Caller) error { return c.maySend(request) })
 }
 
-// CheckTransaction returns an error unless the caller may read all keys that a transaction
+// checkTransaction returns an error unless the caller may read all keys that a transaction
 // compares, and send the operations of both branches.
-func (a *Authorizer) CheckTransaction(ctx context.Context, t *kv.Transaction) error {
+func (a *Authorizer) checkTransaction(ctx context.Context, t *kv.Transaction) error {
 	return a.check(ctx, func(c *Caller) error { return c.mayTransact(t) })
 }
 

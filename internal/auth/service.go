@@ -22,14 +22,14 @@ type service struct {
 }
 
 func (s *service) Transact(ctx context.Context, t *kv.Transaction) (kv.TransactionReply, error) {
-	if err := s.auth.CheckTransaction(ctx, t); err != nil {
+	if err := s.auth.checkTransaction(ctx, t); err != nil {
 		return kv.TransactionReply{}, err
 	}
 	return s.inner.Transact(ctx, t)
 }
 
 func (s *service) DeletePrefix(ctx context.Context, prefix []byte) (uint64, error) {
-	if err := s.auth.CheckWrite(ctx, prefix); err != nil {
+	if err := s.auth.checkWrite(ctx, prefix); err != nil {
 		return 0, err
 	}
 	return s.inner.DeletePrefix(ctx, prefix)

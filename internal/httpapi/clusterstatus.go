@@ -66,7 +66,7 @@ func (h statusHandlers) overview(w http.ResponseWriter, req *http.Request) error
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.stopping, cancel)()
-	out := httpio.NewEventStream(w)
+	out := newEventStream(w)
 	if req.Method != http.MethodHead {
 		h.manager.Overviews.Follow(ctx, func(now *manager.Overview) bool {
 			return out.Event("overview", "", now) == nil && out.Flush() == nil

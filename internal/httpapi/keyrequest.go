@@ -38,7 +38,7 @@ func parseRequest(r *http.Request) (kv.Request, error) {
 	case http.MethodDelete:
 		req.Operation = kv.Delete
 	default:
-		return req, httpio.MethodNotAllowed(r.Method, keyMethods)
+		return req, methodNotAllowed(r.Method, keyMethods)
 	}
 	key, err := keyOf(path)
 	if err != nil {

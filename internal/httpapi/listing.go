@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"net/http"
 	"strconv"
 
@@ -26,9 +25,12 @@ func (h listingHandler) serve(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
+	// Early, since the listing takes memory, and an error of the session may name the cluster.
+	if err := h.auth.CheckRead(req.Context(), query.Prefix); err != nil {
+		return err
+	}
 	if query.Session, err = h.sessions.read(req); err != nil {
-		// This error may name the cluster, which only a caller with permission may learn.
-		return cmp.Or(h.auth.CheckRead(req.Context(), query.Prefix), err)
+		return err
 	}
 	held := h.budget.Holder()
 	defer held.Close()

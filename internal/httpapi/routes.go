@@ -68,7 +68,7 @@ func (s *Server) routes() []route {
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
 	transactions := transactionHandlers{s.cfg.Service, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes}
 	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.sessions}
-	watch := watchHandler{s.cfg.Service, s.cfg.Budget, s.metrics.watches, s.stopping}
+	watch := watchHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.metrics.watches, s.stopping}
 	backups := backupHandlers{s.cfg.Backup, s.cfg.Auth, s.cfg.Budget, s.bodies}
 	status := statusHandlers{s.cfg.Manager, s.cfg.Service, s.cfg.Auth, s.cfg.RequestTimeout, s.stopping}
 	cluster := clusterHandlers{s.cfg.Manager, s.bodies}

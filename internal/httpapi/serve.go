@@ -3,13 +3,13 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gorilla/mux"
 
 	"github.com/kvorum/kvorum/internal/auth"
-	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -66,7 +66,7 @@ func (s *Server) admit(r *route, w http.ResponseWriter, req *http.Request) (rest
 		defer s.limiter.Leave()
 	}
 	if r.methods != "" {
-		if err := httpio.Allow(w, req, r.methods); err != nil {
+		if err := checkMethod(w, req, r.methods); err != nil {
 			return nil, err
 		}
 	}
@@ -148,4 +148,20 @@ func problemFor(req *http.Request, failed *wire.Error) *wire.Problem {
 		problem.Outcome = wire.Unknown
 	}
 	return problem
+}
+
+// checkMethod returns an error and sets the header Allow unless the request has one of these
+// methods, separated by commas. GET allows HEAD, too: net/http leaves out the body.
+func checkMethod(w http.ResponseWriter, r *http.Request, methods string) error {
+	allowed := strings.Replace(methods, http.MethodGet, "GET, HEAD", 1)
+	if slices.Contains(strings.Split(allowed, ", "), r.Method) {
+		return nil
+	}
+	w.Header()["Allow"] = []string{allowed}
+	return methodNotAllowed(r.Method, allowed)
+}
+
+// methodNotAllowed is the error of a request with another method than the allowed ones.
+func methodNotAllowed(method, allowed string) error {
+	return wire.Errorf(wire.CodeMethodNotAllowed, "%s is not allowed here: use %s", method, allowed)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/budget"
+	"github.com/kvorum/kvorum/wire"
 )
 
 type noCluster struct{}
@@ -21,16 +22,21 @@ func (noCluster) ClusterID() string { return "" }
 // The budget is too small for any body: a handler that takes memory first would answer 429.
 func TestCallerIsRefusedBeforeItsBodyIsRead(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
+	secured := auth.New(auth.Config{AdminTokens: []string{"admin"}}, nil, log)
 	s := New(Config{
-		Auth: auth.New(auth.Config{AdminTokens: []string{"admin"}}, nil, log), Cluster: noCluster{},
+		Auth: secured, Service: secured.Wrap(nil), Cluster: noCluster{},
 		MaxRequests: 1, Budget: budget.New(1), Registerer: prometheus.NewRegistry(), Logger: log,
 	})
 	for _, r := range s.routes() {
-		if r.permission == auth.Public || r.methods != "" && r.methods != http.MethodPost {
+		if r.permission == auth.Public {
 			continue
 		}
+		path := r.path + "?prefix=a"
+		if r.path == wire.PathKey {
+			path = r.path + "a"
+		}
 		w, body := httptest.NewRecorder(), strings.NewReader("{}")
-		s.ServeHTTP(w, httptest.NewRequest(cmp.Or(r.methods, http.MethodPut), strings.Replace(r.path, "/kv/", "/kv/k", 1), body))
+		s.ServeHTTP(w, httptest.NewRequest(cmp.Or(r.methods, http.MethodPut), path, body))
 		if w.Code != http.StatusUnauthorized || body.Len() == 0 {
 			t.Errorf("%s: %d %s, %d bytes unread", r.path, w.Code, w.Body, body.Len())
 		}

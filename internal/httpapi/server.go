@@ -20,9 +20,7 @@ import (
 type Config struct {
 	Service kv.Service // wrapped by Auth
 	Backup  *backup.Coordinator
-
-	Auth *auth.Authorizer
-
+	Auth    *auth.Authorizer
 	Manager *manager.Manager
 	Cluster Cluster
 	Health  Health

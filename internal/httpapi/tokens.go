@@ -22,10 +22,7 @@ func (h tokenHandlers) list(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	tokens, err := h.auth.Tokens(req.Context())
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, wire.Tokens{Tokens: tokens})
+	return httpio.ReplyJSON(w, wire.Tokens{Tokens: tokens}, err)
 }
 
 func (h tokenHandlers) create(w http.ResponseWriter, req *http.Request) error {
@@ -41,10 +38,7 @@ func (h tokenHandlers) create(w http.ResponseWriter, req *http.Request) error {
 	}
 	noteChange(req, body.Name)
 	created, err := h.auth.CreateToken(req.Context(), body)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, created)
+	return httpio.ReplyJSON(w, created, err)
 }
 
 func (h tokenHandlers) revoke(w http.ResponseWriter, req *http.Request) error {
@@ -56,8 +50,5 @@ func (h tokenHandlers) revoke(w http.ResponseWriter, req *http.Request) error {
 		name = decoded
 	}
 	revoked, err := h.auth.RevokeToken(req.Context(), name)
-	if err != nil {
-		return err
-	}
-	return httpio.WriteJSON(w, revoked)
+	return httpio.ReplyJSON(w, revoked, err)
 }

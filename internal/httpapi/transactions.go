@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
@@ -89,9 +90,7 @@ func (h transactionHandlers) deletePrefix(w http.ResponseWriter, req *http.Reque
 
 func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Request) (err error) {
 	var q kv.OperationQuery
-	if q.IdempotencyKey, err = httpio.TailOf(req.URL, pathOperations); err != nil {
-		return err
-	}
+	q.IdempotencyKey = strings.TrimPrefix(req.URL.Path, pathOperations)
 	if err := wire.CheckIdempotencyKey(q.IdempotencyKey); err != nil {
 		return wire.Invalid("%v", err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -19,6 +20,7 @@ const watchBytes = 16 << 10
 
 type watchHandler struct {
 	service  kv.Service
+	auth     *auth.Authorizer
 	budget   *budget.Budget
 	open     prometheus.Gauge
 	stopping context.Context
@@ -34,7 +36,7 @@ func (h watchHandler) serve(w http.ResponseWriter, req *http.Request) (rest func
 		held.Close()
 		return nil, err
 	}
-	out := httpio.NewEventStream(w)
+	out := newEventStream(w)
 	ended := sendRowEvents(out, watch)
 	held.Give(httpio.StreamBytes)
 	return func() {
@@ -58,11 +60,14 @@ func (h watchHandler) serve(w http.ResponseWriter, req *http.Request) (rest func
 }
 
 func (h watchHandler) begin(ctx context.Context, req *http.Request, held *budget.Holder) (kv.Watch, error) {
-	if err := httpio.TakeMemory(held, watchBytes+httpio.StreamBytes); err != nil {
-		return nil, err
-	}
 	query, err := parseWatch(req)
 	if err != nil {
+		return nil, err
+	}
+	if err := h.auth.CheckRead(ctx, query.Keys().Start); err != nil { // before it takes memory
+		return nil, err
+	}
+	if err := httpio.TakeMemory(held, watchBytes+httpio.StreamBytes); err != nil {
 		return nil, err
 	}
 	if h.stopping.Err() != nil {
@@ -101,7 +106,7 @@ func parseWatch(req *http.Request) (query kv.WatchQuery, err error) {
 }
 
 // sendRowEvents sends rows as events without an id, as nobody can resume in the middle.
-func sendRowEvents(out *httpio.EventStream, rows kv.Rows) error {
+func sendRowEvents(out *eventStream, rows kv.Rows) error {
 	for {
 		row, more, err := rows.Next()
 		if !more {
@@ -114,7 +119,7 @@ func sendRowEvents(out *httpio.EventStream, rows kv.Rows) error {
 }
 
 // sendEvents returns when the watch ends or the client disconnects.
-func sendEvents(out *httpio.EventStream, watch kv.Watch) (err error) {
+func sendEvents(out *eventStream, watch kv.Watch) (err error) {
 	send := func(event kv.Event) error {
 		switch event.Kind {
 		case "":

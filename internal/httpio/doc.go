@@ -1,3 +1,3 @@
-// Package httpio has the low-level HTTP helpers of the public API and of the API between nodes. It
-// reads bodies within the memory budget, writes them with deadlines, and limits requests in flight.
+// Package httpio has the low-level helpers that the public API and the peer API share. They read
+// bodies within a memory budget, write replies with deadlines, and limit and name requests.
 package httpio

@@ -1,12 +1,9 @@
 package httpio
 
 import (
-	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
@@ -33,24 +30,4 @@ func ParseQuery(raw, what string, known ...string) (url.Values, error) {
 		}
 	}
 	return values, nil
-}
-
-// ParsePollQuery reads the parameters of a long poll: after (a version or term) and wait (a
-// duration).
-func ParsePollQuery(req *http.Request, what string) (after uint64, wait time.Duration, err error) {
-	values, err := ParseQuery(req.URL.RawQuery, what, "after", "wait")
-	if err != nil {
-		return 0, 0, err
-	}
-	if text := values.Get("after"); text != "" {
-		if after, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return 0, 0, wire.Invalid("after %s is not a number", kv.Quote(text))
-		}
-	}
-	if text := values.Get("wait"); text != "" {
-		if wait, err = time.ParseDuration(text); err != nil || wait < 0 {
-			return 0, 0, wire.Invalid("wait %s is not a duration such as 20s", kv.Quote(text))
-		}
-	}
-	return after, wait, nil
 }

@@ -1,7 +1,6 @@
 package httpio
 
 import (
-	"bufio"
 	"encoding/json"
 	"net/http"
 	"time"
@@ -26,10 +25,9 @@ const StreamBytes = streamBuffer + 32<<10
 
 // Stream writes NDJSON with bounded memory. Its first line begins the reply, with status 200.
 type Stream struct {
-	out     *bufio.Writer
+	Buffer
 	encoder *json.Encoder
 	results wire.ResultEncoder
-	sink    deadlineWriter
 }
 
 // NewStream prepares the headers; nothing is sent yet.
@@ -37,9 +35,8 @@ func NewStream(w http.ResponseWriter) *Stream {
 	h := w.Header()
 	h.Set("Content-Type", ContentTypeNDJSON)
 	h.Set(wire.HeaderOutcome, string(wire.Applied))
-	s := &Stream{sink: deadlineWriter{w, http.NewResponseController(w)}}
-	s.out = bufio.NewWriterSize(s.sink, streamBuffer)
-	s.encoder = json.NewEncoder(s.out)
+	s := &Stream{Buffer: NewBuffer(w, streamBuffer)}
+	s.encoder = json.NewEncoder(s.Writer)
 	return s
 }
 
@@ -50,7 +47,7 @@ func (s *Stream) Line(body any) (err error) {
 	switch line := body.(type) {
 	case wire.Entry:
 		if len(line.Value) >= wire.LargeValue {
-			_, err = line.WriteTo(s.out)
+			_, err = line.WriteTo(s.Writer)
 			return err
 		}
 	case wire.BatchResult:
@@ -62,9 +59,9 @@ func (s *Stream) Line(body any) (err error) {
 // Result is Line for a result of a batch.
 func (s *Stream) Result(result *wire.BatchResult) (err error) {
 	if result.HasValue && len(result.Value) >= wire.LargeValue {
-		_, err = result.WriteTo(s.out)
+		_, err = result.WriteTo(s.Writer)
 	} else {
-		_, err = s.out.Write(s.results.AppendLine(s.out.AvailableBuffer(), result))
+		_, err = s.Write(s.results.AppendLine(s.AvailableBuffer(), result))
 	}
 	return err
 }
@@ -84,14 +81,6 @@ func (s *Stream) Rows(rows kv.Rows) (end wire.End) {
 			return end
 		}
 	}
-}
-
-// Flush sends everything that was written so far.
-func (s *Stream) Flush() error {
-	if err := s.out.Flush(); err != nil {
-		return err
-	}
-	return s.sink.finish()
 }
 
 // End writes the last line and sends everything.

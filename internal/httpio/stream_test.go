@@ -26,8 +26,8 @@ func TestStreamHoldsPieces(t *testing.T) {
 		"batch":   wire.BatchResult{Outcome: wire.Applied, Value: value, HasValue: true},
 	} {
 		var largest largestPiece
-		s := &Stream{out: bufio.NewWriterSize(&largest, streamBuffer)}
-		s.encoder = json.NewEncoder(s.out)
+		s := &Stream{Buffer: Buffer{Writer: bufio.NewWriterSize(&largest, streamBuffer)}}
+		s.encoder = json.NewEncoder(s.Writer)
 		if err := s.Line(line); err != nil || largest == 0 || largest > 2*streamBuffer {
 			t.Errorf("%s: a piece of %d bytes, %v", name, largest, err)
 		}

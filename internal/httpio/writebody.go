@@ -1,6 +1,7 @@
 package httpio
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"net/http"
@@ -81,4 +82,25 @@ func WriteValue(w http.ResponseWriter, p *kv.Reply, length int64) error {
 		_, err := io.CopyN(out, p.Body, length)
 		return err
 	})
+}
+
+// Buffer collects the body of a streamed reply, and sends it as SendBody does.
+type Buffer struct {
+	*bufio.Writer
+	sink deadlineWriter
+}
+
+// NewBuffer returns a buffer of size bytes.
+func NewBuffer(w http.ResponseWriter, size int) Buffer {
+	sink := deadlineWriter{w, http.NewResponseController(w)}
+	return Buffer{bufio.NewWriterSize(sink, size), sink}
+}
+
+// Flush sends all that was written. An error means that the client has disconnected, or reads
+// nothing.
+func (b Buffer) Flush() error {
+	if err := b.Writer.Flush(); err != nil {
+		return err
+	}
+	return b.sink.finish()
 }

@@ -139,11 +139,11 @@ func (p *ConnectionLimiter) hasFew(who *client) bool {
 }
 
 func (p *ConnectionLimiter) roomFor(who *client) bool {
-	room := p.limit - p.limit/shortShare - (len(p.mu.open) - len(p.mu.short))
+	free := p.limit - p.limit/shortShare - (len(p.mu.open) - len(p.mu.short))
 	if !p.hasFew(who) {
-		room -= p.limit / reservedShare
+		free -= p.limit / reservedShare
 	}
-	return room > 0
+	return free > 0
 }
 
 // makeRoom closes one idle connection, if there is any.

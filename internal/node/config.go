@@ -41,8 +41,8 @@ type Config struct {
 	// stored, which a cluster that starts on other ports could not correct: see Dev.
 	Addresses map[string]wire.Member
 	DataDir   string // has a folder for each replica
-	// ReplaceAfter is how long a node may be silent before its replicas are created again on
-	// others.
+	// ReplaceAfter is how long a node may be unreachable before its replicas are created again
+	// on others.
 	ReplaceAfter time.Duration
 	// names of the operator's under which clients may reach the node; see httpapi.Config
 	AllowedHosts []string

@@ -32,8 +32,8 @@ const (
 	callTimeout    = 10 * time.Second
 )
 
-// permissionsTable says what each call needs. Each path and method of the API's description must be in
-// it.
+// permissionsTable says what each call needs. Each path and method of the API's description must be
+// in it.
 var permissionsTable = []struct{ method, path, body, needs string }{
 	{"GET", "/v1/kv/app:1", "", readOwn},
 	{"GET", "/v1/kv/app", "", readAll},
@@ -278,8 +278,9 @@ func TestTokenRevokedBeforeTheEndOfTheBodyIsRefused(t *testing.T) {
 	}
 }
 
-// TestPermissionsWithoutValidToken sends each call of the table without a token, for other settings of
-// --anonymous and --public than TestPermissionsOfEachCall has, and with tokens that are not valid.
+// TestPermissionsWithoutValidToken sends each call of the table without a token, for other settings
+// of --anonymous and --public than TestPermissionsOfEachCall has, and with tokens that are not
+// valid.
 func TestPermissionsWithoutValidToken(t *testing.T) {
 	for name, test := range map[string]struct {
 		security Security

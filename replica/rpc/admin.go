@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/httpio"
@@ -64,7 +65,7 @@ func (s *replicaServer) adminRoutes() {
 // handlePoll adds the route of a long poll, which may take longer than the request timeout.
 func handlePoll[Out any](s *replicaServer, path, operation string, poll func(context.Context, uint64, time.Duration) (Out, error)) {
 	s.handle(http.MethodGet, path, operation, func(w http.ResponseWriter, req *http.Request) error {
-		after, wait, err := httpio.ParsePollQuery(req, "the "+operation)
+		after, wait, err := parsePollQuery(req, "the "+operation)
 		if err != nil {
 			return err
 		}
@@ -128,4 +129,24 @@ type snapshotReply struct {
 func (c adminClient) Snapshot(ctx context.Context) (uint64, error) {
 	reply, err := callJSON[snapshotReply](ctx, c.endpoint, http.MethodPost, pathSnapshot, nil)
 	return reply.Index, err
+}
+
+// parsePollQuery reads the parameters of a long poll: after (a version or term) and wait (a
+// duration).
+func parsePollQuery(req *http.Request, what string) (after uint64, wait time.Duration, err error) {
+	values, err := httpio.ParseQuery(req.URL.RawQuery, what, "after", "wait")
+	if err != nil {
+		return 0, 0, err
+	}
+	if text := values.Get("after"); text != "" {
+		if after, err = strconv.ParseUint(text, 10, 64); err != nil {
+			return 0, 0, wire.Invalid("after %s is not a number", kv.Quote(text))
+		}
+	}
+	if text := values.Get("wait"); text != "" {
+		if wait, err = time.ParseDuration(text); err != nil || wait < 0 {
+			return 0, 0, wire.Invalid("wait %s is not a duration such as 20s", kv.Quote(text))
+		}
+	}
+	return after, wait, nil
 }

@@ -90,11 +90,11 @@ func (w *Writer) Write(text []byte) (int, error) {
 func (w *Writer) put(p piece) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	room := queueBytes
+	capacity := queueBytes
 	if w.mu.lost > 0 {
-		room /= 2 // many lines on end are lost then, not every second one
+		capacity /= 2 // many lines on end are lost then, not every second one
 	}
-	if w.mu.bytes > 0 && w.mu.bytes+len(p.text) > room {
+	if w.mu.bytes > 0 && w.mu.bytes+len(p.text) > capacity {
 		lines := uint64(bytes.Count(p.text, []byte("\n")))
 		w.mu.lost += lines
 		w.dropped.Add(lines)

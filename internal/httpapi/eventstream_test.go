@@ -1,4 +1,4 @@
-package httpio
+package httpapi
 
 import (
 	"bytes"
@@ -31,7 +31,7 @@ func TestLargeEventIsWrittenInPieces(t *testing.T) {
 		"deleted":  {Entry: wire.Entry{Key: []byte("k"), Revision: 2}, Previous: &wire.Entry{Value: text, Revision: 1}},
 	} {
 		w := &pieceRecorder{ResponseRecorder: httptest.NewRecorder()}
-		stream := NewEventStream(w)
+		stream := newEventStream(w)
 		if stream.Event("put", "7", event) != nil || stream.Flush() != nil || w.largest > 16<<10 {
 			t.Errorf("%s: an error, or a large piece of %d bytes", name, w.largest)
 		}
