@@ -59,7 +59,7 @@ func (c *Coordinator) Open(ctx context.Context, partial bool) (*Backup, error) {
 
 // openDumps opens views of all shards that are of one moment; with partial, of those that answer.
 func (c *Coordinator) openDumps(ctx context.Context, partial bool) (_ []dump, err error) {
-	var scope scope
+	var scope backupScope
 	if partial {
 		if scope.leftOut, err = c.unavailableShards(ctx); err != nil {
 			return nil, err
@@ -88,7 +88,7 @@ func errWritten() error {
 
 // attempt holds writes and collects the dumps. The hold only helps to succeed: nothing depends on
 // it.
-func (c *Coordinator) attempt(ctx context.Context, scope scope) ([]dump, error) {
+func (c *Coordinator) attempt(ctx context.Context, scope backupScope) ([]dump, error) {
 	held := c.holdWrites(ctx, scope.shards())
 	defer held.release()
 	if scope.acceptsUnfinished { // transactions that need no lost shard end meanwhile
@@ -105,7 +105,7 @@ func (c *Coordinator) attempt(ctx context.Context, scope scope) ([]dump, error) 
 
 // collect opens a view of each shard. When all are open, it reads the index of each shard again. If
 // none has changed, the views are the state at every moment in between.
-func (c *Coordinator) collect(ctx context.Context, scope scope) ([]dump, error) {
+func (c *Coordinator) collect(ctx context.Context, scope backupScope) ([]dump, error) {
 	shards := scope.shards()
 	dumps := make([]dump, len(shards))
 	err := await.All(shards, func(i int, shard uint32) (err error) {

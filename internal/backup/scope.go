@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// scope says what one attempt at a backup must have.
-type scope struct {
+// backupScope says what one attempt at a backup must have.
+type backupScope struct {
 	routing *kv.Routing
 	// leftOut are the shards that did not answer a partial backup.
 	leftOut []uint32
@@ -43,14 +43,14 @@ func (c *Coordinator) unavailableShards(ctx context.Context) (unavailable []uint
 	return unavailable, nil
 }
 
-func (s scope) isPartial() bool { return len(s.leftOut) > 0 }
+func (s backupScope) isPartial() bool { return len(s.leftOut) > 0 }
 
-func (s scope) shards() []uint32 {
+func (s backupScope) shards() []uint32 {
 	return slices.DeleteFunc(slices.Clone(s.routing.Shards()), func(shard uint32) bool { return slices.Contains(s.leftOut, shard) })
 }
 
 // check returns an error if the views were opened during a split or a transaction that can end.
-func (s scope) check(dumps []dump) error {
+func (s backupScope) check(dumps []dump) error {
 	mayLack := func(shard uint32) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
 	loss := lossOf(s.routing.Table, dumps)
 	slots := len(loss.MissingSlots)
