@@ -95,27 +95,23 @@ func TestSlowBatchLosesUnsentValuesWhenMemoryIsShort(t *testing.T) {
 		r := &Replica{slow: newSlowReplies(budget.New(1<<20), m.View)}
 		row, _ := m.View().Get([]byte("0000"))
 		requests := []*kv.Request{{Operation: kv.Put}, {Operation: kv.Get}, {Operation: kv.Get}, {Operation: kv.Increment}}
-		results := r.newResults(requests, []wire.BatchResult{
-			{Index: 0, Status: 201, Outcome: wire.Applied}, {Index: 1, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
-			{Index: 2, Status: 200, Outcome: wire.Applied, Value: row.Value, HasValue: true},
-			{Index: 3, Status: 200, Outcome: wire.Applied, Value: []byte("1"), HasValue: true},
-		}, m.View())
+		get, sum := kv.Result{Reply: kv.Reply{Value: row.Value}}, kv.Result{Reply: kv.Reply{Value: []byte("1")}}
+		results := newResults(requests, []kv.Result{{}, get, get, sum}, r.slow, m.View())
 		defer results.Close()
-		first, _ := results.Next()
+		if _, err := results.Next(); err != nil {
+			t.Error("the put:", err)
+		}
 		for i := range 100 {
 			put(fmt.Sprintf("%04d", i))
 		}
 		r.slow.check()
-		second, _ := results.Next()
-		third, more := results.Next()
-		if first.Outcome != wire.Applied || second.Outcome != wire.NotApplied || second.Value != nil || !more || third.Index != 2 || third.Problem == nil {
-			t.Errorf("results: %+v, %+v, %+v", first, second, third)
+		for range 2 {
+			if reply, err := results.Next(); err == nil || wire.AsError(err).Outcome() != wire.NotApplied || reply.Value != nil {
+				t.Errorf("a get: %d bytes, %v", len(reply.Value), err)
+			}
 		}
-		if increment, _ := results.Next(); increment.Outcome != wire.Applied {
-			t.Errorf("the increment: %+v", increment)
-		}
-		if _, more = results.Next(); more {
-			t.Error("there is a result too many")
+		if reply, err := results.Next(); err != nil || string(reply.Value) != "1" {
+			t.Errorf("the increment: %+v, %v", reply, err)
 		}
 	})
 }

@@ -70,7 +70,6 @@ type fakeNode struct {
 	mu      sync.Mutex
 	role    string
 	term    uint64
-	epoch   uint64
 	members []wire.Member
 	table   wire.Table
 	key     http.HandlerFunc // requests for keys
@@ -115,13 +114,12 @@ func (n *fakeNode) stop() {
 func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	role, term, members, table, key, rows, other := n.role, n.term, n.members, n.table, n.key, n.rows, n.other[r.URL.Path]
-	epoch := n.epoch
 	n.mu.Unlock()
 	w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
 	if !strings.HasPrefix(r.URL.Path, "/v1/kv/") {
 		w.Header().Set(wire.HeaderSlots, ownedSlots(table, n.shard).String())
 	}
-	status := wire.NodeStatus{Node: n.id, Cluster: "fake", Shard: n.shard, Role: role, Term: term, Epoch: epoch, Members: members, Ready: true, Disk: "ok"}
+	status := wire.NodeStatus{Node: n.id, Cluster: "fake", Shard: n.shard, Role: role, Term: term, Members: members, Ready: true, Disk: "ok"}
 	switch {
 	case r.URL.Path == "/v1/shard/status":
 		_ = json.NewEncoder(w).Encode(status)
