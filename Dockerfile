@@ -28,8 +28,8 @@ LABEL org.opencontainers.image.title="kvorum" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"
 COPY --from=build /out/kvorum /kvorum
-# A fresh named volume takes its owner from the folder it is mounted on; without these it would be root's. 99 is the user
-# of HAProxy's images, with whom the router shares a folder.
+# A fresh named volume takes its owner from the directory it is mounted on; without these it would be root's. 99 is the user
+# of HAProxy's images, with whom the router shares a directory.
 COPY --from=build --chown=65532:65532 /out/data /data
 COPY --from=build --chown=65532:65532 /out/secret /secret
 COPY --from=build --chown=99:99 /out/haproxy /var/lib/haproxy

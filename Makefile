@@ -39,7 +39,7 @@ nightly: ## the long forms of all tests (hours; root)
 sim: ## one simulated run; SEED=42
 	$(GO) run ./cmd/kvsim run --seed $(SEED)
 
-# Wasmtime comes with its C headers in a module, whose folder is known once it is downloaded; the same traces as with wazero, in half the time.
+# Wasmtime comes with its C headers in a module, whose directory is known once it is downloaded; the same traces as with wazero, in half the time.
 wasmtime = cd sim/wasmtime && $(GO) mod download github.com/bytecodealliance/wasmtime-go/v39 && CGO_CFLAGS="-O2 -I$$($(GO) list -m -f '{{.Dir}}' github.com/bytecodealliance/wasmtime-go/v39)/build/include" $(GO)
 
 kvsim: ## a faster simulator, bin/kvsim (needs a C compiler)

@@ -96,7 +96,7 @@ services:
   router:
     <<: *kvorum
     command: [router, --seeds, "n1:7080,n2:7080,n3:7080"]
-    # The user of HAProxy's image: they share the folder with the admin socket.
+    # The user of HAProxy's image: they share the directory with the admin socket.
     user: "99:99"
     depends_on: [n1, haproxy]
     environment:

@@ -50,8 +50,8 @@ func parseOptions(args []string) (*options, error) {
 	f.IntVar(&o.etcdConnections, "etcd-connections", 1, "connections that the clients of etcd share")
 	f.StringVar(&o.redis, "redis", "redis-server", "Redis's `program`")
 	f.BoolVar(&o.profile, "profile", false, "save CPU and heap profiles of kvorum's nodes")
-	f.StringVar(&o.out, "out", time.Now().Format("out/bench-20060102-150405"), "`folder` for the results")
-	f.StringVar(&o.work, "work", os.TempDir(), "`folder` for the servers' data, on a real disk")
+	f.StringVar(&o.out, "out", time.Now().Format("out/bench-20060102-150405"), "`directory` for the results")
+	f.StringVar(&o.work, "work", os.TempDir(), "`directory` for the servers' data, on a real disk")
 	_ = f.Parse(args) // exits after an error
 	if o.quick {
 		o.only = cmp.Or(o.only, "^(put-|get-|client-|batch|memory)")

@@ -19,7 +19,7 @@ import (
 func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (err error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(o.work, &disk); err != nil || disk.Type == unix.TMPFS_MAGIC {
-		return errors.Join(fmt.Errorf("%s is no folder on a disk: name one with --work", o.work), err)
+		return errors.Join(fmt.Errorf("%s is no directory on a disk: name one with --work", o.work), err)
 	}
 	needed := map[string]bool{}
 	for _, s := range scenarios {
@@ -90,9 +90,9 @@ func (o *options) profiles(d side) bool {
 
 func (o *options) saveProfiles(ctx context.Context, s scenario, d side, c *cluster.Cluster, during func() error) error {
 	progress("  profile of %s", d.name())
-	folder := filepath.Join(o.out, "profiles")
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	directory := filepath.Join(o.out, "profiles")
+	if err := os.MkdirAll(directory, 0o755); err != nil {
 		return err
 	}
-	return c.Profile(ctx, filepath.Join(folder, s.name+"-"+d.name()), during)
+	return c.Profile(ctx, filepath.Join(directory, s.name+"-"+d.name()), during)
 }

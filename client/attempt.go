@@ -135,7 +135,7 @@ func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 		// outcome would be hidden behind the second's reply.
 		h[strings.ToLower(wire.HeaderIdempotencyKey)] = []string{wire.FormatIdempotencyKey(r.idempotencyKey)}
 	}
-	if r.query == wire.PackQuery && !r.write {
+	if r.query == wire.AutoBatchQuery && !r.write {
 		// Not sent. It lets http.Transport replace a kept connection that has died, as for a GET.
 		h[wire.HeaderIdempotencyKey] = nil
 	}

@@ -72,7 +72,7 @@ func (p *autoBatch) leave() {
 
 func (p *autoBatch) send(s *sender) {
 	r := batchRequest(p.body, p.write)
-	r.query, r.connected, r.consume = wire.PackQuery, sync.OnceFunc(p.dropWithdrawn), p.consume
+	r.query, r.connected, r.consume = wire.AutoBatchQuery, sync.OnceFunc(p.dropWithdrawn), p.consume
 	_, p.failure = s.attempt(p.ctx, r, p.endpoint)
 }
 

@@ -43,7 +43,7 @@ func describeCalls(t *testing.T, c *client.Client, key string) (told []string) {
 		write(c.Put(ctx, key, []byte(value), client.IdempotencyKey(`k<`)))
 	}
 	increment(1)
-	write(c.Put(ctx, key, make([]byte, wire.MaxPackedValueBytes+1)))
+	write(c.Put(ctx, key, make([]byte, wire.MaxAutoBatchValueBytes+1)))
 	write(c.Delete(ctx, key, client.IfRevision(1)))
 	write(c.Delete(ctx, key))
 	increment(-5)

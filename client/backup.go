@@ -32,7 +32,7 @@ func (c *Client) backup(ctx context.Context, query string, read func(io.Reader) 
 	var failed error
 	r := &request{operation: "backup", method: http.MethodGet, path: "/v1/backup", query: query, consume: func(response *http.Response, silence *watchdog.Watchdog) error {
 		begin.Stop()
-		failed = read(patientReader{response.Body, silence})
+		failed = read(timeoutReader{response.Body, silence})
 		return nil // an error would make the client send the request again
 	}}
 	r.longReply = true
@@ -42,13 +42,13 @@ func (c *Client) backup(ctx context.Context, query string, read func(io.Reader) 
 	return failed
 }
 
-// patientReader bounds the time of each Read, and not the time between them.
-type patientReader struct {
+// timeoutReader bounds the time of each Read, and not the time between them.
+type timeoutReader struct {
 	io.Reader
 	silence *watchdog.Watchdog
 }
 
-func (r patientReader) Read(p []byte) (int, error) {
+func (r timeoutReader) Read(p []byte) (int, error) {
 	r.silence.Start()
 	defer r.silence.Stop()
 	return r.Reader.Read(p)
@@ -66,5 +66,5 @@ func (c *Client) PrepareRestore(ctx context.Context, slotRevision uint64) error 
 // ErrConflict: another token has its name.
 func (c *Client) RestoreToken(ctx context.Context, t wire.Token) error {
 	r := &request{operation: "restore token", key: t.Name, method: http.MethodPost, path: "/v1/tokens", write: true, repeatable: true}
-	return c.call(ctx, r, wire.CreateToken{Name: t.Name, Rights: t.Rights, ID: t.ID, Hash: t.Hash, Created: t.Created}, new(wire.CreatedToken))
+	return c.call(ctx, r, wire.CreateToken{Name: t.Name, Permissions: t.Permissions, ID: t.ID, Hash: t.Hash, Created: t.Created}, new(wire.CreatedToken))
 }

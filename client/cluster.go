@@ -140,10 +140,10 @@ func (c *Client) Tokens(ctx context.Context) ([]wire.Token, error) {
 }
 
 // CreateToken creates a token. Its secret part is in the reply only.
-func (c *Client) CreateToken(ctx context.Context, name string, rights wire.Rights) (wire.CreatedToken, error) {
+func (c *Client) CreateToken(ctx context.Context, name string, permissions wire.Permissions) (wire.CreatedToken, error) {
 	var reply wire.CreatedToken
 	r := &request{operation: "create token", key: name, method: http.MethodPost, path: "/v1/tokens", write: true}
-	return reply, c.call(ctx, r, wire.CreateToken{Name: name, Rights: rights}, &reply)
+	return reply, c.call(ctx, r, wire.CreateToken{Name: name, Permissions: permissions}, &reply)
 }
 
 // RevokeToken makes a token invalid for good.

@@ -142,7 +142,7 @@ func (w keyWrite) line(o options) wire.BatchOperation {
 		line.IfRevision = o.revision
 	}
 	switch {
-	case len(w.value) > wire.MaxPackedValueBytes, o.ttl%time.Millisecond != 0:
+	case len(w.value) > wire.MaxAutoBatchValueBytes, o.ttl%time.Millisecond != 0:
 	case w.method == http.MethodPut:
 		line.Op = "put"
 	case w.method == http.MethodDelete:

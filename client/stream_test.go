@@ -144,7 +144,7 @@ func TestBatchOutcomes(t *testing.T) {
 		"plain cut":                    {plain, []http.HandlerFunc{cutAfter(result(0, a, "")), all}, []wire.Outcome{a, u, n}, 1, true},
 		"result missing":               {plain, []http.HandlerFunc{lines(false, result(0, a, ""), end(1, ""))}, []wire.Outcome{a, u, n}, 1, true},
 		"keyed hung up, then done":     {keyed, []http.HandlerFunc{hangUp, all}, []wire.Outcome{a, a, a}, 2, false},
-		"keyed hung up, then no room":  {keyed, []http.HandlerFunc{hangUp, refused(wire.CodeOverloaded)}, []wire.Outcome{u, a, a}, 2, false},
+		"keyed hung up, then no space": {keyed, []http.HandlerFunc{hangUp, refused(wire.CodeOverloaded)}, []wire.Outcome{u, a, a}, 2, false},
 		"keyed hung up, then 412":      {keyed, []http.HandlerFunc{hangUp, refused(wire.CodePreconditionFailed)}, []wire.Outcome{n, a, a}, 2, false},
 		"applied stays applied":        {keyed, []http.HandlerFunc{cutAfter(result(0, a, "")), refused(wire.CodeOverloaded)}, []wire.Outcome{a, a, a}, 2, false},
 		"refusal before the cut":       {keyed, []http.HandlerFunc{cutAfter(result(0, n, wire.CodeOverloaded)), refused(wire.CodeOverloaded)}, []wire.Outcome{n, a, a}, 2, false},

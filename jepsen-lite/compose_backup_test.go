@@ -41,7 +41,7 @@ func (d *deployment) restored(ctx context.Context, t *testing.T, b timedBackup, 
 		return err
 	}))
 	if _, err := d.Pipe(ctx, b.content, "exec", "-i", name, "/kvorum", "restore", "-"); err == nil || !strings.Contains(err.Error(), "set TMPDIR") {
-		t.Errorf("without a folder for temporary files: %v", err)
+		t.Errorf("without a directory for temporary files: %v", err)
 	}
 	_, err := d.Pipe(ctx, b.content, "exec", "-i", "--env=TMPDIR=/data", name, "/kvorum", "restore", "-")
 	check(t, err)

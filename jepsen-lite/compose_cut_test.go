@@ -22,7 +22,7 @@ func leaderThatNobodyHears(ctx context.Context, t *testing.T, d *deployment) {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	check(t, cluster.NetTools(ctx, projectFolder))
+	check(t, cluster.NetTools(ctx, projectDirectory))
 	t.Logf("make nettools, and a trial of it: %s", time.Since(start).Round(100*time.Millisecond))
 	n := &dockernet.Network{Name: d.Project + "_cluster", Engine: d.Compose}
 	t.Cleanup(func() { check(t, n.Heal(context.WithoutCancel(ctx))) })

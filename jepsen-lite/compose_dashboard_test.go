@@ -110,7 +110,7 @@ func (d *deployment) evaluates(ctx context.Context, q query) error {
 // dashboardQueries returns all queries in the file of the dashboard: those of panels, annotations
 // and variables. Annotations come first, because they show events that are soon over.
 func dashboardQueries(t *testing.T) (queries []query) {
-	raw, err := os.ReadFile(projectFolder + "/deploy/observe/kvorum.json")
+	raw, err := os.ReadFile(projectDirectory + "/deploy/observe/kvorum.json")
 	check(t, err)
 	dashboard := map[string]any{}
 	check(t, json.Unmarshal(raw, &dashboard))

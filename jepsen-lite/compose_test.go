@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	projectFolder = ".."
-	maxImage      = 25_000_000 // bytes
+	projectDirectory = ".."
+	maxImage         = 25_000_000 // bytes
 	// Long enough to include a health check of each container.
 	idleFor = 30 * time.Second
 	// Share of one core. The goal is 0.10. Between 0.084 and 0.136 was measured, for reasons that
@@ -39,7 +39,7 @@ func TestCompose(t *testing.T) {
 		t.Parallel()
 	}
 	ctx := within(t, 40*time.Minute) // the complete word list takes 12 minutes on a busy host
-	c, err := cluster.NewCompose(ctx, projectFolder, fmt.Sprintf("kvorum-test-%d", os.Getpid()), cluster.ComposeNodes)
+	c, err := cluster.NewCompose(ctx, projectDirectory, fmt.Sprintf("kvorum-test-%d", os.Getpid()), cluster.ComposeNodes)
 	check(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -26,16 +26,16 @@ const generatedClient = "testdata/generatedclient"
 // executes every operation on a real cluster. The test then reads the written data with its own
 // requests.
 func TestGeneratedClient(t *testing.T) {
-	folder := t.TempDir()
-	check(t, os.CopyFS(folder, os.DirFS(generatedClient)))
-	if out, err := inFolder(t.Context(), folder, "go", "mod", "download").CombinedOutput(); err != nil {
+	directory := t.TempDir()
+	check(t, os.CopyFS(directory, os.DirFS(generatedClient)))
+	if out, err := inDirectory(t.Context(), directory, "go", "mod", "download").CombinedOutput(); err != nil {
 		t.Fatalf("the generator can't be had: go mod download: %v\n%s", err, out)
 	}
 	ctx := within(t, 5*time.Minute) // the first run also compiles the generator
 	c := startCluster(t, 3, 4, append(slowElections(), "--leader-wait=1s")...)
 	served, err := c.Nodes[0].Do(ctx, http.MethodGet, "/v1/openapi.yaml", nil)
 	check(t, err)
-	program := generate(ctx, t, folder, served.Body)
+	program := generate(ctx, t, directory, served.Body)
 
 	node := c.Nodes[0].URL()
 	seen := runDriver(ctx, t, program, node, "whole")
@@ -67,27 +67,27 @@ func leaderOf(ctx context.Context, t *testing.T, c *cluster.Cluster, shard uint3
 }
 
 // generate creates the client and the program that uses it.
-func generate(ctx context.Context, t *testing.T, folder string, description []byte) (program string) {
+func generate(ctx context.Context, t *testing.T, directory string, description []byte) (program string) {
 	t.Helper()
-	program = filepath.Join(folder, "drive")
-	check(t, os.WriteFile(filepath.Join(folder, "openapi.yaml"), description, 0o600))
-	check(t, os.Mkdir(filepath.Join(folder, "kvorum"), 0o755))
+	program = filepath.Join(directory, "drive")
+	check(t, os.WriteFile(filepath.Join(directory, "openapi.yaml"), description, 0o600))
+	check(t, os.Mkdir(filepath.Join(directory, "kvorum"), 0o755))
 	for _, command := range []string{
 		"go tool oapi-codegen -generate types,client -package kvorum -o kvorum/client.gen.go openapi.yaml",
 		"go vet .",
 		"go build -o " + program + " .",
 	} {
 		words := strings.Fields(command)
-		if out, err := inFolder(ctx, folder, words[0], words[1:]...).CombinedOutput(); err != nil {
+		if out, err := inDirectory(ctx, directory, words[0], words[1:]...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", command, err, out)
 		}
 	}
 	return program
 }
 
-func inFolder(ctx context.Context, folder, name string, arguments ...string) *exec.Cmd {
+func inDirectory(ctx context.Context, directory, name string, arguments ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, arguments...)
-	cmd.Dir = folder
+	cmd.Dir = directory
 	return cmd
 }
 

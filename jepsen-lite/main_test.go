@@ -45,8 +45,8 @@ func within(t *testing.T, limit time.Duration) context.Context {
 	return ctx
 }
 
-// runFolder creates the folder of a test. It is kept if the test fails.
-func runFolder(t *testing.T) string {
+// runDirectory creates the directory of a test. It is kept if the test fails.
+func runDirectory(t *testing.T) string {
 	parent := os.Getenv("KVORUM_RUNS")
 	dir, err := os.MkdirTemp(parent, strings.ReplaceAll(t.Name(), "/", "-")+"-")
 	check(t, err)
@@ -67,7 +67,7 @@ func runFolder(t *testing.T) string {
 func newCluster(t *testing.T, shards, nodes int, flags ...string) *cluster.Cluster {
 	t.Helper()
 	c, err := cluster.New(cluster.Options{
-		Binary: binary, Dir: runFolder(t), Shards: shards, Nodes: nodes, Flags: append(cluster.FastRaft(), flags...),
+		Binary: binary, Dir: runDirectory(t), Shards: shards, Nodes: nodes, Flags: append(cluster.FastRaft(), flags...),
 	})
 	check(t, err)
 	t.Cleanup(func() {
@@ -96,7 +96,7 @@ func startCluster(t *testing.T, shards, nodes int, flags ...string) *cluster.Clu
 	return c
 }
 
-// newDisk returns a small file system below the cluster's folder.
+// newDisk returns a small file system below the cluster's directory.
 func newDisk(t *testing.T, c *cluster.Cluster, size int64) *cluster.Disk {
 	t.Helper()
 	d, err := cluster.NewDisk(filepath.Dir(c.Nodes[0].LogFile), size)

@@ -44,13 +44,13 @@ type curlRun struct {
 func (c *curlRun) path(i int) string { return fmt.Sprintf("/v1/kv/%s-%d-%%%02X", c.name, i, c.slot) }
 
 // start starts a single curl process for all requests, so that it reuses its connection.
-func (c *curlRun) start(ctx context.Context, t *testing.T, folder, address string) {
+func (c *curlRun) start(ctx context.Context, t *testing.T, directory, address string) {
 	t.Helper()
 	curl, err := exec.LookPath("curl")
 	if err != nil {
 		t.Fatal("curl is missing (Debian package curl)")
 	}
-	file := filepath.Join(folder, c.name+".curl")
+	file := filepath.Join(directory, c.name+".curl")
 	var config strings.Builder
 	for i := range c.requests {
 		if i > 0 {
@@ -172,7 +172,7 @@ func TestCurlRepeatsByItself(t *testing.T) {
 			t.Parallel()
 			relay := startRelay(t, p.h.Front.API, test.cut)
 			c := &test.curlRun
-			c.start(ctx, t, p.h.Folder, relay.address())
+			c.start(ctx, t, p.h.Directory, relay.address())
 			n := c.count(ctx, t, p.h)
 			cuts := int(relay.cuts.Load())
 			t.Logf("%d writes, %d replies cut: HAProxy got %d requests, %d of them curl's own repeats; %d acknowledged, %d executed", c.requests, cuts, n.got, n.repeated, n.acked, n.executed)
@@ -264,7 +264,7 @@ func TestCurlThroughHAProxy(t *testing.T) {
 	const shard = 'A' % 3 // of both
 	runs := []*curlRun{plain, keyed}
 	for _, c := range runs {
-		c.start(ctx, t, p.h.Folder, p.h.Front.API)
+		c.start(ctx, t, p.h.Directory, p.h.Front.API)
 	}
 	for _, c := range runs {
 		// Otherwise, a slow curl could begin with the next leader and finish before that one is

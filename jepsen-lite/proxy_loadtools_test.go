@@ -66,15 +66,15 @@ const (
 
 // wrk records which writes were acknowledged, and each of them is read back.
 func (p *haproxyCluster) wrk(ctx context.Context, t *testing.T, program string) {
-	folder := t.TempDir()
+	directory := t.TempDir()
 	n := strconv.Itoa(wrkThreads)
-	cmd := exec.CommandContext(ctx, program, "-t", n, "-c", n, "-d", wrkTime.String(), "--timeout", "30s", "-s", "testdata/wrk.lua", "http://"+p.h.Front.API, "--", folder)
+	cmd := exec.CommandContext(ctx, program, "-t", n, "-c", n, "-d", wrkTime.String(), "--timeout", "30s", "-s", "testdata/wrk.lua", "http://"+p.h.Front.API, "--", directory)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	check(t, cmd.Start())
-	p.killOnce(ctx, t, 1, func() int { return len(readWrkCounts(t, folder).acked) }, 100)
+	p.killOnce(ctx, t, 1, func() int { return len(readWrkCounts(t, directory).acked) }, 100)
 	check(t, cmd.Wait())
-	told := readWrkCounts(t, folder)
+	told := readWrkCounts(t, directory)
 	stored := p.stored(ctx, t, "wrk-")
 	for _, what := range told.wrong {
 		t.Error(what)
@@ -113,10 +113,10 @@ type wrkCounts struct {
 	wrong          []string
 }
 
-func readWrkCounts(t *testing.T, folder string) wrkCounts {
+func readWrkCounts(t *testing.T, directory string) wrkCounts {
 	t.Helper()
 	all := wrkCounts{acked: map[string]uint64{}, replies: map[string]int{}, reads: map[string]int{}}
-	files, err := filepath.Glob(filepath.Join(folder, "wrk-*"))
+	files, err := filepath.Glob(filepath.Join(directory, "wrk-*"))
 	check(t, err)
 	for _, name := range files {
 		text, err := os.ReadFile(name)

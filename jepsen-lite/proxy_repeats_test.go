@@ -15,7 +15,7 @@ import (
 func TestRepeatedWritesAreSeen(t *testing.T) {
 	ctx := within(t, 3*time.Minute)
 	p := newHAProxyCluster(t)
-	check(t, cluster.MakeHAProxyRepeatWrites(p.h.Folder))
+	check(t, cluster.MakeHAProxyRepeatWrites(p.h.Directory))
 	p.start(ctx, t)
 	w := startCountingWriters(ctx, "http://"+p.h.Front.API, 2*countedWriters, 0, 1, 2)
 	n := p.killUntilRepeated(ctx, t, w, 40)

@@ -16,12 +16,12 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-const haproxyFolder = "../haproxy"
+const haproxyDirectory = "../haproxy"
 
 // newHAProxy returns an HAProxy for c with the project's configuration. It is not started.
 func newHAProxy(t *testing.T, c *cluster.Cluster) *cluster.HAProxy {
 	t.Helper()
-	h, err := c.NewHAProxy(haproxyFolder)
+	h, err := c.NewHAProxy(haproxyDirectory)
 	check(t, err)
 	closeFrontProcess(t, &h.FrontProcess)
 	return h

@@ -41,7 +41,7 @@ func TestHAProxyTerminatesTLS(t *testing.T) {
 		return kv
 	}
 	admin := connect(p.Token())
-	created, err := admin.CreateToken(ctx, "app", wire.Rights{Write: []string{"app:"}})
+	created, err := admin.CreateToken(ctx, "app", wire.Permissions{Write: []string{"app:"}})
 	check(t, err)
 	app, nobody := connect(created.Secret), connect("")
 	_, err = app.Put(ctx, "app:a", []byte("1"))

@@ -23,12 +23,12 @@ type refusedStart struct {
 	name    string
 	node    *cluster.Node
 	flags   []string                        // added to the node's own
-	prepare func(t *testing.T, data string) // on a copy of the node's data folder; nil: as it is
+	prepare func(t *testing.T, data string) // on a copy of the node's data directory; nil: as it is
 	want    []string                        // in the output
 }
 
 // TestStartWithForeignDataIsRefused starts nodes with data, flags or addresses of other nodes. Each
-// must exit with an error that says what to do, and must not change its data folder.
+// must exit with an error that says what to do, and must not change its data directory.
 func TestStartWithForeignDataIsRefused(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
@@ -46,9 +46,9 @@ func TestStartWithForeignDataIsRefused(t *testing.T) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	_, err := n1.Terminate(ctx)
 	check(t, err)
-	stranger := filepath.Join(runFolder(t), "stranger")
+	stranger := filepath.Join(runDirectory(t), "stranger")
 	check(t, errors.Join(os.Mkdir(stranger, 0o755), os.WriteFile(filepath.Join(stranger, "thesis.txt"), []byte("years of work"), 0o644)))
-	file := filepath.Join(runFolder(t), "file")
+	file := filepath.Join(runDirectory(t), "file")
 	check(t, os.WriteFile(file, []byte("a file"), 0o644))
 
 	for _, r := range []refusedStart{
@@ -59,22 +59,22 @@ func TestStartWithForeignDataIsRefused(t *testing.T) {
 		{name: "peer port in use", node: n1, flags: []string{"--peer-listen=" + n2.Peer}, want: []string{n2.Peer, "in use"}},
 		{name: "peer address not ours", node: n1, flags: []string{"--peer-listen=192.0.2.1:7080"}, want: []string{"192.0.2.1:7080"}},
 		{name: "peer address malformed", node: n1, flags: []string{"--join=nonsense"}, want: []string{"nonsense"}},
-		{name: "foreign folder", node: n1, flags: []string{"--data=" + stranger}, want: []string{stranger, "thesis.txt"}},
-		{name: "a file for a folder", node: n1, flags: []string{"--data=" + file}, want: []string{file}},
+		{name: "foreign directory", node: n1, flags: []string{"--data=" + stranger}, want: []string{stranger, "thesis.txt"}},
+		{name: "a file for a directory", node: n1, flags: []string{"--data=" + file}, want: []string{file}},
 		{name: "record gone", node: n1, prepare: removeFile("node.json"), want: []string{"node.json"}},
 		{name: "record garbled", node: n1, prepare: overwrite("node.json", 0, []byte("garbage")), want: []string{"node.json", "corrupt"}},
-		{name: "replica gone", node: n1, prepare: removeFolder("shard-0"), want: []string{"shard 0", "gone"}},
+		{name: "replica gone", node: n1, prepare: removeDirectory("shard-0"), want: []string{"shard 0", "gone"}},
 		{name: "identity gone", node: n1, prepare: removeFile("shard-0/identity.json"), want: []string{"shard 0", "identity"}},
 		{name: "identity garbled", node: n1, prepare: overwrite("shard-0/identity.json", 0, []byte("garbage")), want: []string{"identity.json", "corrupt"}},
 		{name: "log garbled", node: n1, prepare: overwriteAll("*.db"), want: []string{"corrupt"}},
-		{name: "log truncated", node: n1, prepare: truncateAll("*.db"), want: []string{"truncated", "keep this data folder"}},
-		{name: "log gone", node: n1, prepare: removeAll("*.db"), want: []string{"raft.db is gone", "keep this data folder"}},
+		{name: "log truncated", node: n1, prepare: truncateAll("*.db"), want: []string{"truncated", "keep this data directory"}},
+		{name: "log gone", node: n1, prepare: removeAll("*.db"), want: []string{"raft.db is gone", "keep this data directory"}},
 		{name: "snapshots garbled", node: n1, prepare: overwriteAll("state.bin"), want: []string{"snapshot"}},
 	} {
 		t.Run(r.name, func(t *testing.T) { r.run(ctx, t) })
 	}
 	if os.Geteuid() == 0 {
-		t.Run("unreadable folder", func(t *testing.T) { unreadable(ctx, t, n1) })
+		t.Run("unreadable directory", func(t *testing.T) { unreadable(ctx, t, n1) })
 	}
 	check(t, c.Start(ctx)) // after all that, it is still itself
 	reply, err := n1.Get(ctx, "key1")
@@ -88,7 +88,7 @@ func (r refusedStart) run(ctx context.Context, t *testing.T) {
 	data := r.node.Data
 	flags := r.flags
 	if r.prepare != nil {
-		data = filepath.Join(runFolder(t), "copy")
+		data = filepath.Join(runDirectory(t), "copy")
 		check(t, os.CopyFS(data, os.DirFS(r.node.Data)))
 		r.prepare(t, data)
 		flags = append([]string{"--data=" + data}, flags...)
@@ -115,7 +115,7 @@ func (r refusedStart) run(ctx context.Context, t *testing.T) {
 		}
 	}
 	if after := hashTree(t, data); after != before {
-		t.Errorf("the folder has changed:\n%s\nbefore:\n%s", after, before)
+		t.Errorf("the directory has changed:\n%s\nbefore:\n%s", after, before)
 	}
 	t.Logf("exit code %d: %s", code, last)
 }
@@ -156,7 +156,7 @@ func removeFile(name string) func(*testing.T, string) {
 	return func(t *testing.T, data string) { check(t, os.Remove(filepath.Join(data, name))) }
 }
 
-func removeFolder(name string) func(*testing.T, string) {
+func removeDirectory(name string) func(*testing.T, string) {
 	return func(t *testing.T, data string) { check(t, os.RemoveAll(filepath.Join(data, name))) }
 }
 
@@ -179,8 +179,8 @@ func overwriteFile(t *testing.T, path string, offset int64, content []byte) {
 	check(t, errors.Join(err, f.Close()))
 }
 
-// findFiles returns the files that match a pattern anywhere in the folder. There must be at least
-// one.
+// findFiles returns the files that match a pattern anywhere in the directory. There must be at
+// least one.
 func findFiles(t *testing.T, data, pattern string) []string {
 	t.Helper()
 	var found []string

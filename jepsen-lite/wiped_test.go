@@ -88,18 +88,18 @@ func isVoterAgain(ctx context.Context, c *cluster.Cluster, n *cluster.Node, old 
 // readableSecret makes a secret that every user may read.
 func readableSecret(t *testing.T) string {
 	t.Helper()
-	folder, err := os.MkdirTemp("", "kvorum-secret-") // those of t.TempDir are for this user only
+	directory, err := os.MkdirTemp("", "kvorum-secret-") // those of t.TempDir are for this user only
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(folder) })
-	file := filepath.Join(folder, "secret")
-	check(t, os.Chmod(folder, 0o755))
+	t.Cleanup(func() { _ = os.RemoveAll(directory) })
+	file := filepath.Join(directory, "secret")
+	check(t, os.Chmod(directory, 0o755))
 	check(t, access.WriteSecret(file, 0o644))
 	return file
 }
 
-// unreadable starts a node as a user without permission to read its data folder.
+// unreadable starts a node as a user without permission to read its data directory.
 func unreadable(ctx context.Context, t *testing.T, n *cluster.Node) {
 	before := hashTree(t, n.Data)
 	limited, cancel := context.WithTimeout(ctx, 20*time.Second)
@@ -114,7 +114,7 @@ func unreadable(ctx context.Context, t *testing.T, n *cluster.Node) {
 		t.Errorf("exit code %d: %s", code, output)
 	}
 	if after := hashTree(t, n.Data); after != before {
-		t.Errorf("the folder has changed:\n%s\nbefore:\n%s", after, before)
+		t.Errorf("the directory has changed:\n%s\nbefore:\n%s", after, before)
 	}
 	t.Logf("exit code %d: %s", code, last)
 }

@@ -89,7 +89,7 @@ type defectCount struct{ fired, brute, search, replay int }
 
 // It injects one defect into each of at least a thousand small runs. Both methods may say
 // linearizable, and the search may say violation, only if the brute-force check agrees.
-func TestPlantedDefectsAreFoundOrHarmless(t *testing.T) {
+func TestInjectedDefectsAreFoundOrHarmless(t *testing.T) {
 	count := map[defect]*defectCount{}
 	for _, d := range defects {
 		count[d] = &defectCount{}

@@ -146,7 +146,7 @@ func TestReplayDecidesWhatTheSearchCanNot(t *testing.T) {
 	w = runStore(config)
 	opt.Commits = w.commits
 	if k := Check(context.Background(), w.history, opt).Keys[0]; !w.fired || k.Replay != Violation {
-		t.Errorf("planted %v: search %s, replay %s %v", w.fired, k.Search, k.Replay, k.Reasons)
+		t.Errorf("injected %v: search %s, replay %s %v", w.fired, k.Search, k.Replay, k.Reasons)
 	}
 }
 

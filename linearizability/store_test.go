@@ -7,7 +7,7 @@ import (
 )
 
 // testStore is a small store with concurrent clients in virtual time. From a seed it makes a
-// history and its commit log: correct ones, or wrong ones with one planted defect.
+// history and its commit log: correct ones, or wrong ones with one injected defect.
 type testStore struct {
 	storeConfig
 	random *rand.Rand

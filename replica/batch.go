@@ -95,7 +95,7 @@ func (b *batchRun) runAtOnce(ctx context.Context) error {
 	})
 	for _, at := range b.gets {
 		if err != nil {
-			b.sendAlone(at, "the read of the pack failed")
+			b.sendAlone(at, "the read of the auto-batch failed")
 		} else {
 			b.answerAtOnce(at, view, read)
 		}
@@ -114,7 +114,7 @@ func (b *batchRun) answerAtOnce(at int, view *store.View, read controller.ReadRe
 		b.sendAlone(at, "the key has just changed")
 	case req.Operation.Reads() && view.ShowsDueRow(controller.WallClock(), req.Key):
 		b.sendAlone(at, "the key has just reached its deadline")
-	case b.results[at].Reply.Size > wire.MaxPackedValueBytes:
+	case b.results[at].Reply.Size > wire.MaxAutoBatchValueBytes:
 		b.sendAlone(at, "the value is large")
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// rowsOfMachine is a machine with rows of size bytes, and a way to put one.
+// rowsOfMachine is a state machine with rows of size bytes, and a way to put one.
 func rowsOfMachine(t *testing.T, rows, size int) (m *store.StateMachine, put func(key string)) {
 	t.Helper()
 	m = store.New()

@@ -18,7 +18,7 @@ const maxTableWait = time.Minute
 
 // Table waits until this replica of shard 0 has applied a table newer than version after, at most
 // wait, and returns the table that it has. Others use it only to find a shard: what a shard owns,
-// its own machine knows.
+// its own state machine knows.
 func (a *Admin) Table(ctx context.Context, after uint64, wait time.Duration) (wire.Table, error) {
 	if a.shard != 0 {
 		return wire.Table{}, errNoTable
@@ -94,7 +94,7 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 	for _, t := range table.Tokens {
 		body.Tokens = append(body.Tokens, wire.Token{
 			Name: t.Name, ID: t.ID, Hash: hex.EncodeToString([]byte(t.Hash)), Created: t.Created,
-			Rights: wire.Rights{Read: t.Read, Write: t.Write, Admin: t.Admin},
+			Permissions: wire.Permissions{Read: t.Read, Write: t.Write, Admin: t.Admin},
 		})
 	}
 	for _, split := range table.Splits {
@@ -151,7 +151,7 @@ func (a *Admin) ChangeNode(ctx context.Context, change kv.NodeChange) error {
 	case store.PreconditionFailed:
 		return wire.Errorf(wire.CodeConflict, "another node was drained or removed at the same time, so node %s may be needed: try again", change.Node.Name)
 	case store.NodeRemoved:
-		return wire.Errorf(wire.CodeConflict, "node %s was removed from the cluster: give it an empty data folder to join again", change.Node.Name)
+		return wire.Errorf(wire.CodeConflict, "node %s was removed from the cluster: give it an empty data directory to join again", change.Node.Name)
 	default:
 		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}

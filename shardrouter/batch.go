@@ -80,12 +80,12 @@ func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
 func (b *batch) admitToAutoBatch(req *kv.Request, shard uint32) error {
 	switch {
 	case req.IdempotencyNumber > 0:
-		return wire.Invalid("a pack has no order, so it takes no idempotency_number: leave out %s", wire.PackQuery)
+		return wire.Invalid("an auto-batch has no order, so it takes no idempotency_number: leave out %s", wire.AutoBatchQuery)
 	case len(b.groups) == 0:
 	case shard != b.groups[0].shard:
 		return kv.SendAlone("the key is of another shard than the first one")
 	case len(b.groups[0].requests) == kv.MaxAutoBatch:
-		return kv.SendAlone("the pack is too long")
+		return kv.SendAlone("the auto-batch is too long")
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func TestIdempotencyKeyRunsOncePerEntry(t *testing.T) {
 }
 
 // A row must keep every write from running twice, and must not report a lost write as executed.
-func TestNumberedWritesRunOnce(t *testing.T) {
+func TestSequencedWritesRunOnce(t *testing.T) {
 	m := started(t, identity(LastByte))
 	steps := []struct {
 		number, after uint64
@@ -134,7 +134,7 @@ func count(results []Result, code Code) (n int) {
 
 // A removed row must be older than the lifetime, or than the floor if its own slot uses too much.
 // Without need, none is removed.
-func TestOldIdempotencyRowsMakeRoom(t *testing.T) {
+func TestOldIdempotencyRowsMakeSpace(t *testing.T) {
 	id := identity(LastByte)
 	id.IdempotencyBytes = 1600 * IdempotencyRowBytes // 1000 for single writes
 	m := started(t, id)
@@ -168,7 +168,7 @@ func TestOldIdempotencyRowsMakeRoom(t *testing.T) {
 }
 
 // Whatever other clients send, a write with an idempotency key must be accepted and run once.
-func TestFloodsLeaveRoom(t *testing.T) {
+func TestFloodsLeaveSpace(t *testing.T) {
 	id := identity(LastByte)
 	id.IdempotencyBytes = 1 << 20
 	floods := map[string]func(prefix string) []Command{

@@ -8,7 +8,7 @@ import "bytes"
 // each published view, however many writes change it.
 //
 // A node is one allocation that contains the slice headers of its rows, and a row contains its key.
-// So the processor and the garbage collector follow one pointer for each row. Only the state
+// So the CPU and the garbage collector follow one pointer for each row. Only the state
 // machine changes a tree; the result of freeze is read only.
 type rowTree struct {
 	root       *rowNode
@@ -111,7 +111,7 @@ func (n *rowNode) search(key []byte) (i int, found bool) {
 	return low, false
 }
 
-// prefetch reads a byte of each key. The processor waits for these at the same time, whereas a
+// prefetch reads a byte of each key. The CPU waits for these at the same time, whereas a
 // binary search waits for one row after the other. If it were inlined, the compiler would leave it
 // out.
 //

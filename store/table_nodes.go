@@ -10,8 +10,8 @@ import (
 // addresses change.
 type Node struct {
 	Name string
-	// Disk is the random id of its data folder. A node that comes back with another disk has lost
-	// its replicas.
+	// Disk is the random id of its data directory. A node that comes back with another disk has
+	// lost its replicas.
 	Disk                    string
 	PeerAddress, APIAddress string // host:port
 	Zone                    string // nodes of one zone may fail together

@@ -44,7 +44,7 @@ func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
 
 // ResultDecoder reads the results of one batch. The zero value is ready for use.
 type ResultDecoder struct {
-	receipt     *Receipt // the last one: most results of a pack have the same
+	receipt     *Receipt // the last one: most results of an auto-batch have the same
 	receiptJSON string
 }
 

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// With encoding/json, the lines of a batch took more processor time than its writes. So the usual
+// With encoding/json, the lines of a batch took more CPU time than its writes. So the usual
 // lines are written here, and read in batchread.go, without reflection.
 
 // AppendLine appends the operation as a line of a batch. It means the same as that of MarshalJSON,
@@ -38,7 +38,7 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 
 // ResultEncoder writes the results of one batch. The zero value is ready for use.
 type ResultEncoder struct {
-	receipt     *Receipt // the last one: most results of a pack have the same
+	receipt     *Receipt // the last one: most results of an auto-batch have the same
 	receiptJSON []byte
 }
 

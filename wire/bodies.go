@@ -79,7 +79,7 @@ type BatchResult struct {
 	HasValue bool
 	Problem  *Problem
 
-	// In packs only, see PackQuery.
+	// In auto-batches only, see AutoBatchQuery.
 	TTL       uint64    // how long the key still lives, in ms; 0: until it is deleted
 	ExpiresAt time.Time // the deadline of a key that has one in place of a TTL
 	Replayed  bool      // an earlier request under the same idempotency key did it
@@ -98,7 +98,7 @@ type IdempotencyResult struct {
 	Slot           uint8   `json:"slot"`
 	// of a transaction that was executed: whether its comparisons held
 	Succeeded *bool `json:"succeeded,omitempty"`
-	// of numbered writes: the last one, which this is
+	// of writes with sequence numbers: the last one, which this is
 	Number uint64 `json:"idempotency_number,omitempty"`
 	// when it was applied, by the leader's clock, in whole seconds
 	Time time.Time `json:"time"`
@@ -132,7 +132,7 @@ type Table struct {
 // Node is a node of the cluster. PeerAddress and APIAddress are host:port.
 type Node struct {
 	Name        string `json:"name"`
-	Disk        string `json:"disk"` // random id of its data folder
+	Disk        string `json:"disk"` // random id of its data directory
 	PeerAddress string `json:"peer_address"`
 	APIAddress  string `json:"api_address"`
 	Zone        string `json:"zone,omitempty"`     // nodes of one zone may fail together
@@ -282,7 +282,7 @@ type NodeState struct {
 	Name   string `json:"name"`
 	Joined bool   `json:"joined"`
 	Error  string `json:"error,omitempty"` // why it could not be asked
-	// LostData: the node answers, but with another data folder than the cluster knows.
+	// LostData: the node answers, but with another data directory than the cluster knows.
 	LostData bool `json:"lost_data,omitempty"`
 	// NotReady has the reasons that concern no single replica, such as an expired certificate.
 	NotReady []string `json:"not_ready,omitempty"`

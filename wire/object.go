@@ -54,8 +54,8 @@ func ParseEntry(line []byte) (Entry, error) {
 // checkFields looks at the names of an object's own fields. Of a text that is no JSON it may find
 // fault with nothing.
 func checkFields(text []byte, known []string) error {
-	var room [16]string
-	seen := room[:0]
+	var space [16]string
+	seen := space[:0]
 	depth, isName := 0, false
 	for i := 0; i < len(text); i++ {
 		switch text[i] {

@@ -914,7 +914,7 @@ paths:
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
-          description: It is removed. With an empty data folder it can join again
+          description: It is removed. With an empty data directory it can join again
           headers: *plain
           content:
             application/json:
@@ -1555,7 +1555,7 @@ components:
         shard: {type: integer, minimum: 0}
         slot: {type: integer, minimum: 0, maximum: 255}
         succeeded: {type: boolean, description: 'Of a transaction that was executed: whether its comparisons held'}
-        idempotency_number: {type: integer, minimum: 1, description: 'Of numbered writes: the last one, which this is'}
+        idempotency_number: {type: integer, minimum: 1, description: 'Of writes with sequence numbers: the last one, which this is'}
         time: {type: string, format: date-time, description: "When it was executed, by the leader's clock, in whole seconds"}
     Member:
       type: object
@@ -1607,7 +1607,7 @@ components:
       required: [name, disk, peer_address, api_address]
       properties:
         name: {type: string}
-        disk: {type: string, description: Random id of the data folder}
+        disk: {type: string, description: Random id of the data directory}
         peer_address: {type: string}
         api_address: {type: string}
         zone: {type: string, description: Nodes of one zone may fail together}
@@ -1811,7 +1811,7 @@ components:
               name: {type: string}
               joined: {type: boolean, description: It has opened its replicas}
               not_ready: {type: array, items: {type: string}, description: Reasons that concern no single replica}
-              lost_data: {type: boolean, description: "It answers, but with another data folder than the cluster knows"}
+              lost_data: {type: boolean, description: "It answers, but with another data directory than the cluster knows"}
               error: {type: string, description: Why the node could not be asked}
         shards:
           type: array
@@ -1829,9 +1829,9 @@ components:
         shard: {type: integer}
         from: {type: string}
         leader: {type: string}
-    Rights:
+    Permissions:
       type: object
-      properties: &rights
+      properties: &permissions
         read:
           type: array
           items: {type: string}
@@ -1846,7 +1846,7 @@ components:
       additionalProperties: false
       required: [name, id, created]
       properties: &token
-        <<: *rights
+        <<: *permissions
         name: {type: string}
         id: {type: string, description: The part of the token that is no secret}
         created: {type: integer, description: Seconds since 1970}
@@ -1863,7 +1863,7 @@ components:
       additionalProperties: false
       required: [name]
       properties:
-        <<: *rights
+        <<: *permissions
         name: {type: string, maxLength: 100, description: Whom the token is for}
         id: {type: string, description: 'With hash and created: restores this token of a backup. The reply has an empty `token`'}
         hash: {type: string}

@@ -118,8 +118,8 @@ var Codes = map[Code]CodeRow{
 	CodeMemoryQuota:         {http.StatusInsufficientStorage, NotApplied, "The memory quota is used up", 0},
 	CodeUnauthorized:        {http.StatusUnauthorized, NotApplied, "A valid token is needed", 0},
 	CodeForbidden:           {http.StatusForbidden, NotApplied, "The token does not allow this", 0},
-	// only in the results of a pack
-	CodeSendAlone: {http.StatusConflict, NotApplied, "The operation would delay the others of its pack", 0},
+	// only in the results of an auto-batch
+	CodeSendAlone: {http.StatusConflict, NotApplied, "The operation would delay the others of its auto-batch", 0},
 }
 
 // IsTemporary reports whether the code refuses a request because of the cluster's present state,

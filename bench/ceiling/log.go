@@ -33,14 +33,14 @@ const nodes = 3
 func leaderOf(group int) (node int) { return group % nodes }
 
 // serveLogs runs this node's member of each Raft group.
-func serveLogs(folder string, node int, groups []string, serve frontEnd) error {
+func serveLogs(directory string, node int, groups []string, serve frontEnd) error {
 	failed := make(chan error)
 	for group, list := range groups {
 		addresses := strings.Split(list, ",")
 		config := memberConfig(addresses[1+node], leaderOf(group) == node)
 		// The log is cut often, since new pages of a file are slower to write than reused ones.
 		config.SnapshotInterval, config.SnapshotThreshold = time.Second, trailingEntries
-		member, err := startMember(config, filepath.Join(folder, fmt.Sprint(group, ".db")), addresses[1:])
+		member, err := startMember(config, filepath.Join(directory, fmt.Sprint(group, ".db")), addresses[1:])
 		if err != nil {
 			return err
 		}

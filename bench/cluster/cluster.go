@@ -30,9 +30,9 @@ type Cluster struct {
 	// Direct opens the cheapest clients; Library the system's own Go client, if it has one.
 	Direct, Library driver.Open
 
-	folder, logPrefix string
-	access            driver.Target    // without addresses
-	admins            []*client.Client // of kvorum, one for each node
+	directory, logPrefix string
+	access               driver.Target    // without addresses
+	admins               []*client.Client // of kvorum, one for each node
 	// ready fails until clients can use each node.
 	ready func(context.Context) error
 	// leaders returns the Addresses of a driver.Target.
@@ -42,14 +42,14 @@ type Cluster struct {
 // System describes the nodes of a new cluster, and how to reach them.
 type System func(context.Context, *Cluster) error
 
-// Start runs a system with its data in a new folder under work, and waits until it is ready. The
+// Start runs a system with its data in a new directory under work, and waits until it is ready. The
 // names of its logs begin with logPrefix. After an error nothing but the logs is left.
 func Start(ctx context.Context, system System, work, logPrefix string) (*Cluster, error) {
-	folder, err := os.MkdirTemp(work, "kvorum-bench-")
+	directory, err := os.MkdirTemp(work, "kvorum-bench-")
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{folder: folder, logPrefix: logPrefix}
+	c := &Cluster{directory: directory, logPrefix: logPrefix}
 	if err = system(ctx, c); err == nil {
 		err = c.StartNodes(ctx)
 	}
@@ -89,7 +89,7 @@ func (c *Cluster) Close() {
 	for _, admin := range c.admins {
 		_ = admin.Close()
 	}
-	if err := os.RemoveAll(c.folder); err != nil {
+	if err := os.RemoveAll(c.directory); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 	}
 }

@@ -21,7 +21,7 @@ func Kvorum(program string, shards int, flags []string) System {
 		peers := freeAddresses(replicas)
 		for i, address := range freeAddresses(replicas) {
 			name := fmt.Sprint("n", i)
-			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.folder, name),
+			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.directory, name),
 				"--listen", address, "--peer-listen", peers[i], "--join", strings.Join(peers, ","),
 				"--shards", strconv.Itoa(shards)}, flags...)...)
 			n.profiler = freeAddresses(1)[0]

@@ -26,7 +26,7 @@ func Etcd(program string, connections int) System {
 		}
 		for i, address := range freeAddresses(replicas) {
 			name := fmt.Sprint("n", i)
-			c.add(address, program, "--name", name, "--data-dir", filepath.Join(c.folder, name),
+			c.add(address, program, "--name", name, "--data-dir", filepath.Join(c.directory, name),
 				"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
 				"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
 				"--initial-cluster", strings.Join(members, ","), "--quota-backend-bytes", strconv.Itoa(8<<30),
@@ -66,7 +66,7 @@ func Redis(program string) System {
 		address := freeAddresses(1)[0]
 		host, port, _ := strings.Cut(address, ":")
 		// Protected mode would refuse clients from 127.0.0.2.
-		c.add(address, program, "--bind", host, "--port", port, "--save", "", "--dir", c.folder, "--protected-mode", "no")
+		c.add(address, program, "--bind", host, "--port", port, "--save", "", "--dir", c.directory, "--protected-mode", "no")
 		c.servesAt(driver.Redis, address)
 		return nil
 	}
@@ -96,11 +96,11 @@ func bareLog(program, command string, groups int, open driver.Open) System {
 			lists = append(lists, leader+","+strings.Join(freeAddresses(replicas), ","))
 		}
 		for i, address := range addresses[:replicas] {
-			folder := filepath.Join(c.folder, fmt.Sprint("n", i))
-			if err := os.Mkdir(folder, 0o700); err != nil {
+			directory := filepath.Join(c.directory, fmt.Sprint("n", i))
+			if err := os.Mkdir(directory, 0o700); err != nil {
 				return err
 			}
-			c.add(address, append([]string{program, command, folder, strconv.Itoa(i)}, lists...)...)
+			c.add(address, append([]string{program, command, directory, strconv.Itoa(i)}, lists...)...)
 		}
 		c.servesAt(open, addresses[:groups]...)
 		return nil

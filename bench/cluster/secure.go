@@ -24,7 +24,7 @@ import (
 // the right to write a prefix, as an application would.
 func SecureKvorum(program string, flags []string) System {
 	return func(ctx context.Context, c *Cluster) error {
-		secret, certificate := filepath.Join(c.folder, "secret"), filepath.Join(c.folder, "tls.pem")
+		secret, certificate := filepath.Join(c.directory, "secret"), filepath.Join(c.directory, "tls.pem")
 		if out, err := exec.CommandContext(ctx, program, "secret", "new", secret).CombinedOutput(); err != nil {
 			return fmt.Errorf("kvorum secret new: %w: %s", err, out)
 		}
@@ -54,7 +54,7 @@ func SecureKvorum(program string, flags []string) System {
 func (c *Cluster) createToken(ctx context.Context) error {
 	prefix := string(load.AppendKey(nil, 0)[:1])
 	// A new name each time, as an attempt that failed may have created its token.
-	created, err := c.admins[0].CreateToken(ctx, strings.ToLower(rand.Text()), wire.Rights{Write: []string{prefix}})
+	created, err := c.admins[0].CreateToken(ctx, strings.ToLower(rand.Text()), wire.Permissions{Write: []string{prefix}})
 	c.access.Token = created.Secret
 	return err
 }

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// Write puts table.md, details.md, results.json and the plots into a folder that exists.
-func (r *Results) Write(folder string) error {
+// Write puts table.md, details.md, results.json and the plots into a directory that exists.
+func (r *Results) Write(directory string) error {
 	raw, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
 		return err
@@ -22,9 +22,9 @@ func (r *Results) Write(folder string) error {
 		"results.json": string(raw) + "\n", "table.md": r.Table(), "details.md": r.Details(),
 		"throughput.svg": r.plot("Operations a second (more is better)", Rate),
 		"p99.svg":        r.plot("Latency, 99th percentile (less is better)", P99),
-		"cpu.svg":        r.plot("Processor time of all servers for one operation (less is better)", ServerCPU),
+		"cpu.svg":        r.plot("CPU time of all servers for one operation (less is better)", ServerCPU),
 	} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(content), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(directory, name), []byte(content), 0o644); err != nil {
 			return err
 		}
 	}

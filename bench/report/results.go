@@ -9,7 +9,7 @@ import (
 // Metric names a number that was measured, with its unit.
 type Metric string
 
-// Processor times are for one operation. A megabyte has 2^20 bytes.
+// CPU times are for one operation. A megabyte has 2^20 bytes.
 const (
 	Rate         Metric = "operations_per_s"
 	WriterRate   Metric = "puts_beside_per_s"

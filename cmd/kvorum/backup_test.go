@@ -72,12 +72,12 @@ func TestBackupWithoutAnswerWritesNothing(t *testing.T) {
 			}
 			<-r.Context().Done()
 		}))
-		folder := t.TempDir()
-		_, stderr, code := kvorumIn(ctx, "", "backup", filepath.Join(folder, "backup"), "--timeout", c.timeout, "--endpoint", server.URL)
+		directory := t.TempDir()
+		_, stderr, code := kvorumIn(ctx, "", "backup", filepath.Join(directory, "backup"), "--timeout", c.timeout, "--endpoint", server.URL)
 		if code != exitFailed || !strings.Contains(stderr, c.want) || !strings.Contains(stderr, "no backup was written") {
 			t.Errorf("--timeout %s: exit code %d, %s", c.timeout, code, stderr)
 		}
-		if files, err := os.ReadDir(folder); err != nil || len(files) != 0 {
+		if files, err := os.ReadDir(directory); err != nil || len(files) != 0 {
 			t.Errorf("--timeout %s: files %v, %v", c.timeout, files, err)
 		}
 		interrupt()
@@ -91,10 +91,10 @@ func TestRestoreTellsOfOtherWrites(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)
 	restored, expiring := wire.Entry{Key: []byte("a"), Value: []byte("1"), Revision: 7}, wire.Entry{Key: []byte("b"), Value: []byte("1"), Revision: 7, TTL: 1}
-	folder := t.TempDir()
+	directory := t.TempDir()
 	backUp := func(name string, entries ...wire.Entry) string {
 		serveBackup(t, s, 7, entries...)
-		file := filepath.Join(folder, name)
+		file := filepath.Join(directory, name)
 		if _, stderr, code := kvorum(t, "", "backup", file, "--endpoint", url); code != exitOK {
 			t.Fatal(stderr)
 		}
@@ -148,8 +148,8 @@ func TestRestoreTellsOfOtherWrites(t *testing.T) {
 // TestBackupAndRestore restores a backup into a cluster with a different number of shards.
 func TestBackupAndRestore(t *testing.T) {
 	from, to := startDev(t, "--nodes=1"), startDev(t, "--nodes=1", "--shards=5")
-	folder := t.TempDir()
-	file := filepath.Join(folder, "backup")
+	directory := t.TempDir()
+	file := filepath.Join(directory, "backup")
 	do := func(want string, code int, args ...string) string {
 		t.Helper()
 		stdout, stderr, got := kvorum(t, "", args...)
@@ -166,7 +166,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v: others can read the backup", info.Mode(), err)
 	}
-	if files, err := os.ReadDir(folder); err != nil || len(files) != 1 {
+	if files, err := os.ReadDir(directory); err != nil || len(files) != 1 {
 		t.Errorf("files %v, %v: want the backup alone", files, err)
 	}
 
@@ -174,7 +174,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cut := filepath.Join(folder, "cut")
+	cut := filepath.Join(directory, "cut")
 	if err := os.WriteFile(cut, text[:len(text)/2], 0o600); err != nil {
 		t.Fatal(err)
 	}

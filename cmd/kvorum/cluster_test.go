@@ -53,14 +53,14 @@ func TestShardsToSplit(t *testing.T) {
 func TestStatusShowsMoves(t *testing.T) {
 	plan := wire.PlacementPlan{
 		Nodes: []wire.PlacementNode{{Name: "n1", Replicas: 2, Draining: true}, {Name: "n2", SilentSeconds: 90}, {Name: "n3", Draining: true}},
-		Steps: []wire.PlacementStep{{Step: "add a replica"}, {Step: "remove one"}}, Blocked: []string{"no room"},
+		Steps: []wire.PlacementStep{{Step: "add a replica"}, {Step: "remove one"}}, Blocked: []string{"no space"},
 	}
 	var out strings.Builder
 	if err := printStatus(&out, wire.ClusterStatus{}, plan); err != nil {
 		t.Error(err)
 	}
 	for _, part := range []string{
-		"n1 is drained: 2 replicas left", "n3 is drained and has no replicas", "cluster remove n3", "next: add a replica; 2 steps in all", "n2 does not answer the leader of shard 0: check the network between them; this began 1m30s ago", "no room",
+		"n1 is drained: 2 replicas left", "n3 is drained and has no replicas", "cluster remove n3", "next: add a replica; 2 steps in all", "n2 does not answer the leader of shard 0: check the network between them; this began 1m30s ago", "no space",
 	} {
 		if !strings.Contains(out.String(), part) {
 			t.Errorf("%s\ndoes not contain %q", &out, part)

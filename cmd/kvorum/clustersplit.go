@@ -143,7 +143,7 @@ func splitShard(p *program, kv *client.Client, shard uint32) error {
 			fmt.Fprintf(p.stdout, "  finished after %s%s\n", seconds(time.Since(begun).Seconds()), handoverTime(p, kv, split.NewShard))
 			return nil
 		}
-		if handedOver && !saidWhy && time.Since(begun) > splitPatience {
+		if handedOver && !saidWhy && time.Since(begun) > usualSplitTime {
 			saidWhy = true
 			fmt.Fprintf(p.stdout, "  %s; the split goes on without this command, so you may end it\n", splitWaitsFor(p, kv, split.NewShard))
 		}
@@ -151,8 +151,8 @@ func splitShard(p *program, kv *client.Client, shard uint32) error {
 	}
 }
 
-// splitPatience is how long a split usually takes at most.
-const splitPatience = 5 * time.Second
+// usualSplitTime is how long a split usually takes at most.
+const usualSplitTime = 5 * time.Second
 
 // splitWaitsFor says why the split that has made a shard is not finished.
 func splitWaitsFor(p *program, kv *client.Client, newShard uint32) string {

@@ -89,7 +89,7 @@ func TestClusterStatusSaysWhatToDo(t *testing.T) {
 		"no leaders":  {func(s *wire.ClusterStatus) { s.Shards[0].Leader, s.Shards[2].Leader = "", "" }, "no leader of shards 0, 2: an election takes some seconds", false},
 		"no majority": {func(s *wire.ClusterStatus) { silence(s, 0); silence(s, 1); s.Shards[0].Leader = "" }, "no leader of shard 0: a majority of the replicas must be up, and those on n1, n2 are not", false},
 		"lost disk":   {func(s *wire.ClusterStatus) { s.Nodes[1].LostData = true }, "node n2 runs without its data: it gets new replicas", false},
-		"lost disks":  {func(s *wire.ClusterStatus) { s.Nodes[1].LostData, s.Shards[0].Leader = true, "" }, "bring its old data folder back, or restore a backup", false},
+		"lost disks":  {func(s *wire.ClusterStatus) { s.Nodes[1].LostData, s.Shards[0].Leader = true, "" }, "bring its old data directory back, or restore a backup", false},
 		"new shard":   {func(s *wire.ClusterStatus) { s.Shards[2] = wire.ShardStatus{Shard: 2} }, "no leader of shard 2: start the nodes with its replicas", false},
 		"keys alike": {func(s *wire.ClusterStatus) {
 			s.Shards[1].Replicas[0].Status.Keys, s.Shards[1].Replicas[0].Status.LargestSlot, s.Shards[1].Replicas[0].Status.LargestSlotKeys = 9200, 'n', 9000

@@ -12,8 +12,8 @@ import (
 // TestBashCompletesCommandsAndFlags requests completions from a real bash.
 func TestBashCompletesCommandsAndFlags(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	if err := os.Symlink(ownProgram(t), filepath.Join(folder, "kvorum")); err != nil {
+	directory := t.TempDir()
+	if err := os.Symlink(ownProgram(t), filepath.Join(directory, "kvorum")); err != nil {
 		t.Fatal(err)
 	}
 	script, _, _ := kvorum(t, "", "completion", "bash")
@@ -39,7 +39,7 @@ COMP_CWORD=$((${#COMP_WORDS[@]} - 1)) COMP_LINE=$line COMP_POINT=${#line} COMPRE
 _kvorum; printf '%s\n' "${COMPREPLY[@]}" | sort | paste -sd ' '
 `)
 	}
-	out, err := shell(t, "bash", all.String(), "PATH="+folder+":"+os.Getenv("PATH"), actAsProgram+"=1")
+	out, err := shell(t, "bash", all.String(), "PATH="+directory+":"+os.Getenv("PATH"), actAsProgram+"=1")
 	if err != nil {
 		t.Fatal(err, out)
 	}

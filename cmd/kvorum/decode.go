@@ -99,7 +99,7 @@ func readBool(_ *kong.Value, text string, target reflect.Value) error {
 
 // readString keeps all bytes. An empty value is refused unless the flag allows it, because it
 // usually comes from a shell variable that was not set: --data "$DIR" would then mean a temporary
-// folder, and --idempotency-key "$ID" no key.
+// directory, and --idempotency-key "$ID" no key.
 func readString(v *kong.Value, text string, target reflect.Value) error {
 	if text == "" && v.Flag != nil && !v.Tag.Has("empty") {
 		return fmt.Errorf("the value is empty: write one, or leave the flag out")
@@ -113,7 +113,7 @@ func readString(v *kong.Value, text string, target reflect.Value) error {
 
 // readList adds values to a list. One text can hold several values separated by commas, and the
 // flag can be repeated. With the tag sep:"none" the text is one value, with its commas and spaces:
-// a shorter prefix would give a token more rights.
+// a shorter prefix would give a token more permissions.
 func readList(v *kong.Value, text string, target reflect.Value) error {
 	before, parts := target.Len(), []string{text}
 	if !keepsCommas(v) {

@@ -18,7 +18,7 @@ import (
 
 type devCmd struct {
 	Listen string `default:"127.0.0.1:8080" help:"Where clients connect (default ${default})."`
-	Data   string `placeholder:"DIR" help:"Folder to keep the data in, to go on with it later. Without it a temporary one is used and removed at the end."`
+	Data   string `placeholder:"DIR" help:"Directory to keep the data in, to go on with it later. Without it a temporary one is used and removed at the end."`
 	Nodes  int    `default:"3" help:"Number of nodes, 1 to 9. The same --data may be used with more nodes later (default ${default})."`
 
 	Insecure bool `help:"Let other machines connect, too: whoever reaches --listen may do everything."`
@@ -50,50 +50,51 @@ func (c *devCmd) Run(p *program) error {
 	}
 	limits := c.limits.config()
 	limits.Timing, limits.Metrics, limits.Security.Insecure = c.Timing, p.server.metrics(), c.Insecure
-	folder, remove, err := c.folder()
+	directory, remove, err := c.directory()
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(p.stdout, "Starting %s with %s ...\n", counted(c.Nodes, "node"), counted(uint64(c.Shards), "shard"))
 	node.TuneCollector(p.ctx)
 	dev, err := node.OpenDev(p.ctx, node.DevConfig{
-		Listen: c.Listen, DataDir: folder, Shards: int(c.Shards), Nodes: c.Nodes, SlotFunction: slotFunction,
+		Listen: c.Listen, DataDir: directory, Shards: int(c.Shards), Nodes: c.Nodes, SlotFunction: slotFunction,
 		Tuning: c.Tuning, Limits: limits, Logger: p.server.logger(), Version: version(),
 	})
 	if err != nil {
 		return errors.Join(err, remove())
 	}
 	canChange(p.server.settings, "max-requests", dev.SetMaxRequests)
-	failure := c.serve(p, dev, folder)
+	failure := c.serve(p, dev, directory)
 	closed := p.server.close(dev.Close)
 	if failure == nil && closed == nil {
-		fmt.Fprintln(p.stdout, "\nStopped.", c.printEnd(folder))
+		fmt.Fprintln(p.stdout, "\nStopped.", c.printEnd(directory))
 	}
 	return errors.Join(failure, closed, remove())
 }
 
-// folder returns the data folder, and a function that removes it at the end if it is temporary.
-func (c *devCmd) folder() (path string, remove func() error, err error) {
+// directory returns the data directory, and a function that removes it at the end if it is
+// temporary.
+func (c *devCmd) directory() (path string, remove func() error, err error) {
 	if c.Data != "" {
 		path, err = filepath.Abs(c.Data)
 		return path, func() error { return nil }, err
 	}
 	path, err = os.MkdirTemp("", "kvorum-dev-")
 	if err != nil {
-		return "", nil, fmt.Errorf("no temporary folder: %w; give one with --data", err)
+		return "", nil, fmt.Errorf("no temporary directory: %w; give one with --data", err)
 	}
 	return path, func() error { return os.RemoveAll(path) }, nil
 }
 
-func (c *devCmd) printEnd(folder string) string {
+func (c *devCmd) printEnd(directory string) string {
 	if c.Data == "" {
 		return "The temporary data is removed."
 	}
-	return "The data is kept in " + folder + "."
+	return "The data is kept in " + directory + "."
 }
 
 // serve waits until the cluster is ready, prints how to use it, and waits for the end.
-func (c *devCmd) serve(p *program, dev *node.Dev, folder string) error {
+func (c *devCmd) serve(p *program, dev *node.Dev, directory string) error {
 	url := "http://" + dialable(dev.APIAddress())
 	if err := awaitReady(p, url, time.Minute); err != nil {
 		if p.ctx.Err() != nil { // the user has ended it
@@ -101,16 +102,16 @@ func (c *devCmd) serve(p *program, dev *node.Dev, folder string) error {
 		}
 		return err
 	}
-	c.printAddresses(p, dev, url, folder)
+	c.printAddresses(p, dev, url, directory)
 	return dev.Wait(p.ctx)
 }
 
-func (c *devCmd) printAddresses(p *program, dev *node.Dev, url, folder string) {
+func (c *devCmd) printAddresses(p *program, dev *node.Dev, url, directory string) {
 	kept := "go on with the same --data"
 	if c.Data == "" {
 		kept = "temporary; keep it with --data DIR"
 	}
-	fmt.Fprintf(p.stdout, "Ready.\n\n  API   %s\n  web   %s/console\n  data  %s (%s)\n\n", url, url, folder, kept)
+	fmt.Fprintf(p.stdout, "Ready.\n\n  API   %s\n  web   %s/console\n  data  %s (%s)\n\n", url, url, directory, kept)
 	out := tabwriter.NewWriter(p.stdout, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(out, "  NODE\tAPI\tPEERS")
 	for _, n := range dev.Nodes {

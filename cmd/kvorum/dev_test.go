@@ -78,8 +78,8 @@ func startDev(t *testing.T, flags ...string) *devCluster {
 // with the same data.
 func TestDevClusterKeepsItsData(t *testing.T) {
 	t.Parallel()
-	folder := filepath.Join(t.TempDir(), "data")
-	dev := startDev(t, "--data", folder)
+	directory := filepath.Join(t.TempDir(), "data")
+	dev := startDev(t, "--data", directory)
 	do := func(want string, code int, args ...string) string {
 		t.Helper()
 		stdout, stderr, got := kvorum(t, "", append(args, "--endpoint", dev.url)...)
@@ -115,10 +115,10 @@ func TestDevClusterKeepsItsData(t *testing.T) {
 	}
 
 	stdout, stderr, code := dev.stop()
-	if code != exitOK || !strings.Contains(stdout, "The data is kept in "+folder) {
+	if code != exitOK || !strings.Contains(stdout, "The data is kept in "+directory) {
 		t.Errorf("dev ended with %d\n%s\n%s", code, stdout, stderr)
 	}
-	dev = startDev(t, "--data", folder)
+	dev = startDev(t, "--data", directory)
 	if again := do("", exitOK, "list", "--json", "--limit=100000"); again != listing {
 		t.Errorf("after a restart the listing has %d bytes, before %d", len(again), len(listing))
 	}
@@ -126,7 +126,7 @@ func TestDevClusterKeepsItsData(t *testing.T) {
 	// data of the first run.
 	do("bounded; ", exitOK, "get", "user:a", "--receipt", "--consistency=bounded", "--max-stale=10s")
 	dev.stop()
-	_, stderr, code = kvorum(t, "", "dev", "--data", folder, "--shards=2", "--listen=127.0.0.1:0")
+	_, stderr, code = kvorum(t, "", "dev", "--data", directory, "--shards=2", "--listen=127.0.0.1:0")
 	if code != exitFailed || !strings.Contains(stderr, "--shards 3 --nodes 3") {
 		t.Errorf("other shards on the same data: %d %s", code, stderr)
 	}
@@ -140,14 +140,14 @@ func writeWithKey(t *testing.T, do func(want string, code int, args ...string) s
 	return "key-1"
 }
 
-// TestDevRemovesTemporaryData checks that the default data folder is temporary and removed at the
-// end.
+// TestDevRemovesTemporaryData checks that the default data directory is temporary and removed at
+// the end.
 func TestDevRemovesTemporaryData(t *testing.T) {
 	t.Parallel()
 	dev := startDev(t, "--shards=1", "--nodes=1")
 	stdout, stderr, code := dev.stop()
-	folder := regexp.MustCompile(`data +(\S+) \(temporary`).FindStringSubmatch(stdout)
-	if code != exitOK || folder == nil || !strings.Contains(stdout, "The temporary data is removed.") {
+	directory := regexp.MustCompile(`data +(\S+) \(temporary`).FindStringSubmatch(stdout)
+	if code != exitOK || directory == nil || !strings.Contains(stdout, "The temporary data is removed.") {
 		t.Fatalf("dev ended with %d\n%s\n%s", code, stdout, stderr)
 	}
 	for line := range strings.SplitSeq(stdout, "\n") {
@@ -155,8 +155,8 @@ func TestDevRemovesTemporaryData(t *testing.T) {
 			t.Errorf("wider than many terminals: %s", line)
 		}
 	}
-	if _, err := os.Stat(folder[1]); !os.IsNotExist(err) {
-		t.Errorf("%s is still there: %v", folder[1], err)
+	if _, err := os.Stat(directory[1]); !os.IsNotExist(err) {
+		t.Errorf("%s is still there: %v", directory[1], err)
 	}
 }
 

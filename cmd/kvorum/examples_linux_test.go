@@ -77,9 +77,9 @@ func comparable(line string) string {
 }
 
 // runExamples runs commands in one shell, where "kvorum" is this program, and checks their output.
-func runExamples(t *testing.T, folder string, examples []example) {
+func runExamples(t *testing.T, directory string, examples []example) {
 	t.Helper()
-	if err := os.Symlink(ownProgram(t), filepath.Join(folder, "kvorum")); err != nil {
+	if err := os.Symlink(ownProgram(t), filepath.Join(directory, "kvorum")); err != nil {
 		t.Fatal(err)
 	}
 	const end = "\n-- end of a command --\n"
@@ -92,8 +92,8 @@ func runExamples(t *testing.T, folder string, examples []example) {
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // the nodes too
-	cmd.Dir = folder
-	cmd.Env = append(os.Environ(), actAsProgram+"=1", "PATH="+folder+":"+os.Getenv("PATH"))
+	cmd.Dir = directory
+	cmd.Env = append(os.Environ(), actAsProgram+"=1", "PATH="+directory+":"+os.Getenv("PATH"))
 	cmd.WaitDelay = 5 * time.Second // nodes in the background have the same output
 	cmd.Stderr = t.Output()
 	printed, err := cmd.Output()
@@ -202,7 +202,7 @@ func TestGrowingExampleWorks(t *testing.T) {
 func runPage(t *testing.T, name string) {
 	t.Helper()
 	page := withOwnAddress(readPage(t, name))
-	folder := t.TempDir()
+	directory := t.TempDir()
 	blocks := examplesOf(page)
 	if len(blocks) != 1 {
 		t.Fatalf("%d console blocks, want one", len(blocks))
@@ -213,5 +213,5 @@ func runPage(t *testing.T, name string) {
 			blocks[0][i].command = patient
 		}
 	}
-	runExamples(t, folder, blocks[0])
+	runExamples(t, directory, blocks[0])
 }

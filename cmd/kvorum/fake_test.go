@@ -175,8 +175,8 @@ func (s *fakeStore) batch(w http.ResponseWriter, r *http.Request) {
 	_ = encoder.Encode(wire.End{Complete: true, Count: n})
 }
 
-// executeNumbered handles numbered writes like the servers. before has the number of the previous
-// write in this batch.
+// executeNumbered handles writes with sequence numbers like the servers. before has the number of
+// the previous write in this batch.
 func (s *fakeStore) executeNumbered(o wire.BatchOperation, before map[string]uint64) wire.BatchResult {
 	in, number := o.IdempotencyKey+string(o.Key[len(o.Key)-1:]), o.IdempotencyNumber
 	after := before[in]

@@ -111,7 +111,7 @@ func (l commandLine) noSuchFlag(given string, flags map[string]*kong.Flag) error
 func (l commandLine) tooMany(most int) error {
 	for _, arg := range l.own {
 		if strings.HasPrefix(arg, "–") || strings.HasPrefix(arg, "—") {
-			// Word processors replace two hyphens by a dash.
+			// Word CPUs replace two hyphens by a dash.
 			return fmt.Errorf("unexpected argument %s: it begins with a long dash; flags begin with two hyphens, --", arg)
 		}
 	}

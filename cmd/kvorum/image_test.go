@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestImageKnowsItsCommit runs the part of the Dockerfile that finds the commit, in folders as a
-// build gets them.
+// TestImageKnowsItsCommit runs the part of the Dockerfile that finds the commit, in directories as
+// a build gets them.
 func TestImageKnowsItsCommit(t *testing.T) {
 	raw, err := os.ReadFile("../../Dockerfile")
 	if err != nil {
@@ -32,9 +32,9 @@ func TestImageKnowsItsCommit(t *testing.T) {
 		"no clone":          {nil, "", ""},
 		"told":              {map[string]string{"HEAD": other + "\n"}, commit, commit},
 	} {
-		folder := t.TempDir()
+		directory := t.TempDir()
 		for file, text := range test.files {
-			path := filepath.Join(folder, ".git", file)
+			path := filepath.Join(directory, ".git", file)
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 				t.Fatal(err)
 			}
@@ -42,7 +42,7 @@ func TestImageKnowsItsCommit(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got, err := shell(t, "sh", "cd \"$FOLDER\"; commit="+script+`printf %s "$commit"`, "FOLDER="+folder, "REVISION="+test.revision)
+		got, err := shell(t, "sh", "cd \"$DIRECTORY\"; commit="+script+`printf %s "$commit"`, "DIRECTORY="+directory, "REVISION="+test.revision)
 		if err != nil || got != test.want {
 			t.Errorf("%s: %q, want %q: %v", name, got, test.want, err)
 		}

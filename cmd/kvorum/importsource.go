@@ -151,8 +151,8 @@ func (s *source) readLine() ([]byte, error) {
 func (s *source) keep(raw []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if room := headBytes - len(s.head); room > 0 {
-		s.head = append(s.head, raw[:min(room, len(raw))]...)
+	if space := headBytes - len(s.head); space > 0 {
+		s.head = append(s.head, raw[:min(space, len(raw))]...)
 	}
 }
 

@@ -65,7 +65,7 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 }
 
 // TestImportEndsOrWaitsByTheError checks that an import stops at once after an error that retries
-// cannot solve, and that it waits with one explanation if the servers have no room for idempotency
+// cannot solve, and that it waits with one explanation if the servers have no space for idempotency
 // keys.
 func TestImportEndsOrWaitsByTheError(t *testing.T) {
 	t.Parallel()
@@ -98,9 +98,9 @@ func TestImportEndsOrWaitsByTheError(t *testing.T) {
 	}
 }
 
-// TestImportUsesOwnKeysWithoutRoomForNumbers checks that each line is stored once with its own
-// idempotency key if other clients have used up the room for numbered keys.
-func TestImportUsesOwnKeysWithoutRoomForNumbers(t *testing.T) {
+// TestImportUsesOwnKeysWithoutSpaceForNumbers checks that each line is stored once with its own
+// idempotency key if other clients have used up the space for numbered keys.
+func TestImportUsesOwnKeysWithoutSpaceForNumbers(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)
 	s.refuse = func(o wire.BatchOperation) wire.Code {

@@ -19,7 +19,7 @@ const (
 	// importBatchBytes limits the keys and values of one batch. JSON escaping can make them six
 	// times as large.
 	importBatchBytes = 2 << 20
-	// ownKeysFor is how long each line gets its own idempotency key after the servers had no room
+	// ownKeysFor is how long each line gets its own idempotency key after the servers had no space
 	// for the numbered key of a lane.
 	ownKeysFor = 10 * time.Second
 )
@@ -74,9 +74,9 @@ func (w *importWorker) collect(ctx context.Context) (batch []importLine, open bo
 	linger := time.NewTimer(importLinger)
 	defer linger.Stop()
 	for {
-		var patience <-chan time.Time
+		var lingerEnded <-chan time.Time
 		if len(batch) > 0 {
-			patience = linger.C
+			lingerEnded = linger.C
 		}
 		select {
 		case line, ok := <-w.lines:
@@ -87,7 +87,7 @@ func (w *importWorker) collect(ctx context.Context) (batch []importLine, open bo
 				return batch, true
 			}
 			linger.Reset(importLinger)
-		case <-patience:
+		case <-lingerEnded:
 			return batch, true
 		case <-ctx.Done():
 			return nil, true
@@ -162,9 +162,9 @@ func (w *importWorker) sortResults(lines []importLine, results []wire.BatchResul
 	return again, cause
 }
 
-// repeat prepares a line to be sent again. If other clients have used up the servers' room for
+// repeat prepares a line to be sent again. If other clients have used up the servers' space for
 // numbered idempotency keys, the line gets its own key without a number, for which there is
-// separate room. A line may change its key only if no earlier copy of it can still be stored.
+// separate space. A line may change its key only if no earlier copy of it can still be stored.
 func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
 	if r.Outcome == wire.Unknown {
 		w.unknown, line.unknown = true, true

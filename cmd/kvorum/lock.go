@@ -53,7 +53,7 @@ func (c *lockCmd) Run(p *program) error {
 	if _, err := exec.LookPath(c.Command[0]); err != nil {
 		return err
 	}
-	kv, err := c.open(c.patient)
+	kv, err := c.open(c.longRunning)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/access"
 )
 
-// pagesWithCommands show how kvorum is called. Paths begin at this folder.
+// pagesWithCommands show how kvorum is called. Paths begin at this directory.
 func pagesWithCommands(t *testing.T) []string {
 	t.Helper()
 	pages, err := filepath.Glob("../../docs/*.md")
@@ -31,21 +31,21 @@ func readPage(t *testing.T, name string) string {
 	return string(text)
 }
 
-// writeSettings writes the YAML files that a page shows into a folder. The first line of each block
-// is a comment with the file's path, of which only the last part counts here.
-func writeSettings(t *testing.T, page, folder string) {
+// writeSettings writes the YAML files that a page shows into a directory. The first line of each
+// block is a comment with the file's path, of which only the last part counts here.
+func writeSettings(t *testing.T, page, directory string) {
 	t.Helper()
 	files := regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(page, -1)
 	if len(files) == 0 {
 		t.Fatal("the page shows no YAML file")
 	}
 	for _, file := range files {
-		text := strings.ReplaceAll(file[2], "/etc/kvorum.secret", filepath.Join(folder, "secret"))
-		if err := os.WriteFile(filepath.Join(folder, filepath.Base(file[1])), []byte(text), 0o600); err != nil {
+		text := strings.ReplaceAll(file[2], "/etc/kvorum.secret", filepath.Join(directory, "secret"))
+		if err := os.WriteFile(filepath.Join(directory, filepath.Base(file[1])), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := access.WriteSecret(filepath.Join(folder, "secret"), 0o600); err != nil {
+	if err := access.WriteSecret(filepath.Join(directory, "secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -69,9 +69,9 @@ func kvorumCommands(page string) (commands []string) {
 }
 
 func TestCommandsInPagesParse(t *testing.T) {
-	folder := t.TempDir()
-	writeSettings(t, readPage(t, "../../docs/deploy.md"), folder)
-	settings := filepath.Join(folder, "kvorum.yaml")
+	directory := t.TempDir()
+	writeSettings(t, readPage(t, "../../docs/deploy.md"), directory)
+	settings := filepath.Join(directory, "kvorum.yaml")
 	seen, nodes := 0, 0
 	for _, name := range pagesWithCommands(t) {
 		for _, args := range kvorumCommands(readPage(t, name)) {
@@ -81,7 +81,7 @@ func TestCommandsInPagesParse(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			args = strings.NewReplacer("'still here'", "still-here", "serve ...", "serve --config "+settings, "--secret-file secret ", "--secret-file "+filepath.Join(folder, "secret")+" ").Replace(args)
+			args = strings.NewReplacer("'still here'", "still-here", "serve ...", "serve --config "+settings, "--secret-file secret ", "--secret-file "+filepath.Join(directory, "secret")+" ").Replace(args)
 			parsed, err := parser.Parse(strings.Fields(args))
 			if err != nil {
 				t.Errorf("%s: kvorum %s: %v", name, args, err)
@@ -103,14 +103,14 @@ func TestCommandsInPagesParse(t *testing.T) {
 // TestServiceFileStartsANode checks that the command of deploy/kvorum.service accepts the settings
 // that docs/deploy.md shows for it.
 func TestServiceFileStartsANode(t *testing.T) {
-	folder := t.TempDir()
-	writeSettings(t, readPage(t, "../../docs/deploy.md"), folder)
+	directory := t.TempDir()
+	writeSettings(t, readPage(t, "../../docs/deploy.md"), directory)
 	start := regexp.MustCompile(`(?m)^ExecStart=\S*/kvorum (.*)$`).FindStringSubmatch(readPage(t, "../../deploy/kvorum.service"))
 	if start == nil {
 		t.Fatal("the service does not start kvorum")
 	}
 	c := new(commands)
-	args := strings.Fields(strings.ReplaceAll(start[1], "/etc/", folder+"/"))
+	args := strings.Fields(strings.ReplaceAll(start[1], "/etc/", directory+"/"))
 	if _, _, err := parse(c, args, t.Output(), t.Output()); err != nil {
 		t.Fatalf("kvorum %s: %v", start[1], err)
 	}

@@ -98,7 +98,7 @@ func openTwice(p *program, path string) (file io.ReadSeekCloser, size int64, err
 	defer in.Close()
 	spool, err := os.CreateTemp("", "kvorum-restore-*")
 	if err != nil {
-		return nil, 0, fmt.Errorf("a backup from a pipe needs a temporary file: %w; set TMPDIR to a folder with room for it, such as /data in a container", err)
+		return nil, 0, fmt.Errorf("a backup from a pipe needs a temporary file: %w; set TMPDIR to a directory with space for it, such as /data in a container", err)
 	}
 	copied := temporaryFile{spool}
 	if size, err = io.Copy(spool, in); err == nil {

@@ -52,7 +52,7 @@ func (s *security) config() (node.Security, error) {
 	case "write":
 		config.Anonymous.Write = []string{""}
 	case "admin":
-		config.Anonymous = wire.Rights{Admin: true}
+		config.Anonymous = wire.Permissions{Admin: true}
 	}
 	if s.SecretFile == "" {
 		if s.Anonymous != "auto" && s.Anonymous != "admin" {

@@ -26,9 +26,9 @@ func TestSecurityFlagsReachTheConfiguration(t *testing.T) {
 		"--public none":                          {},
 		"--public metrics":                       {PublicMetrics: true},
 		"--public all":                           {PublicHealth: true, PublicMetrics: true},
-		"--anonymous read":                       {PublicHealth: true, Anonymous: wire.Rights{Read: []string{""}}},
-		"--anonymous write":                      {PublicHealth: true, Anonymous: wire.Rights{Write: []string{""}}},
-		"--insecure":                             {PublicHealth: true, Insecure: true, Anonymous: wire.Rights{Admin: true}},
+		"--anonymous read":                       {PublicHealth: true, Anonymous: wire.Permissions{Read: []string{""}}},
+		"--anonymous write":                      {PublicHealth: true, Anonymous: wire.Permissions{Write: []string{""}}},
+		"--insecure":                             {PublicHealth: true, Insecure: true, Anonymous: wire.Permissions{Admin: true}},
 		"--tls-cert c --tls-key k":               {PublicHealth: true, Certificate: "c", Key: "k"},
 		"--peer-cert c --peer-key k --peer-ca a": {PublicHealth: true, PeerCertificate: "c", PeerKey: "k", PeerAuthority: "a"},
 	} {

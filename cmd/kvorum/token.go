@@ -28,14 +28,14 @@ type createTokenCmd struct {
 
 // Run creates a token. Only the token itself goes to standard output.
 func (c *createTokenCmd) Run(p *program) error {
-	rights := wire.Rights{Read: c.Read, Write: c.Write, Admin: c.Admin}
+	permissions := wire.Permissions{Read: c.Read, Write: c.Write, Admin: c.Admin}
 	if c.ReadAll {
-		rights.Read = []string{""}
+		permissions.Read = []string{""}
 	}
 	if c.WriteAll {
-		rights.Write = []string{""}
+		permissions.Write = []string{""}
 	}
-	if rights.None() {
+	if permissions.None() {
 		return cli.Usagef("the token would allow nothing: give --read PREFIX, --write PREFIX, --read-all, --write-all or --admin")
 	}
 	kv, err := c.open(nil)
@@ -43,7 +43,7 @@ func (c *createTokenCmd) Run(p *program) error {
 		return err
 	}
 	defer kv.Close()
-	created, err := kv.CreateToken(p.ctx, c.Name, rights)
+	created, err := kv.CreateToken(p.ctx, c.Name, permissions)
 	if err != nil {
 		return err
 	}
@@ -72,13 +72,13 @@ func (c *listTokensCmd) Run(p *program) error {
 	out := tabwriter.NewWriter(p.stdout, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(out, "NAME\tID\tCREATED\tMAY")
 	for _, t := range tokens {
-		fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", p.printable(t.Name), t.ID, time.Unix(int64(t.Created), 0).Format(time.DateOnly), p.rights(t.Rights))
+		fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", p.printable(t.Name), t.ID, time.Unix(int64(t.Created), 0).Format(time.DateOnly), p.permissions(t.Permissions))
 	}
 	return out.Flush()
 }
 
-// rights says in words what a token allows.
-func (p *program) rights(r wire.Rights) string {
+// permissions says in words what a token allows.
+func (p *program) permissions(r wire.Permissions) string {
 	if r.Admin {
 		return "do everything"
 	}

@@ -45,7 +45,7 @@ func (c *watchCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	kv, err := c.open(c.patient)
+	kv, err := c.open(c.longRunning)
 	if err != nil {
 		return err
 	}
@@ -96,8 +96,8 @@ func eventJSON(event client.Event) string {
 	return kind + "," + string(text[1:])
 }
 
-// patient is for commands that run long: they wait while a node is started again.
-func (c connection) patient(config *client.Config) {
+// longRunning is for commands that run long: they wait while a node is started again.
+func (c connection) longRunning(config *client.Config) {
 	if c.Attempts == nil {
 		config.Retry.MaxAttempts, config.Retry.UnreachableTimeout = 0, c.Timeout
 	}

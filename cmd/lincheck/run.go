@@ -116,7 +116,7 @@ func exitCode(v linearizability.Verdict) int {
 // run returns the verdict together with an error if only the output failed.
 func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) (linearizability.Verdict, error) {
 	if c.Report != "" {
-		if err := checkReportFolder(c.Report); err != nil {
+		if err := checkReportDirectory(c.Report); err != nil {
 			return "", err
 		}
 	}
@@ -142,7 +142,7 @@ func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writ
 		}
 	}
 	if c.Report != "" { // a check can take long, so the directory is created before it
-		if err := makeReportFolder(c.Report); err != nil {
+		if err := makeReportDirectory(c.Report); err != nil {
 			return "", err
 		}
 	}

@@ -44,7 +44,7 @@ func (c *check) runTransactions(in io.Reader, jepsenJSON bool, stdout io.Writer)
 }
 
 func (c *check) reportTransactions(h transactions.History, r transactions.Report) error {
-	if err := makeReportFolder(c.Report); err != nil {
+	if err := makeReportDirectory(c.Report); err != nil {
 		return err
 	}
 	for _, name := range linearizability.ReportFiles() { // an earlier report may have more files

@@ -1,6 +1,6 @@
 # Sourced by the scripts that make images.
 
-PATH=$PATH:/usr/sbin:/sbin # ldconfig and haproxy: an ordinary Debian user has neither folder in the PATH
+PATH=$PATH:/usr/sbin:/sbin # ldconfig and haproxy: an ordinary Debian user has neither directory in the PATH
 
 as_root() {
 	if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
@@ -28,7 +28,7 @@ packages() {
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }
 
-# new_root DIR: an empty root folder that any user may enter.
+# new_root DIR: an empty root directory that any user may enter.
 new_root() {
 	mkdir -p "$1"/{bin,etc,tmp,var/lib}
 	chmod 755 "$1"

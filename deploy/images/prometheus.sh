@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # prometheus.sh DIR: makes prom/prometheus:vVERSION-debian from Debian's package, which is fetched
-# and unpacked but not installed (it would start a service), and prints that name. Folders, user and
+# and unpacked but not installed (it would start a service), and prints that name. Directories, user and
 # flags are those of the official image.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"

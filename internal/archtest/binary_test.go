@@ -101,8 +101,8 @@ func TestTestToolsInTheBinaryAreReported(t *testing.T) {
 	}
 }
 
-// TestImageHasTheSources: .dockerignore lets into the image's build every folder that the program
-// is built from.
+// TestImageHasTheSources: .dockerignore lets into the image's build every directory that the
+// program is built from.
 func TestImageHasTheSources(t *testing.T) {
 	listed, err := os.ReadFile(filepath.Join(root, ".dockerignore"))
 	if err != nil {
@@ -110,13 +110,13 @@ func TestImageHasTheSources(t *testing.T) {
 	}
 	lines := strings.Split(string(listed), "\n")
 	for _, d := range dependencies(t, "./cmd/kvorum") {
-		folder, ours := strings.CutPrefix(d.ImportPath, module+"/")
+		directory, ours := strings.CutPrefix(d.ImportPath, module+"/")
 		if !ours {
 			continue
 		}
-		for above := folder; !slices.Contains(lines, "!"+above); above = path.Dir(above) {
+		for above := directory; !slices.Contains(lines, "!"+above); above = path.Dir(above) {
 			if above == "." {
-				t.Errorf(".dockerignore leaves out %s, which cmd/kvorum is built from: add a line !%s", folder, folder)
+				t.Errorf(".dockerignore leaves out %s, which cmd/kvorum is built from: add a line !%s", directory, directory)
 				break
 			}
 		}

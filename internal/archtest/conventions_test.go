@@ -91,7 +91,7 @@ func allowedSleeps() map[string]allowedSleep {
 // time is virtual, and sleeping takes none.
 func checkSleeps(all []source) (violations []string) {
 	for _, s := range all {
-		if !s.isTest() && !within(s.folder(), "jepsen-lite") || hasVirtualTime(s) {
+		if !s.isTest() && !within(s.directory(), "jepsen-lite") || hasVirtualTime(s) {
 			continue
 		}
 		allowed := allowedSleeps()[s.name].times
@@ -204,7 +204,7 @@ func TestGoModPinsVersions(t *testing.T) {
 		t.Error(v)
 	}
 	if _, err := os.Stat(filepath.Join(root, "vendor")); err == nil {
-		t.Error("there is a vendor folder: modules come from the module cache")
+		t.Error("there is a vendor directory: modules come from the module cache")
 	}
 }
 

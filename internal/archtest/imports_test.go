@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// importRule says what a package's production code may import. Folders below it have the same
-// rights unless they have a line of their own. Tests may import anything.
+// importRule says what a package's production code may import. Directories below it have the same
+// permissions unless they have a line of their own. Tests may import anything.
 type importRule struct {
-	ours   []string // folders of this module
+	ours   []string // directories of this module
 	theirs []string // other modules; nil: any, empty: none
 }
 
@@ -76,7 +76,7 @@ func importRules() map[string]importRule {
 		"cmd/jepsen-lite":                {[]string{"jepsen-lite/command"}, none},
 		"jepsen-lite/command":            {[]string{"internal/testkit/traceviewer", "jepsen-lite/internal/cluster", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/growth", "jepsen-lite/internal/nemesis", "jepsen-lite/internal/trial", "internal/cli", "internal/testkit/testrun"}, nil},
 		"internal/testkit/patch":         {[]string{"internal/atomicfile", "internal/testkit/wasmbuild/wasm"}, nil},
-		// what sim and jepsen-lite share: the folder of a run holds a history
+		// what sim and jepsen-lite share: the directory of a run holds a history
 		"internal/testkit/testrun":     {[]string{"linearizability"}, none},
 		"internal/testkit/traceviewer": {[]string{"internal/testkit/testrun", "linearizability"}, none},
 		"internal/testkit/wasmbuild":   {[]string{"internal/atomicfile"}, none},
@@ -96,12 +96,12 @@ func importRules() map[string]importRule {
 	}
 }
 
-// ruleOf is the key in importRules that applies to a folder, "" if there is none.
-func ruleOf(folder string) string {
+// ruleOf is the key in importRules that applies to a directory, "" if there is none.
+func ruleOf(directory string) string {
 	table := importRules()
-	for ; folder != "."; folder = path.Dir(folder) {
-		if _, ok := table[folder]; ok {
-			return folder
+	for ; directory != "."; directory = path.Dir(directory) {
+		if _, ok := table[directory]; ok {
+			return directory
 		}
 	}
 	return ""
@@ -109,9 +109,9 @@ func ruleOf(folder string) string {
 
 func checkImports(all []source) (violations []string) {
 	for _, s := range all {
-		from := ruleOf(s.folder())
+		from := ruleOf(s.directory())
 		if from == "" {
-			violations = append(violations, fmt.Sprintf("%s: folder %s has no line in importRules(): add what it may import", s.name, s.folder()))
+			violations = append(violations, fmt.Sprintf("%s: directory %s has no line in importRules(): add what it may import", s.name, s.directory()))
 			continue
 		}
 		if s.isTest() {
@@ -122,9 +122,9 @@ func checkImports(all []source) (violations []string) {
 			imported := strings.Trim(i.Path.Value, `"`)
 			switch {
 			case imported == module || strings.HasPrefix(imported, module+"/"):
-				folder := strings.TrimPrefix(imported, module+"/")
-				if to := ruleOf(folder); to != from && !slices.Contains(may.ours, folder) {
-					violations = append(violations, s.violation(i, fmt.Sprintf("%s may not import %s, only %q", from, folder, may.ours)))
+				directory := strings.TrimPrefix(imported, module+"/")
+				if to := ruleOf(directory); to != from && !slices.Contains(may.ours, directory) {
+					violations = append(violations, s.violation(i, fmt.Sprintf("%s may not import %s, only %q", from, directory, may.ours)))
 				}
 			case !strings.Contains(strings.Split(imported, "/")[0], "."): // the standard library
 			case may.theirs != nil && !slices.ContainsFunc(may.theirs, func(m string) bool { return within(imported, m) }):
@@ -150,8 +150,8 @@ func TestForbiddenImportsAreReported(t *testing.T) {
 		"checker imports others":     {"linearizability/a.go", `package linearizability; import _ "pgregory.net/rapid"`, "not pgregory.net/rapid"},
 		"transactions import kvorum": {"linearizability/transactions/a.go", `package transactions; import _ "github.com/kvorum/kvorum/store"`, "may not import store"},
 		"router imports the node":    {"shardrouter/a.go", `package shardrouter; import _ "github.com/kvorum/kvorum/internal/node"`, "may not import internal/node"},
-		"new folder":                 {"unlisted/a.go", `package unlisted`, "unlisted has no line"},
-		"prefix is not a folder":     {"linearizability/a.go", `package linearizability; import _ "github.com/anishathalye/porcupine2"`, "not github.com/anishathalye/porcupine2"},
+		"new directory":              {"unlisted/a.go", `package unlisted`, "unlisted has no line"},
+		"prefix is not a directory":  {"linearizability/a.go", `package linearizability; import _ "github.com/anishathalye/porcupine2"`, "not github.com/anishathalye/porcupine2"},
 		"proxysync imports replica":  {"shardrouter/proxysync/a.go", `package proxysync; import _ "github.com/kvorum/kvorum/replica"`, "may not import replica"},
 		"allowed":                    {"internal/peer/a.go", `package peer; import (_ "github.com/kvorum/kvorum/internal/network"; _ "net/http")`, ""},
 		"allowed third party":        {"store/a.go", `package store; import _ "github.com/zeebo/xxh3"`, ""},
@@ -163,7 +163,7 @@ func TestForbiddenImportsAreReported(t *testing.T) {
 // checkRaftImports covers tests too: one that needs raft elsewhere tests the wrong layer.
 func checkRaftImports(all []source) (violations []string) {
 	for _, s := range all {
-		if within(s.folder(), "replica") {
+		if within(s.directory(), "replica") {
 			continue
 		}
 		for _, i := range s.tree.Imports {

@@ -47,7 +47,7 @@ func allowedSockets() map[string]string {
 // or http.Transport must say where it is made how it dials.
 func checkSockets(all []source) (violations []string) {
 	for _, s := range all {
-		if _, allowed := allowedSockets()[s.name]; allowed || s.isTest() || s.folder() == "internal/network" {
+		if _, allowed := allowedSockets()[s.name]; allowed || s.isTest() || s.directory() == "internal/network" {
 			continue
 		}
 		packages := map[string]string{}

@@ -30,8 +30,8 @@ type source struct {
 	tree  *ast.File
 }
 
-func (s source) folder() string { return path.Dir(s.name) }
-func (s source) isTest() bool   { return strings.HasSuffix(s.name, "_test.go") }
+func (s source) directory() string { return path.Dir(s.name) }
+func (s source) isTest() bool      { return strings.HasSuffix(s.name, "_test.go") }
 
 // line returns a line of the file; the first is 1.
 func (s source) line(number int) string { return s.text[number-1] }
@@ -74,7 +74,7 @@ func parse(name string, content []byte) (source, error) {
 	return source{name: name, lines: strings.Count(string(content), "\n"), text: strings.Split(string(content), "\n"), files: files, tree: tree}, err
 }
 
-// parseRepository parses all Go files of the module: not those in testdata, hidden folders or
+// parseRepository parses all Go files of the module: not those in testdata, hidden directories or
 // nested modules.
 var parseRepository = sync.OnceValues(func() (all []source, err error) {
 	err = filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {

@@ -55,7 +55,7 @@ type variable struct {
 	value  ast.Expr // nil if there is none
 }
 
-func (v variable) name() string { return v.source.folder() + "." + v.ident.Name }
+func (v variable) name() string { return v.source.directory() + "." + v.ident.Name }
 
 func variables(all []source) (found []variable) {
 	for _, s := range all {
@@ -102,7 +102,7 @@ func sentinel(value ast.Expr) bool {
 // checkSharedState: ten nodes live in one process, so nothing may be kept in package variables.
 func checkSharedState(all []source) (violations []string) {
 	tables := readOnlyTables()
-	readOnly := map[string]bool{} // folder.name of all package variables that are allowed
+	readOnly := map[string]bool{} // directory.name of all package variables that are allowed
 	for _, v := range variables(all) {
 		if _, listed := tables[v.name()]; listed || sentinel(v.value) {
 			readOnly[v.name()] = true
@@ -118,7 +118,7 @@ func checkSharedState(all []source) (violations []string) {
 	return violations
 }
 
-// writes finds assignments to package variables of s's folder, to their elements and fields, and
+// writes finds assignments to package variables of s's directory, to their elements and fields, and
 // pointers taken of them.
 func writes(s source, readOnly map[string]bool) (violations []string) {
 	own := map[any]bool{} // the declarations at the file's top level
@@ -130,7 +130,7 @@ func writes(s source, readOnly map[string]bool) (violations []string) {
 		}
 	}
 	check := func(n ast.Node, e ast.Expr) {
-		if name := rootOf(e, own); name != "" && readOnly[s.folder()+"."+name] {
+		if name := rootOf(e, own); name != "" && readOnly[s.directory()+"."+name] {
 			violations = append(violations, s.violation(n, "package variable "+name+" is written to"))
 		}
 	}

@@ -31,8 +31,8 @@ func Write(path string, content []byte, permissions fs.FileMode) error {
 
 // WriteFrom is Write for content that write gives piece by piece. Its error leaves the old content.
 func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) error) error {
-	folder := filepath.Dir(path)
-	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(folder), renameio.WithStaticPermissions(permissions))
+	directory := filepath.Dir(path)
+	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(directory), renameio.WithStaticPermissions(permissions))
 	if err != nil {
 		return err
 	}
@@ -42,21 +42,21 @@ func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) 
 	if err != nil {
 		return errors.Join(err, file.Cleanup())
 	}
-	if err := syncFolder(folder); err != nil {
+	if err := syncDirectory(directory); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotDurable, err)
 	}
 	return nil
 }
 
-// IsTemporary reports whether name, without a folder, is what a Write of path leaves behind if the
-// program is killed during it. Such a file can be deleted.
+// IsTemporary reports whether name, without a directory, is what a Write of path leaves behind if
+// the program is killed during it. Such a file can be deleted.
 func IsTemporary(name, path string) bool {
 	random, found := strings.CutPrefix(name, "."+filepath.Base(path))
 	return found && random != "" && strings.Trim(random, "0123456789") == ""
 }
 
-// syncFolder makes a rename in the folder durable, which renameio does not do.
-func syncFolder(path string) error {
+// syncDirectory makes a rename in the directory durable, which renameio does not do.
+func syncDirectory(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

@@ -31,14 +31,14 @@ func TestWriteReplacesContentAndPermissions(t *testing.T) {
 }
 
 func TestFailedWriteLeavesNothingBehind(t *testing.T) {
-	folder := filepath.Join(t.TempDir(), "taken")
-	if err := os.MkdirAll(filepath.Join(folder, "inside"), 0o700); err != nil {
+	directory := filepath.Join(t.TempDir(), "taken")
+	if err := os.MkdirAll(filepath.Join(directory, "inside"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := Write(folder, []byte("x"), 0o600); err == nil {
-		t.Error("a folder was replaced by a file")
+	if err := Write(directory, []byte("x"), 0o600); err == nil {
+		t.Error("a directory was replaced by a file")
 	}
-	wantOnly(t, folder)
+	wantOnly(t, directory)
 }
 
 // TestConcurrentWritesNeverMix: each reader sees what one of the writers wrote.
@@ -63,10 +63,10 @@ func TestConcurrentWritesNeverMix(t *testing.T) {
 }
 
 func TestTemporaryFilesAreKnownByName(t *testing.T) {
-	folder := t.TempDir()
+	directory := t.TempDir()
 	var during []os.DirEntry
-	err := WriteFrom(filepath.Join(folder, "state.json"), 0o600, func(io.Writer) (err error) {
-		during, err = os.ReadDir(folder)
+	err := WriteFrom(filepath.Join(directory, "state.json"), 0o600, func(io.Writer) (err error) {
+		during, err = os.ReadDir(directory)
 		return err
 	})
 	if err != nil || len(during) != 1 {
@@ -75,24 +75,24 @@ func TestTemporaryFilesAreKnownByName(t *testing.T) {
 	for name, want := range map[string]bool{
 		during[0].Name(): true, "state.json": false, ".state.json": false, ".state.json.swp": false, ".other.json123": false,
 	} {
-		if IsTemporary(name, filepath.Join(folder, "state.json")) != want {
+		if IsTemporary(name, filepath.Join(directory, "state.json")) != want {
 			t.Errorf("%s: want %v", name, want)
 		}
 	}
 }
 
-// wantOnly: there is nothing else in the file's folder.
+// wantOnly: there is nothing else in the file's directory.
 func wantOnly(t *testing.T, path string) {
 	t.Helper()
 	entries, err := os.ReadDir(filepath.Dir(path))
 	if err != nil || len(entries) != 1 || entries[0].Name() != filepath.Base(path) {
-		t.Errorf("the folder holds %v, %v", entries, err)
+		t.Errorf("the directory holds %v, %v", entries, err)
 	}
 }
 
 func TestFailedWriteKeepsTheOldContent(t *testing.T) {
-	folder := t.TempDir()
-	path := filepath.Join(folder, "state.json")
+	directory := t.TempDir()
+	path := filepath.Join(directory, "state.json")
 	if err := Write(path, []byte("old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestFailedWriteKeepsTheOldContent(t *testing.T) {
 		return failure
 	})
 	content, _ := os.ReadFile(path)
-	left, _ := os.ReadDir(folder)
+	left, _ := os.ReadDir(directory)
 	if !errors.Is(err, failure) || string(content) != "old" || len(left) != 1 {
 		t.Errorf("%v; %q is there, and %d files", err, content, len(left))
 	}

@@ -14,7 +14,7 @@ import (
 type Config struct {
 	// AdminTokens are derived from the cluster's secret. With any, clients need tokens.
 	AdminTokens []string
-	Anonymous   wire.Rights // of clients without a token
+	Anonymous   wire.Permissions // of clients without a token
 	// PublicHealth and PublicMetrics are for everybody, whatever Anonymous says.
 	PublicHealth, PublicMetrics bool
 	// StrictRevocation refuses tokens after a minute without the leader of shard 0.

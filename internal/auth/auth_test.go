@@ -74,7 +74,7 @@ func withFixture(t *testing.T, cfg Config, test func(*fixture)) {
 		f := &fixture{t: t, cluster: &fakeStore{changed: make(chan struct{})}, admin: bearer(access.NewSecret().AdminToken())}
 		cfg.AdminTokens = []string{f.admin.Token}
 		f.Authorizer = New(cfg, f.cluster, slog.New(slog.DiscardHandler))
-		created, err := f.CreateToken(f.as(f.admin), wire.CreateToken{Name: "app", Rights: wire.Rights{Read: []string{"r:"}, Write: []string{"w:"}}})
+		created, err := f.CreateToken(f.as(f.admin), wire.CreateToken{Name: "app", Permissions: wire.Permissions{Read: []string{"r:"}, Write: []string{"w:"}}})
 		f.want(err, "")
 		f.app = bearer(created.Secret)
 		f.wantOf(f.app, wire.CodeNotReady) // the stored tokens may be old
@@ -109,7 +109,7 @@ func (f *fixture) wantOf(sent Credentials, code wire.Code) {
 // TestEachMethodOfTheServiceChecksItsCaller also covers methods that are added later. The inner
 // service is nil, so a call that reaches it panics.
 func TestEachMethodOfTheServiceChecksItsCaller(t *testing.T) {
-	withFixture(t, Config{Anonymous: wire.Rights{Admin: true}}, func(f *fixture) {
+	withFixture(t, Config{Anonymous: wire.Permissions{Admin: true}}, func(f *fixture) {
 		service := reflect.ValueOf(f.Wrap(nil))
 		for i := range service.NumMethod() {
 			method, in := service.Method(i), []reflect.Value{reflect.ValueOf(f.t.Context())}

@@ -12,7 +12,7 @@ import (
 // Caller is who sent a request.
 type Caller struct {
 	Name        string // of the token; "" without one
-	Permissions wire.Rights
+	Permissions wire.Permissions
 
 	id      string // of the token; "" if it can't be revoked
 	hash    string
@@ -56,7 +56,7 @@ func (a *Authorizer) Caller(ctx context.Context) Caller {
 	if who := callerOf(ctx); who != nil {
 		return *who
 	}
-	return Caller{Permissions: wire.Rights{Admin: !a.Enabled()}}
+	return Caller{Permissions: wire.Permissions{Admin: !a.Enabled()}}
 }
 
 // Anonymous describes a caller without a token.
@@ -112,7 +112,7 @@ func (a *Authorizer) ownerOfCookie(value string) *Caller {
 
 // holderOfSecret is a caller whose token is derived from a secret of the cluster.
 func holderOfSecret() *Caller {
-	return &Caller{Name: "the cluster's secret", Permissions: wire.Rights{Admin: true}}
+	return &Caller{Name: "the cluster's secret", Permissions: wire.Permissions{Admin: true}}
 }
 
 // tokenIndex caches the callers of one version of the tokens.
@@ -130,7 +130,7 @@ func (a *Authorizer) callers() map[string]*Caller {
 	}
 	callers := make(map[string]*Caller, len(tokens))
 	for _, t := range tokens {
-		callers[t.ID] = &Caller{Name: t.Name, Permissions: t.Rights, id: t.ID, hash: t.Hash}
+		callers[t.ID] = &Caller{Name: t.Name, Permissions: t.Permissions, id: t.ID, hash: t.Hash}
 	}
 	a.index.Store(&tokenIndex{version, callers})
 	return callers

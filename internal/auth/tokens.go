@@ -50,7 +50,7 @@ func ValidateToken(request wire.CreateToken) error {
 	case request.Name == "" || len(request.Name) > maxTokenName:
 		return wire.Invalid("name is missing or too long: say in 1 to %d bytes whom the token is for", maxTokenName)
 	case request.None():
-		return wire.Invalid(`the token has no rights: give prefixes of keys in read or write ("" for all keys), or admin`)
+		return wire.Invalid(`the token has no permissions: give prefixes of keys in read or write ("" for all keys), or admin`)
 	}
 	for _, prefix := range slices.Concat(request.Read, request.Write) {
 		if len(prefix) > wire.MaxKeyBytes {
@@ -62,7 +62,7 @@ func ValidateToken(request wire.CreateToken) error {
 
 // tokenFor returns the token of a backup that a request names, or else a new one and its secret.
 func (a *Authorizer) tokenFor(request wire.CreateToken) (token wire.Token, secret string, err error) {
-	token = wire.Token{Name: request.Name, Rights: request.Rights, ID: request.ID, Hash: request.Hash, Created: request.Created}
+	token = wire.Token{Name: request.Name, Permissions: request.Permissions, ID: request.ID, Hash: request.Hash, Created: request.Created}
 	switch other := a.callers()[request.ID]; {
 	case request.ID == "" && request.Hash == "" && request.Created == 0:
 		token.ID, secret = access.NewToken()

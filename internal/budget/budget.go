@@ -11,7 +11,8 @@ import "sync/atomic"
 // A holder may have at most as much as is left for all others, so that one greedy holder leaves
 // half free and two leave a third: the dynamic threshold of Choudhury and Hahne, "Dynamic queue
 // length thresholds for shared-memory packet switches" (1998). A quarter of the budget is for small
-// holders only, of at most 1/4096 each: a small request finds room beside any number of large ones.
+// holders only, of at most 1/4096 each: a small request finds space beside any number of large
+// ones.
 type Budget struct {
 	limit int64
 	used  atomic.Int64

@@ -16,7 +16,7 @@ func TestGreedyHolderLeavesMoreThanHalf(t *testing.T) {
 		t.Errorf("one greedy holder got %d of 1000 bytes, want half of three quarters", greedy.Held())
 	}
 	if !small.Take(100) {
-		t.Error("a small request found no room beside one greedy holder")
+		t.Error("a small request found no space beside one greedy holder")
 	}
 	greedy.Close()
 	greedy.Close()
@@ -25,7 +25,7 @@ func TestGreedyHolderLeavesMoreThanHalf(t *testing.T) {
 	}
 }
 
-func TestManyGreedyHoldersLeaveRoomForSmallOnes(t *testing.T) {
+func TestManyGreedyHoldersLeaveSpaceForSmallOnes(t *testing.T) {
 	b := New(64 << 20)
 	for range 1000 {
 		for h := b.Holder(); h.Take(4096); {
@@ -34,7 +34,7 @@ func TestManyGreedyHoldersLeaveRoomForSmallOnes(t *testing.T) {
 	small := b.Holder()
 	defer small.Close()
 	if !small.Take(4096) {
-		t.Errorf("no room for 4 KiB beside 1,000 greedy holders: %d of %d bytes used", b.Used(), b.Limit())
+		t.Errorf("no space for 4 KiB beside 1,000 greedy holders: %d of %d bytes used", b.Used(), b.Limit())
 	}
 }
 

@@ -16,7 +16,7 @@ const pathSignIn = "/console/api/sign-in"
 func TestCookieAllowsLessThanItsToken(t *testing.T) {
 	t.Parallel()
 	c := startSecured(t)
-	set := c.send("POST", pathSignIn, "Authorization", "Bearer "+c.token("operator", wire.Rights{Admin: true})).Cookies()
+	set := c.send("POST", pathSignIn, "Authorization", "Bearer "+c.token("operator", wire.Permissions{Admin: true})).Cookies()
 	if len(set) != 1 || !set[0].HttpOnly || set[0].SameSite != http.SameSiteStrictMode || set[0].MaxAge != 1800 {
 		t.Fatalf("cookies: %v", set)
 	}
@@ -64,14 +64,14 @@ func TestStreamsEndWithTheCookie(t *testing.T) {
 func TestURLTakesOnlyTokensThatReadAndOnlyForWatches(t *testing.T) {
 	t.Parallel()
 	c := startSecured(t)
-	reader := c.token("reader", wire.Rights{Read: []string{"a"}})
+	reader := c.token("reader", wire.Permissions{Read: []string{"a"}})
 	for path, want := range map[string]int{
-		"/v1/watch?key=a&access_token=" + reader:                                               http.StatusOK,
-		"/v1/watch?key=b&access_token=" + reader:                                               http.StatusForbidden,
-		"/v1/watch?key=a&access_token=kvt_a_b":                                                 http.StatusUnauthorized,
-		"/v1/tokens?access_token=" + reader:                                                    http.StatusUnauthorized,
-		"/v1/watch?key=a&access_token=" + c.token("writer", wire.Rights{Write: []string{"a"}}): http.StatusForbidden,
-		"/v1/watch?key=a&access_token=" + c.token("admin", wire.Rights{Admin: true}):           http.StatusForbidden,
+		"/v1/watch?key=a&access_token=" + reader:                                                    http.StatusOK,
+		"/v1/watch?key=b&access_token=" + reader:                                                    http.StatusForbidden,
+		"/v1/watch?key=a&access_token=kvt_a_b":                                                      http.StatusUnauthorized,
+		"/v1/tokens?access_token=" + reader:                                                         http.StatusUnauthorized,
+		"/v1/watch?key=a&access_token=" + c.token("writer", wire.Permissions{Write: []string{"a"}}): http.StatusForbidden,
+		"/v1/watch?key=a&access_token=" + c.token("admin", wire.Permissions{Admin: true}):           http.StatusForbidden,
 	} {
 		if got := c.send(http.MethodGet, path, "Accept", wire.MediaTypeEvents).StatusCode; got != want {
 			t.Errorf("%s: status %d, want %d", path, got, want)

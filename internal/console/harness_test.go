@@ -89,8 +89,8 @@ func (c *cluster) awaitPlan(holds func(wire.PlacementPlan) bool) {
 	}
 }
 
-func (c *cluster) token(name string, rights wire.Rights) string {
-	created, err := c.kv.CreateToken(c.t.Context(), name, rights)
+func (c *cluster) token(name string, permissions wire.Permissions) string {
+	created, err := c.kv.CreateToken(c.t.Context(), name, permissions)
 	check(c.t, err)
 	// A node accepts tokens only when it knows which ones were revoked. The client retries.
 	_, err = testcluster.Connect(c.t, client.Config{Endpoints: []string{c.url}, Token: created.Secret}).Table(c.t.Context())

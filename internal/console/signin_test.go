@@ -25,7 +25,7 @@ func TestConsoleShowsWhatTheTokenAllows(t *testing.T) {
 	signIn(b, "kvt_a_b")
 	b.WaitText("The token is unknown")
 
-	signIn(b, c.token("reader", wire.Rights{Read: []string{"app:"}}))
+	signIn(b, c.token("reader", wire.Permissions{Read: []string{"app:"}}))
 	b.ClickText("app:color")
 	b.WaitText("Revision (ETag) 1")
 	for _, text := range []string{"Cluster", "Operations", "private", "Save", "Delete", "New key"} {
@@ -41,7 +41,7 @@ func TestConsoleShowsWhatTheTokenAllows(t *testing.T) {
 	check(t, err)
 	b.WaitText("Your sign-in has ended")
 
-	signIn(b, c.token("operator", wire.Rights{Admin: true}))
+	signIn(b, c.token("operator", wire.Permissions{Admin: true}))
 	b.WaitText(healthy)
 	b.Reload()
 	b.ClickText("Operations")

@@ -81,7 +81,7 @@ func TestWebApplicationWatchesInManyTabs(t *testing.T) {
 	t.Cleanup(pages.Close)
 	c := startCluster(t, node.Config{ShardCount: 1, AllowedHosts: []string{pages.Listener.Addr().String()}, Security: node.Security{Secrets: []access.Secret{access.NewSecret()}}})
 	api := startOutageProxy(t, c)
-	reader, writer := c.token("reader", wire.Rights{Read: []string{"user:"}}), c.token("writer", wire.Rights{Write: []string{"user:"}})
+	reader, writer := c.token("reader", wire.Permissions{Read: []string{"user:"}}), c.token("writer", wire.Permissions{Write: []string{"user:"}})
 	tabs := []*browsertest.Browser{b}
 	for range 6 {
 		tabs = append(tabs, b.NewTab())

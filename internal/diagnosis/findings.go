@@ -97,7 +97,7 @@ func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Fin
 func ofLostData(n *Node, hasLeaders bool) Finding {
 	advice := "it gets new replicas"
 	if !hasLeaders {
-		advice = "if a shard has no majority without it, bring its old data folder back, or restore a backup into a new cluster; 'kvorum recover' makes one from the other nodes"
+		advice = "if a shard has no majority without it, bring its old data directory back, or restore a backup into a new cluster; 'kvorum recover' makes one from the other nodes"
 	}
 	return Finding{ID: "lost-data/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s runs without its data: %s", n.Name, advice)}
 }

@@ -23,10 +23,10 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// packCodes sends a pack and returns the code of each result, "" for success.
-func (c *cluster) packCodes(t *testing.T, base, lines string) (codes []wire.Code) {
+// autoBatchCodes sends an auto-batch and returns the code of each result, "" for success.
+func (c *cluster) autoBatchCodes(t *testing.T, base, lines string) (codes []wire.Code) {
 	t.Helper()
-	r := c.do(t, request{method: "POST", base: base, path: "/v1/batch?" + wire.PackQuery, body: []byte(lines)})
+	r := c.do(t, request{method: "POST", base: base, path: "/v1/batch?" + wire.AutoBatchQuery, body: []byte(lines)})
 	if r.header.Get(wire.HeaderSession) == "" {
 		t.Errorf("no session with %d %s", r.status, r.body)
 	}
@@ -43,7 +43,7 @@ func (c *cluster) packCodes(t *testing.T, base, lines string) (codes []wire.Code
 func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 2, 3)
-		c.put(t, c.front(), "large:b", string(make([]byte, wire.MaxPackedValueBytes+1)))
+		c.put(t, c.front(), "large:b", string(make([]byte, wire.MaxAutoBatchValueBytes+1)))
 		c.put(t, c.front(), "free:b", "")
 		leader := c.leader(t, 0)
 		over, cancel := context.WithCancel(t.Context())
@@ -69,8 +69,8 @@ func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
 			{"op":"put","key":"free:b","value":""}
 			{"op":"get","key":"free:b"}`
 			want := []wire.Code{wire.CodeInvalidRequest, alone, alone, alone, alone, alone, "", ""}
-			eventually(t, "the pack is answered", func() error { // after a slow read all gets go alone
-				if got := c.packCodes(t, base, lines); !slices.Equal(got, want) {
+			eventually(t, "the auto-batch is answered", func() error { // after a slow read all gets go alone
+				if got := c.autoBatchCodes(t, base, lines); !slices.Equal(got, want) {
 					return fmt.Errorf("got %q, want %q", got, want)
 				}
 				return nil
@@ -82,7 +82,7 @@ func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
 func TestPackCannotFillTheQueueOfWrites(t *testing.T) {
 	c := sharedCluster(t)
 	got := map[wire.Code]int{}
-	for _, code := range c.packCodes(t, c.front(), strings.Repeat(`{"op":"put","key":"long-pack","value":""}`+"\n", wire.MaxBatchOperations)) {
+	for _, code := range c.autoBatchCodes(t, c.front(), strings.Repeat(`{"op":"put","key":"long-pack","value":""}`+"\n", wire.MaxBatchOperations)) {
 		got[code]++
 	}
 	if got[""] != kv.MaxAutoBatch || got[wire.CodeSendAlone] != wire.MaxBatchOperations-got[""] {
@@ -106,15 +106,15 @@ func (h *packHistory) Returned(_ uint64, o *lin.Operation) {
 	h.operations = append(h.operations, *o)
 }
 
-// lossyProxy passes requests to the nodes in turn, and loses the reply to one pack in 20.
-func lossyProxy(t *testing.T, c *cluster, packs *atomic.Int64) (url string) {
+// lossyProxy passes requests to the nodes in turn, and loses the reply to one auto-batch in 20.
+func lossyProxy(t *testing.T, c *cluster, batches *atomic.Int64) (url string) {
 	var requests atomic.Int64
 	transport, nodes := &http.Transport{MaxIdleConnsPerHost: 32}, c.nodes()
 	proxy := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host = "http", nodes[int(requests.Add(1))%len(nodes)].APIAddress()
 	}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.RawQuery == wire.PackQuery && packs.Add(1)%20 == 0 {
+		if r.URL.RawQuery == wire.AutoBatchQuery && batches.Add(1)%20 == 0 {
 			proxy.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
 		}
@@ -129,11 +129,11 @@ func lossyProxy(t *testing.T, c *cluster, packs *atomic.Int64) (url string) {
 func TestSharedClientIsLinearizable(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, 1, 3)
-	var packs atomic.Int64
+	var batches atomic.Int64
 	var history packHistory
 	config := workload.Config{
 		Shared: true, Clients: 32, Pause: 1, Keys: workload.DefaultKeys(32), PrefixBytes: 3,
-		Endpoints: []string{lossyProxy(t, c, &packs)}, Unexpected: func(err error) { t.Error(err) },
+		Endpoints: []string{lossyProxy(t, c, &batches)}, Unexpected: func(err error) { t.Error(err) },
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -147,10 +147,10 @@ func TestSharedClientIsLinearizable(t *testing.T) {
 			}
 			return err
 		})
-		enough := packs.Load() + 150
+		enough := batches.Load() + 150
 		eventually(t, "calls are packed", func() error {
-			if n := packs.Load(); n < enough {
-				return fmt.Errorf("%d of %d packs", n, enough)
+			if n := batches.Load(); n < enough {
+				return fmt.Errorf("%d of %d auto-batches", n, enough)
 			}
 			return nil
 		})
@@ -160,7 +160,7 @@ func TestSharedClientIsLinearizable(t *testing.T) {
 		t.Fatal(err)
 	}
 	report := lin.Check(t.Context(), history.operations, lin.Options{})
-	t.Logf("%d operations, %d judged, %d packs", report.Operations, report.Judged, packs.Load())
+	t.Logf("%d operations, %d judged, %d auto-batches", report.Operations, report.Judged, batches.Load())
 	if report.Verdict != lin.Linearizable || report.Judged < report.Operations/4 {
 		_ = report.WriteSummary(t.Output())
 		t.Fail()

@@ -159,7 +159,7 @@ func batchCondition(op wire.BatchOperation, req *kv.Request) error {
 	return nil
 }
 
-// isAutoBatch reads the query string of a batch: see wire.PackQuery. Errors are *wire.Error.
+// isAutoBatch reads the query string of a batch: see wire.AutoBatchQuery. Errors are *wire.Error.
 func isAutoBatch(rawQuery string) (bool, error) {
 	query, err := httpio.ParseQuery(rawQuery, "a batch", "packed")
 	packed := query.Get("packed")

@@ -166,17 +166,17 @@ func TestClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
 }
 
 func testClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
-	folder := memdir.New(t)
-	first := openClusterOn(t, atFakeHost{&fakeNetwork}, folder, 2, 3, patient())
+	directory := memdir.New(t)
+	first := openClusterOn(t, atFakeHost{&fakeNetwork}, directory, 2, 3, longTimeouts())
 	for _, key := range []string{"ports/a", "ports/b"} {
 		first.put(t, first.front(), key, "v")
 	}
-	folderKept := *first
-	folderKept.folder = ""
-	if err := folderKept.close(); err != nil {
+	directoryKept := *first
+	directoryKept.directory = ""
+	if err := directoryKept.close(); err != nil {
 		t.Fatal(err)
 	}
-	second := openClusterOn(t, atFakeHost{&fakeNetwork}, folder, 2, 3, patient())
+	second := openClusterOn(t, atFakeHost{&fakeNetwork}, directory, 2, 3, longTimeouts())
 	defer second.close()
 	for _, base := range second.bases() {
 		for _, key := range []string{"ports/a", "ports/b"} {

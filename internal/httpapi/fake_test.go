@@ -255,8 +255,8 @@ func fakeStack(cfg shardrouter.Config) *node.Stack {
 	return node.NewStack(node.StackConfig{Router: cfg, Peers: rpc.ClientConfig{Self: self, Dial: fakeNetwork.Dial}})
 }
 
-// patientRouter is for tests in which no time limit is to be reached.
-func patientRouter(cfg *shardrouter.Config) {
+// longRouterTimeouts is for tests in which no time limit is to be reached.
+func longRouterTimeouts(cfg *shardrouter.Config) {
 	cfg.RequestTimeout, cfg.LeaderWait, cfg.ReadAttempt = time.Hour, time.Minute, time.Minute
 }
 

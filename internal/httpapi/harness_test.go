@@ -22,10 +22,10 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// patient are timings for tests that need no election. On a busy machine a leader may get no
-// processor or disk for a second. It must stay the leader, or the outcome of a write would be
+// longTimeouts are timings for tests that need no election. On a busy machine a leader may get no
+// CPU or disk for a second. It must stay the leader, or the outcome of a write would be
 // unknown for a reason that no test is about.
-func patient() controller.Tuning {
+func longTimeouts() controller.Tuning {
 	t := controller.DefaultTuning()
 	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 4*time.Second, 4*time.Second, 4*time.Second
 	t.ConfirmTimeout, t.RPCTimeout, t.DiskStallTimeout = 20*time.Second, 20*time.Second, 20*time.Second
@@ -41,9 +41,9 @@ func (n devNode) Controller() *controller.Controller { return n.Replicas().All()
 // cluster is a dev cluster, with a node for each replica. One with three shards of three replicas
 // is shared by all tests that do not break it.
 type cluster struct {
-	dev    *node.Dev
-	folder string
-	spec   *description
+	dev       *node.Dev
+	directory string
+	spec      *description
 }
 
 var shared = struct {
@@ -90,11 +90,11 @@ func sharedCluster(t *testing.T) *cluster {
 	shared.Lock()
 	defer shared.Unlock()
 	if shared.c == nil {
-		folder, err := os.MkdirTemp(memdir.Parent(), "kvorum-router-test-")
+		directory, err := os.MkdirTemp(memdir.Parent(), "kvorum-router-test-")
 		if err != nil {
 			t.Fatal(err)
 		}
-		shared.c = openCluster(t, folder, 3, 3, patient())
+		shared.c = openCluster(t, directory, 3, 3, longTimeouts())
 	}
 	return shared.c
 }
@@ -102,7 +102,7 @@ func sharedCluster(t *testing.T) *cluster {
 // ownCluster is a cluster that the test may break.
 func ownCluster(t *testing.T, shards, replicas int) *cluster {
 	t.Helper()
-	return ownClusterOn(t, nil, shards, replicas, patient())
+	return ownClusterOn(t, nil, shards, replicas, longTimeouts())
 }
 
 // memoryCluster is ownCluster for a test under memnet.Test, where waiting for an election or a
@@ -123,21 +123,21 @@ func ownClusterOn(t *testing.T, on node.Network, shards, replicas int, tuning co
 	return c
 }
 
-func openCluster(t *testing.T, folder string, shards, replicas int, tuning controller.Tuning) *cluster {
+func openCluster(t *testing.T, directory string, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
-	return openClusterOn(t, nil, folder, shards, replicas, tuning)
+	return openClusterOn(t, nil, directory, shards, replicas, tuning)
 }
 
-func openClusterOn(t *testing.T, on node.Network, folder string, shards, replicas int, tuning controller.Tuning) *cluster {
+func openClusterOn(t *testing.T, on node.Network, directory string, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
 	tuning.DiskReserveBytes = 64 << 10
 	dev, err := node.OpenDev(context.Background(), node.DevConfig{
-		Listen: "127.0.0.1:0", DataDir: folder, Shards: shards, Nodes: shards * replicas, Tuning: tuning, Version: "test", Network: on,
+		Listen: "127.0.0.1:0", DataDir: directory, Shards: shards, Nodes: shards * replicas, Tuning: tuning, Version: "test", Network: on,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cluster{dev: dev, folder: folder, spec: loadDescription(t)}
+	c := &cluster{dev: dev, directory: directory, spec: loadDescription(t)}
 	eventually(t, "the cluster is ready", func() error {
 		for _, base := range c.bases() {
 			r, err := c.try(request{method: "GET", base: base, path: "/v1/health/ready"})
@@ -157,8 +157,8 @@ func (c *cluster) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	err := c.dev.Close(ctx)
-	if c.folder != "" {
-		_ = os.RemoveAll(c.folder)
+	if c.directory != "" {
+		_ = os.RemoveAll(c.directory)
 	}
 	return err
 }

@@ -97,7 +97,7 @@ func TestBatchRefusalsNameFields(t *testing.T) {
 func TestWriteToIncompleteClusterSaysWhatIsMissing(t *testing.T) {
 	n, err := node.Open(t.Context(), node.Config{
 		Cluster: "half", Node: "n0", ShardCount: 2, SlotFunction: store.LastByte, DataDir: memdir.New(t), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0",
-		Join: []string{"127.0.0.1:1", "127.0.0.1:2"}, Tuning: patient(), Timing: node.Timing{LeaderWait: 1e6}, DrainTime: 1,
+		Join: []string{"127.0.0.1:1", "127.0.0.1:2"}, Tuning: longTimeouts(), Timing: node.Timing{LeaderWait: 1e6}, DrainTime: 1,
 	})
 	if err != nil {
 		t.Fatal(err)

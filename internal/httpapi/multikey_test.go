@@ -196,9 +196,9 @@ func TestBatchAnswersEachOperation(t *testing.T) {
 	}
 }
 
-// TestNumberedWritesRunOnce: numbered writes under one idempotency key run once, however often they
-// are sent.
-func TestNumberedWritesRunOnce(t *testing.T) {
+// TestSequencedWritesRunOnce: writes with sequence numbers under one idempotency key run once,
+// however often they are sent.
+func TestSequencedWritesRunOnce(t *testing.T) {
 	c := sharedCluster(t)
 	stream := func(from, to int) (ops []wire.BatchOperation) {
 		for n := from; n <= to; n++ {

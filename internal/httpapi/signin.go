@@ -18,9 +18,9 @@ const headerConsole = "Kvorum-Console"
 
 // signInState tells the console who uses it.
 type signInState struct {
-	HasTokens   bool        `json:"has_tokens"` // false: everybody may do everything
-	Name        string      `json:"name"`       // of the token; "" without one
-	Permissions wire.Rights `json:"rights"`
+	HasTokens   bool             `json:"has_tokens"` // false: everybody may do everything
+	Name        string           `json:"name"`       // of the token; "" without one
+	Permissions wire.Permissions `json:"rights"`
 }
 
 type signInHandler struct {

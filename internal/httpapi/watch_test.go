@@ -221,7 +221,7 @@ func (c *cluster) transferAll(t *testing.T) {
 // TestWatchWithoutHistory ends with the reason, so that the client can begin anew.
 func TestWatchWithoutHistory(t *testing.T) {
 	t.Parallel()
-	tuning := patient()
+	tuning := longTimeouts()
 	tuning.WatchHistoryBytes = 1
 	c := openCluster(t, memdir.New(t), 1, 1, tuning)
 	defer func() { _ = c.close() }()
@@ -241,7 +241,7 @@ func TestWatchWithoutHistory(t *testing.T) {
 // revisions, and can go on after a break. After the first ordinary write it has to begin anew once.
 func TestWatchDuringRestore(t *testing.T) {
 	t.Parallel()
-	c := openCluster(t, memdir.New(t), 2, 1, patient())
+	c := openCluster(t, memdir.New(t), 2, 1, longTimeouts())
 	defer func() { _ = c.close() }()
 	if r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":100}`)}); r.status != 200 {
 		t.Fatalf("%d %s", r.status, r.body)
@@ -273,7 +273,7 @@ func TestWatchDuringRestore(t *testing.T) {
 // TestRefusedWatchLeavesNothing: one shard no longer knows the position, and the watches of the
 // others, which nobody would read, must end.
 func TestRefusedWatchLeavesNothing(t *testing.T) {
-	tuning := patient()
+	tuning := longTimeouts()
 	tuning.WatchHistoryBytes = 1
 	c := openCluster(t, memdir.New(t), 3, 3, tuning)
 	defer func() { _ = c.close() }()
@@ -339,7 +339,7 @@ func testSlowWatcherIsCutOff(t *testing.T) {
 // TestLargeDeletionEndsOnlyWatchesOfItsOldValues: the replica does not keep all of these.
 func TestLargeDeletionEndsOnlyWatchesOfItsOldValues(t *testing.T) {
 	t.Parallel()
-	tuning := patient()
+	tuning := longTimeouts()
 	tuning.WatchHistoryBytes = 1 << 20
 	c := ownClusterOn(t, nil, 1, 1, tuning)
 	kv := connect(t, c.front())

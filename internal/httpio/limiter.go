@@ -42,7 +42,7 @@ func (l *Limiter) Enter() error {
 	return nil
 }
 
-// A refusal takes almost as much processor time as a put. So the clients that are refused within
+// A refusal takes almost as much CPU time as a put. So the clients that are refused within
 // one second are told to come back in groups, one second after the other.
 const (
 	refusalsPerGroup  = 100

@@ -36,7 +36,7 @@ var started = time.Now()
 // now is the time since started, in ns, and above zero.
 func now() int64 { return max(1, int64(time.Since(started))) }
 
-var errEvicted = errors.New("the connection was idle and made room for another")
+var errEvicted = errors.New("the connection was idle and made space for another")
 
 // conn is the connection that net/http reads and writes. Its fields that are not atomic belong to
 // the goroutine that serves it. While a request is carried out they belong to the one with which

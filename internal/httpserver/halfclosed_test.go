@@ -207,7 +207,7 @@ func TestCloseCancelsARequestThatIgnoresAReset(t *testing.T) {
 	}
 	select {
 	case <-h.ended:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Error("the request goes on")
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/internal/network"
 )
 
-// patience is for what should happen at once.
-const patience = 20 * time.Second
+// waitTimeout is for what should happen at once.
+const waitTimeout = 20 * time.Second
 
 // serve starts a server on loopback and returns its address. Zero times are a minute.
 func serve(t testing.TB, o Options) string {
@@ -73,7 +73,7 @@ func dialOn(t testing.TB, open func(context.Context, string) (net.Conn, error), 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return &testClient{c.(halfCloser), t, bufio.NewReader(c)}

@@ -20,7 +20,7 @@ const ConnectionMemory = 20 << 10
 
 // ConnectionLimiter bounds the connections of clients to all servers of a process, so that the
 // cluster keeps enough files and memory. When all places are taken, idle connections are closed to
-// make room for new ones.
+// make space for new ones.
 type ConnectionLimiter struct {
 	limit  int
 	budget *budget.Budget
@@ -33,16 +33,16 @@ type ConnectionLimiter struct {
 		clients map[netip.Prefix]*client
 		ending  int // connections that have lost their place to others and end at this moment
 		counts  Counts
-		// when nobody was found who could make room; true: for a client with few connections
+		// when nobody was found who could make space; true: for a client with few connections
 		searched map[bool]time.Time
-		told     time.Time // when the log last said that there is no room
+		told     time.Time // when the log last said that there is no space
 	}
 }
 
 // Counts are numbers of connections since the start.
 type Counts struct {
 	Open int // at the moment
-	// ended to make room: they waited for a request, or their request for a slow client
+	// ended to make space: they waited for a request, or their request for a slow client
 	Evicted uint64
 	Refused uint64 // found no place
 }
@@ -67,7 +67,7 @@ type place struct {
 	short  bool // it is for one short request; it does not change after enter
 }
 
-// A client that has few connections finds room when others have taken all but this part of it.
+// A client that has few connections finds space when others have taken all but this part of it.
 const (
 	reservedShare = 4  // a quarter
 	fewShare      = 64 // at most 1/64 of all are few
@@ -113,7 +113,7 @@ func (p *ConnectionLimiter) enter(c *conn) bool {
 		who = &client{}
 	}
 	memory, short := p.budget.Holder(), false
-	if !p.roomFor(who) || !memory.Take(c.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeShare {
+	if !p.spaceFor(who) || !memory.Take(c.server.connectionMemory()) && len(p.mu.open) >= p.limit/freeShare {
 		memory.Close()
 		if memory = p.evict(who); memory == nil {
 			memory, short = p.enterForShortRequest(), true
@@ -138,7 +138,7 @@ func (p *ConnectionLimiter) hasFew(who *client) bool {
 	return who.connections < max(1, p.limit/fewShare)
 }
 
-func (p *ConnectionLimiter) roomFor(who *client) bool {
+func (p *ConnectionLimiter) spaceFor(who *client) bool {
 	free := p.limit - p.limit/shortShare - (len(p.mu.open) - len(p.mu.short))
 	if !p.hasFew(who) {
 		free -= p.limit / reservedShare
@@ -146,8 +146,8 @@ func (p *ConnectionLimiter) roomFor(who *client) bool {
 	return free > 0
 }
 
-// makeRoom closes one idle connection, if there is any.
-func (p *ConnectionLimiter) makeRoom() {
+// makeSpace closes one idle connection, if there is any.
+func (p *ConnectionLimiter) makeSpace() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if memory := p.evict(nil); memory != nil {
@@ -157,7 +157,7 @@ func (p *ConnectionLimiter) makeRoom() {
 
 // evict closes an idle connection: of the client with the most connections, the one that has been
 // idle longest. If there is none, it ends the request of the slowest client. It returns the memory
-// of that connection for the next one; nil when there is no such connection. Room for a client is
+// of that connection for the next one; nil when there is no such connection. Space for a client is
 // made only by itself and by clients with more connections; who nil stands for a client without
 // any.
 func (p *ConnectionLimiter) evict(who *client) *budget.Holder {
@@ -181,7 +181,7 @@ func (p *ConnectionLimiter) endIdle(victim *conn, since int64) *budget.Holder {
 	}
 	_ = victim.Conn.Close() // its goroutine ends by that
 	p.mu.counts.Evicted++
-	p.logSometimes("no place is left for connections: idle ones make room for new ones")
+	p.logSometimes("no place is left for connections: idle ones make space for new ones")
 	return victim.place.leave()
 }
 
@@ -204,7 +204,7 @@ func (p *ConnectionLimiter) endSlow(victim *conn) *budget.Holder {
 	victim.place.slow = true
 	p.mu.ending++
 	p.mu.counts.Evicted++
-	p.logSometimes("no place is left for connections: slow clients make room for new ones")
+	p.logSometimes("no place is left for connections: slow clients make space for new ones")
 	return victim.place.leave()
 }
 

@@ -20,8 +20,8 @@ import (
 
 const health = "GET / HTTP/1.1\r\nHost: h\r\n\r\n"
 
-// TestIdleConnectionsMakeRoom: a client that keeps all connections idle does not keep others out.
-func TestIdleConnectionsMakeRoom(t *testing.T) {
+// TestIdleConnectionsMakeSpace: a client that keeps all connections idle does not keep others out.
+func TestIdleConnectionsMakeSpace(t *testing.T) {
 	places := NewConnectionLimiter(16, nil, nil)
 	address := serve(t, Options{Handler: echo, Limiter: places})
 	for name, first := range map[string]string{"silent": "", "part of a head": "GET / HTTP/1.1\r\nHost:", "idle": health} {
@@ -45,7 +45,7 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
-// TestRequestsKeepTheirPlaces: no request under way is ended to make room; a new client gets an
+// TestRequestsKeepTheirPlaces: no request under way is ended to make space; a new client gets an
 // error instead.
 func TestRequestsKeepTheirPlaces(t *testing.T) {
 	t.Parallel()
@@ -119,10 +119,10 @@ func TestOneAddressLeavesPlaces(t *testing.T) {
 		}
 	}
 	if !enter("2001:db8::1", 2000) || !enter("2001:db8::2", 2001) || !enter("2001:db8::3", 2002) {
-		t.Error("no idle connection made room")
+		t.Error("no idle connection made space")
 	}
 	if *closed["10.0.1.31"] != 1 || *closed["10.0.0.1"] != 0 {
-		t.Errorf("not the longest idle connection made room: %v", closed)
+		t.Errorf("not the longest idle connection made space: %v", closed)
 	}
 }
 
@@ -195,9 +195,9 @@ func TestPlacesForShortRequestsStayFree(t *testing.T) {
 	}
 }
 
-// TestSlowRequestsMakeRoom: when requests that wait for their clients have all places, the slowest
+// TestSlowRequestsMakeSpace: when requests that wait for their clients have all places, the slowest
 // is ended.
-func TestSlowRequestsMakeRoom(t *testing.T) {
+func TestSlowRequestsMakeSpace(t *testing.T) {
 	for name, first := range map[string]string{"body": strings.TrimSuffix(put(100), "x"), "reply": health} {
 		t.Run(name, func(t *testing.T) {
 			start, places := time.Now(), NewConnectionLimiter(8, nil, nil)
@@ -224,7 +224,7 @@ func TestSlowRequestsMakeRoom(t *testing.T) {
 					status, _ = c.reply()
 				}
 				c.Close()
-				if time.Since(start) > patience {
+				if time.Since(start) > waitTimeout {
 					t.Fatal("slow clients keep all places")
 				}
 			}

@@ -116,7 +116,7 @@ func (c *conn) CloseWrite() error {
 // closes the connection.
 func (c *conn) drain() {
 	c.maySend.Store(false)
-	c.waitsSince.CompareAndSwap(busy, now()) // may make room for others
+	c.waitsSince.CompareAndSwap(busy, now()) // may make space for others
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() != nil {
 		return
 	}

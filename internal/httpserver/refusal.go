@@ -105,8 +105,8 @@ func (c *conn) refuseForNow(reason refusal, head []byte) {
 	}
 }
 
-// headPatience is how long a connection without a place may take to show what it asks for.
-const headPatience = time.Second
+// headTimeout is how long a connection without a place may take to show what it asks for.
+const headTimeout = time.Second
 
 // refuseWithoutPlace refuses and closes a new connection. It does not wait for the client.
 func (c *conn) refuseWithoutPlace() {
@@ -121,7 +121,7 @@ func (c *conn) refuseWithoutPlace() {
 		go func() {
 			defer linger.remove(c)
 			head := make([]byte, readAhead)
-			_ = linger.extend(c, time.Now().Add(headPatience)) // fails only on a closed connection
+			_ = linger.extend(c, time.Now().Add(headTimeout)) // fails only on a closed connection
 			n, _ := c.Conn.Read(head)
 			c.refuseForNow(noPlace, head[:n])
 			c.drain() // lets the client read the refusal

@@ -141,7 +141,7 @@ func (l listener) Accept() (net.Conn, error) {
 		inner, err := l.Listener.Accept()
 		if err != nil {
 			if l.server.limiter != nil && !errors.Is(err, net.ErrClosed) {
-				l.server.limiter.makeRoom() // most likely out of file descriptors
+				l.server.limiter.makeSpace() // most likely out of file descriptors
 			}
 			return nil, err
 		}

@@ -36,7 +36,7 @@ func TestShutdownWaitsForRequestsOnly(t *testing.T) {
 	under.send(health)
 	<-h.asked
 
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.Shutdown(ctx) }()
@@ -52,7 +52,7 @@ func TestShutdownWaitsForRequestsOnly(t *testing.T) {
 	}
 	begun.ended()
 	if counts := s.limiter.Counts(); counts.Evicted > 0 {
-		t.Errorf("the stop counts as a lack of room for connections: %+v", counts)
+		t.Errorf("the stop counts as a lack of space for connections: %+v", counts)
 	}
 }
 

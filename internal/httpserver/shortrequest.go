@@ -19,7 +19,7 @@ const (
 )
 
 // enterForShortRequest finds a place for one short request. When all are taken, the oldest
-// connection that still waits for its client makes room. So the more clients come, the sooner a
+// connection that still waits for its client makes space. So the more clients come, the sooner a
 // request must be complete. It returns nil when all these requests are being carried out.
 func (p *ConnectionLimiter) enterForShortRequest() *budget.Holder {
 	if len(p.mu.short) < p.limit/shortShare {

@@ -24,7 +24,7 @@ import (
 )
 
 // writeCertificate writes a certificate and its key.
-func writeCertificate(t *testing.T, folder string) (certificate, key string) {
+func writeCertificate(t *testing.T, directory string) (certificate, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -39,7 +39,7 @@ func writeCertificate(t *testing.T, folder string) (certificate, key string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	certificate, key = filepath.Join(folder, "cert.pem"), filepath.Join(folder, "key.pem")
+	certificate, key = filepath.Join(directory, "cert.pem"), filepath.Join(directory, "key.pem")
 	for name, block := range map[string]*pem.Block{certificate: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "PRIVATE KEY", Bytes: encoded}} {
 		if err := os.WriteFile(name, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)
@@ -48,9 +48,9 @@ func writeCertificate(t *testing.T, folder string) (certificate, key string) {
 	return certificate, key
 }
 
-func loadCertificate(t *testing.T, folder string) *access.Certificate {
+func loadCertificate(t *testing.T, directory string) *access.Certificate {
 	t.Helper()
-	certFile, keyFile := writeCertificate(t, folder)
+	certFile, keyFile := writeCertificate(t, directory)
 	certificate, err := access.LoadCertificate(certFile, keyFile, "")
 	if err != nil {
 		t.Fatal(err)

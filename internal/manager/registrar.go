@@ -96,15 +96,15 @@ func (r *Registrar) registerNode(ctx context.Context, self wire.Node) error {
 // logNameTaken never advises a node with replicas to give them up: a shard may need their votes.
 func (r *Registrar) logNameTaken(self wire.Node) {
 	other, _ := r.dir.Routing().Node(self.Name)
-	advice := "another node of this name is running, so this one gets no data: give it another --name, and an empty data folder"
+	advice := "another node of this name is running, so this one gets no data: give it another --name, and an empty data directory"
 	if len(r.dir.Locals()) > 0 {
-		advice = "another node of this name has taken the place of this one: if that is a mistake, stop the other; keep this data folder until 'kvorum cluster status' shows all replicas up"
+		advice = "another node of this name has taken the place of this one: if that is a mistake, stop the other; keep this data directory until 'kvorum cluster status' shows all replicas up"
 	}
 	r.log.Error(advice, "name", self.Name, "other", other.PeerAddress)
 }
 
-// CheckCopy returns an error if another process runs with a copy of this node's data folder: at the
-// address where the cluster last knew the node. Both would vote with the same id.
+// CheckCopy returns an error if another process runs with a copy of this node's data directory: at
+// the address where the cluster last knew the node. Both would vote with the same id.
 func (r *Registrar) CheckCopy(ctx context.Context, self wire.Node) error {
 	return r.checkCopy(ctx, self, 1)
 }
@@ -118,7 +118,7 @@ func (r *Registrar) checkCopy(ctx context.Context, self wire.Node, attempts int)
 	if report == nil || report.Started.Equal(r.started) { // it has moved, or the old address leads here, too
 		return nil
 	}
-	return fmt.Errorf("node %s runs already at %s, with the same data: this data folder is a copy, or that one is; keep the folder that was in use last, and delete the other", self.Name, n.PeerAddress)
+	return fmt.Errorf("node %s runs already at %s, with the same data: this data directory is a copy, or that one is; keep the directory that was in use last, and delete the other", self.Name, n.PeerAddress)
 }
 
 // nameIsTaken reports whether another node of the same name, one with another disk, answers in one

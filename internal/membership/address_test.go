@@ -37,7 +37,7 @@ func TestNodeAloneIsReachedByItsHostName(t *testing.T) {
 		{"[::]:8080", "0.0.0.0:7080", hostname + ":8080", hostname + ":7080"},
 		{"kv.example.org:80", "127.0.0.1:7080", "kv.example.org:80", "127.0.0.1:7080"},
 	} {
-		m, err := Open(Config{Folder: memdir.New(t), Cluster: "test", Name: "n1", APIAddress: test.api, PeerAddress: test.peers,
+		m, err := Open(Config{Directory: memdir.New(t), Cluster: "test", Name: "n1", APIAddress: test.api, PeerAddress: test.peers,
 			Settings: Settings{ShardCount: 1, SlotFunction: "last-byte"}, Logger: slog.New(slog.DiscardHandler), Network: &testNetwork{}})
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 
 // Config describes a node that is about to join a cluster, or that belongs to one.
 type Config struct {
-	Folder     string // data folder of the node
+	Directory  string // data directory of the node
 	Cluster    string // name, the same for all nodes
 	Name       string // of the node, unique in the cluster
 	Zone       string // nodes of one zone may fail together
@@ -74,12 +74,12 @@ type Member struct {
 	}
 }
 
-// Open opens the node's record, or makes a new one in an empty data folder.
+// Open opens the node's record, or makes a new one in an empty data directory.
 func Open(cfg Config) (*Member, error) {
-	if cfg.Folder == "" || cfg.Cluster == "" || cfg.Name == "" || cfg.Network == nil || cfg.Logger == nil {
-		return nil, errors.New("membership: Config needs Folder, Cluster, Name, Network and Logger")
+	if cfg.Directory == "" || cfg.Cluster == "" || cfg.Name == "" || cfg.Network == nil || cfg.Logger == nil {
+		return nil, errors.New("membership: Config needs Directory, Cluster, Name, Network and Logger")
 	}
-	r, err := openRecord(cfg.Folder, cfg.Cluster, cfg.Name)
+	r, err := openRecord(cfg.Directory, cfg.Cluster, cfg.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func Open(cfg Config) (*Member, error) {
 	return m, nil
 }
 
-// Disk is the random id of the data folder.
+// Disk is the random id of the data directory.
 func (m *Member) Disk() string { return m.record().Disk }
 
 func (m *Member) record() record {
@@ -105,7 +105,7 @@ func (m *Member) change(change func(*record) bool) (changed bool, err error) {
 	if !change(&next) {
 		return false, nil
 	}
-	if err := next.save(m.cfg.Folder); err != nil {
+	if err := next.save(m.cfg.Directory); err != nil {
 		return false, err
 	}
 	m.mu.record = next
@@ -158,7 +158,7 @@ func (m *Member) HasMade(shard uint32, id string) bool {
 }
 
 // SetMade records durably that the node has made a replica, before it may vote. From then on its
-// folder must exist.
+// directory must exist.
 func (m *Member) SetMade(made Replica) error {
 	_, err := m.change(func(r *record) bool {
 		if slices.ContainsFunc(r.Replicas, func(o Replica) bool { return o.Shard == made.Shard && o.ID == made.ID }) {
@@ -178,7 +178,7 @@ func (m *Member) Rewrite() error {
 	return err
 }
 
-// SetRemoved records durably that a replica is removed, before its folder is deleted.
+// SetRemoved records durably that a replica is removed, before its directory is deleted.
 func (m *Member) SetRemoved(shard uint32, id string) error {
 	return m.changeReplica(shard, id, func(r *Replica) { r.Removed = true })
 }

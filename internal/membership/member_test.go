@@ -53,14 +53,14 @@ func (n *testNetwork) Init(ctx context.Context, address string) (InitResult, err
 
 // testNodes are the nodes that may form a cluster.
 type testNodes struct {
-	t       rapid.TB
-	network *testNetwork
-	folder  string
-	join    []string
+	t         rapid.TB
+	network   *testNetwork
+	directory string
+	join      []string
 }
 
-func newTestNodes(t rapid.TB, folder string, count int) *testNodes {
-	n := &testNodes{t: t, network: &testNetwork{members: map[string]*Member{}}, folder: folder}
+func newTestNodes(t rapid.TB, directory string, count int) *testNodes {
+	n := &testNodes{t: t, network: &testNetwork{members: map[string]*Member{}}, directory: directory}
 	for i := range count {
 		n.join = append(n.join, fmt.Sprintf("n%d:7080", i+1))
 	}
@@ -69,7 +69,7 @@ func newTestNodes(t rapid.TB, folder string, count int) *testNodes {
 
 func (n *testNodes) start(i int) *Member {
 	m, err := Open(Config{
-		Folder: filepath.Join(n.folder, n.join[i]), Cluster: "test", Name: fmt.Sprintf("n%d", i+1), APIAddress: "api", Join: n.join,
+		Directory: filepath.Join(n.directory, n.join[i]), Cluster: "test", Name: fmt.Sprintf("n%d", i+1), APIAddress: "api", Join: n.join,
 		Settings: Settings{ShardCount: 2, SlotFunction: "last-byte"}, Logger: slog.New(slog.DiscardHandler), Network: n.network,
 	})
 	if err != nil {
@@ -81,7 +81,7 @@ func (n *testNodes) start(i int) *Member {
 
 func (n *testNodes) wipe(i int) {
 	n.network.members[n.join[i]] = nil
-	if err := os.RemoveAll(filepath.Join(n.folder, n.join[i])); err != nil {
+	if err := os.RemoveAll(filepath.Join(n.directory, n.join[i])); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -102,12 +102,12 @@ func (n *testNodes) created() map[string]int {
 // belong to one.
 func TestThereIsNeverASecondCluster(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		folder, err := os.MkdirTemp(memdir.Parent(), "kvorum-membership-")
+		directory, err := os.MkdirTemp(memdir.Parent(), "kvorum-membership-")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer os.RemoveAll(folder)
-		n := newTestNodes(t, folder, 3)
+		defer os.RemoveAll(directory)
+		n := newTestNodes(t, directory, 3)
 		for i := range n.join {
 			n.start(i)
 		}
@@ -220,7 +220,7 @@ func TestNodeThatLostItsDataCreatesNoCluster(t *testing.T) {
 	}
 	n.wipe(0)
 	lost, err := Open(Config{
-		Folder: filepath.Join(n.folder, "n1:7080"), Cluster: "test", Name: "n1", Join: n.join[:1], Settings: Settings{ShardCount: 2, SlotFunction: "last-byte"},
+		Directory: filepath.Join(n.directory, "n1:7080"), Cluster: "test", Name: "n1", Join: n.join[:1], Settings: Settings{ShardCount: 2, SlotFunction: "last-byte"},
 		Logger: slog.New(slog.DiscardHandler), Network: n.network, MissedBy: func() (string, string) { return "n2", "another cluster" },
 	})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Node is one node of a cluster. Disk is the random id of its data folder: a node with another disk
-// is another node, also under the same name.
+// Node is one node of a cluster. Disk is the random id of its data directory: a node with another
+// disk is another node, also under the same name.
 type Node struct {
 	Name        string `json:"name"`
 	Disk        string `json:"disk"`

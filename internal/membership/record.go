@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// recordFile is the first file in a node's data folder.
+// recordFile is the first file in a node's data directory.
 const recordFile = "node.json"
 
 const recordVersion = 1
@@ -24,7 +24,7 @@ type record struct {
 	Version int    `json:"version"`
 	Cluster string `json:"cluster"` // name
 	Name    string `json:"name"`
-	Disk    string `json:"disk"` // random, made with the folder
+	Disk    string `json:"disk"` // random, made with the directory
 	// Plan is the cluster that the node has accepted; nil before.
 	Plan *Plan `json:"plan,omitempty"`
 	// Created: the plan's cluster exists, and the node belongs to it.
@@ -37,8 +37,8 @@ type record struct {
 	Checksum string      `json:"checksum"` // of all other fields
 }
 
-// Replica is a replica that the node has made. Until it is removed its data folder must exist: it
-// may have voted.
+// Replica is a replica that the node has made. Until it is removed its data directory must exist:
+// it may have voted.
 type Replica struct {
 	Shard   uint32        `json:"shard"`
 	ID      string        `json:"id"`      // in Raft; never used again in this shard
@@ -47,12 +47,12 @@ type Replica struct {
 	// log entry Configuration.
 	Joined        bool   `json:"joined,omitempty"`
 	Configuration uint64 `json:"configuration,omitempty"`
-	// Removed: it is no member any more, and its folder is deleted. It is never made again,
+	// Removed: it is no member any more, and its directory is deleted. It is never made again,
 	// whatever an old log says.
 	Removed bool `json:"removed,omitempty"`
 	// Parent is the shard whose split made this one; nil: it was made with the cluster.
 	Parent *uint32 `json:"parent,omitempty"`
-	// Independent: a replica with a Parent has had a snapshot of its own. Before that its folder
+	// Independent: a replica with a Parent has had a snapshot of its own. Before that its directory
 	// may be empty, since it can be made again from its parent.
 	Independent bool `json:"independent,omitempty"`
 }
@@ -68,7 +68,7 @@ func (r record) sum() (string, error) {
 	return hex.EncodeToString(sum[:]), nil
 }
 
-func (r record) save(folder string) error {
+func (r record) save(directory string) error {
 	var err error
 	if r.Checksum, err = r.sum(); err != nil {
 		return err
@@ -77,57 +77,57 @@ func (r record) save(folder string) error {
 	if err != nil {
 		return err
 	}
-	if err := raftstore.ReplaceFile(filepath.Join(folder, recordFile), append(raw, '\n')); err != nil {
-		return fmt.Errorf("data folder %s cannot be written: %w", folder, err)
+	if err := raftstore.ReplaceFile(filepath.Join(directory, recordFile), append(raw, '\n')); err != nil {
+		return fmt.Errorf("data directory %s cannot be written: %w", directory, err)
 	}
 	return nil
 }
 
 // CheckRecord returns an error if the file of the record is gone.
 func (m *Member) CheckRecord() error {
-	return raftstore.CheckInPlace(filepath.Join(m.cfg.Folder, recordFile), nil)
+	return raftstore.CheckInPlace(filepath.Join(m.cfg.Directory, recordFile), nil)
 }
 
-// openRecord reads the record of a data folder, or makes a new one in an empty folder. It changes
-// no folder that belongs to another node or program.
-func openRecord(folder, cluster, name string) (record, error) {
-	if err := raftstore.MakeFolder(folder); err != nil {
-		return record{}, fmt.Errorf("data folder %s cannot be made: %w; give another with --data", folder, err)
+// openRecord reads the record of a data directory, or makes a new one in an empty directory. It
+// changes no directory that belongs to another node or program.
+func openRecord(directory, cluster, name string) (record, error) {
+	if err := raftstore.MakeDirectory(directory); err != nil {
+		return record{}, fmt.Errorf("data directory %s cannot be made: %w; give another with --data", directory, err)
 	}
-	raw, err := os.ReadFile(filepath.Join(folder, recordFile))
+	raw, err := os.ReadFile(filepath.Join(directory, recordFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return newRecord(folder, cluster, name)
+		return newRecord(directory, cluster, name)
 	}
 	if err != nil {
-		return record{}, fmt.Errorf("data folder %s cannot be read: %w; check its owner and mode", folder, err)
+		return record{}, fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode", directory, err)
 	}
 	r, ok := decodeRecord(raw)
 	if !ok {
-		return record{}, fmt.Errorf("data folder %s: %s is corrupt or of another version: %s", folder, recordFile, raftstore.DamageAdvice)
+		return record{}, fmt.Errorf("data directory %s: %s is corrupt or of another version: %s", directory, recordFile, raftstore.DamageAdvice)
 	}
 	if r.Cluster != cluster {
-		return record{}, fmt.Errorf("data folder %s belongs to --cluster=%s, but this node was started with --cluster=%s; start it with the first, or give it another --data", folder, r.Cluster, cluster)
+		return record{}, fmt.Errorf("data directory %s belongs to --cluster=%s, but this node was started with --cluster=%s; start it with the first, or give it another --data", directory, r.Cluster, cluster)
 	}
 	if r.Name != name {
-		return record{}, fmt.Errorf("data folder %s belongs to node %s, but this node was started as %s; start it with --name=%s, or give it another --data", folder, r.Name, name, r.Name)
+		return record{}, fmt.Errorf("data directory %s belongs to node %s, but this node was started as %s; start it with --name=%s, or give it another --data", directory, r.Name, name, r.Name)
 	}
 	return r, nil
 }
 
-func newRecord(folder, cluster, name string) (record, error) {
-	entries, err := os.ReadDir(folder)
+func newRecord(directory, cluster, name string) (record, error) {
+	entries, err := os.ReadDir(directory)
 	if err != nil {
-		return record{}, fmt.Errorf("data folder %s cannot be read: %w; check its owner and mode", folder, err)
+		return record{}, fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode", directory, err)
 	}
 	for _, e := range entries {
 		switch e.Name() {
 		case "lost+found", recordFile + ".tmp":
 		default:
-			return record{}, fmt.Errorf("data folder %s holds %q but no %s: it is not a kvorum folder, or lost its record; give an empty folder with --data", folder, e.Name(), recordFile)
+			return record{}, fmt.Errorf("data directory %s holds %q but no %s: it is not a kvorum directory, or lost its record; give an empty directory with --data", directory, e.Name(), recordFile)
 		}
 	}
 	r := record{Version: recordVersion, Cluster: cluster, Name: name, Disk: raftstore.NewID()}
-	return r, r.save(folder)
+	return r, r.save(directory)
 }
 
 // decodeRecord reports false if the record is damaged or of another version.

@@ -11,17 +11,17 @@ import (
 )
 
 func TestUnknownDirectoryIsRefusedAndUnchanged(t *testing.T) {
-	folder := memdir.New(t)
+	directory := memdir.New(t)
 	for _, name := range []string{raftstore.IdentityFile, "raft.db"} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte("old"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(directory, name), []byte("old"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	_, err := openRecord(folder, "c", "n1")
+	_, err := openRecord(directory, "c", "n1")
 	if err == nil || !strings.Contains(err.Error(), "but no "+recordFile) {
 		t.Errorf("got %v", err)
 	}
-	if entries, err := os.ReadDir(folder); err != nil || len(entries) != 2 {
-		t.Errorf("the folder holds %v, %v", entries, err)
+	if entries, err := os.ReadDir(directory); err != nil || len(entries) != 2 {
+		t.Errorf("the directory holds %v, %v", entries, err)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// ReplicaFolderPrefix and the number of a shard are the name of a replica's directory in the data
-// directory of its node.
-const ReplicaFolderPrefix = "shard-"
+// ReplicaDirectoryPrefix and the number of a shard are the name of a replica's directory in the
+// data directory of its node.
+const ReplicaDirectoryPrefix = "shard-"
 
 // Stopped is what the data directory of a node says about the node.
 type Stopped struct {

@@ -42,16 +42,16 @@ func groupLimits(root fs.FS) (limits []uint64) {
 		if group == "" {
 			continue
 		}
-		for folder := m.folder(group); ; folder = path.Dir(folder) {
+		for directory := m.directory(group); ; directory = path.Dir(directory) {
 			for _, file := range files {
-				limits = append(limits, number(read(root, path.Join(folder, file))))
+				limits = append(limits, number(read(root, path.Join(directory, file))))
 			}
-			if folder == m.point || folder == "." || folder == "/" {
+			if directory == m.point || directory == "." || directory == "/" {
 				break
 			}
 		}
 		if m.version == 1 { // groups above what is mounted count in this number only
-			limits = append(limits, field(read(root, path.Join(m.folder(group), "memory.stat")), "hierarchical_memory_limit"))
+			limits = append(limits, field(read(root, path.Join(m.directory(group), "memory.stat")), "hierarchical_memory_limit"))
 		}
 	}
 	return limits
@@ -105,9 +105,9 @@ func mounts(root fs.FS) (found []mount) {
 	return found
 }
 
-// folder is where the files of a group are. A group outside what is mounted, as namespaces have it,
-// is taken for the mounted one: that is the nearest whose files can be seen.
-func (m mount) folder(group string) string {
+// directory is where the files of a group are. A group outside what is mounted, as namespaces have
+// it, is taken for the mounted one: that is the nearest whose files can be seen.
+func (m mount) directory(group string) string {
 	below := group
 	if m.root != "/" {
 		var inside bool

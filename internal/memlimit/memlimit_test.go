@@ -68,7 +68,7 @@ func TestFindTakesTheSmallestLimit(t *testing.T) {
 			"proc/self/cgroup": "0::/\n", "proc/self/mountinfo": mountedV2, "sys/fs/cgroup/memory.max": "1099511627776\n",
 			"proc/meminfo": "MemTotal: 1048576 kB\n",
 		}, 1 << 30},
-		"a folder with a space": {map[string]string{
+		"a directory with a space": {map[string]string{
 			"proc/self/cgroup": "0::/a b\n", "proc/self/mountinfo": `1 1 0:1 / /my\040groups rw - cgroup2 cgroup2 rw` + "\n",
 			"my groups/a b/memory.max": "268435456\n",
 		}, 256 * mib},

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// lookupPatience is how long a dial waits for DNS if it has an earlier answer.
-	lookupPatience = 250 * time.Millisecond
+	// lookupWait is how long a dial waits for DNS if it has an earlier answer.
+	lookupWait = 250 * time.Millisecond
 	// lookupTimeout leaves a resolver the time to try three servers.
 	lookupTimeout = 15 * time.Second
 )
@@ -101,12 +101,12 @@ func (d *Dialer) resolve(host string, l *lookup) {
 	close(l.done)
 }
 
-// isAnswered reports whether DNS answers within lookupPatience.
+// isAnswered reports whether DNS answers within lookupWait.
 func (l *lookup) isAnswered(ctx context.Context) bool {
 	select {
 	case <-l.done:
 		return l.err == nil
-	case <-time.After(lookupPatience - time.Since(l.began)):
+	case <-time.After(lookupWait - time.Since(l.began)):
 	case <-ctx.Done():
 	}
 	return false

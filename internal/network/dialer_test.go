@@ -34,7 +34,7 @@ func TestDialerOutlastsDNS(t *testing.T) {
 				time.Sleep(step.takes)
 				return []string{step.answer}, step.err
 			}
-			if _, err := d.Dial(t.Context(), "n1:7"); err != nil || got != step.want || time.Since(start) > lookupPatience {
+			if _, err := d.Dial(t.Context(), "n1:7"); err != nil || got != step.want || time.Since(start) > lookupWait {
 				t.Errorf("%s: dialed %s after %s, want %s: %v", step.name, got, time.Since(start), step.want, err)
 			}
 			time.Sleep(step.takes)

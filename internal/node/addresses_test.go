@@ -49,11 +49,11 @@ func (c *growingCluster) stopAndKeepPorts(name string) (start func()) {
 	}
 }
 
-// openSecond opens another node of a name, with its own data folder and on new ports.
-func (c *growingCluster) openSecond(name, folder string) *Node {
+// openSecond opens another node of a name, with its own data directory and on new ports.
+func (c *growingCluster) openSecond(name, directory string) *Node {
 	c.t.Helper()
 	other := *c
-	other.folder, other.nodes = folder, map[string]*Node{}
+	other.directory, other.nodes = directory, map[string]*Node{}
 	other.start(name)
 	c.t.Cleanup(func() { other.stop(name) })
 	return other.nodes[name]
@@ -179,16 +179,16 @@ func testSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
 	c.replicasOn("n3", 2)
 }
 
-// TestOldFolderOfMovedNodeIsRefused: its own slot table does not know of the move.
-func TestOldFolderOfMovedNodeIsRefused(t *testing.T) {
-	memnet.Test(t, testOldFolderOfMovedNodeIsRefused)
+// TestOldDirectoryOfMovedNodeIsRefused: its own slot table does not know of the move.
+func TestOldDirectoryOfMovedNodeIsRefused(t *testing.T) {
+	memnet.Test(t, testOldDirectoryOfMovedNodeIsRefused)
 }
 
-func testOldFolderOfMovedNodeIsRefused(t *testing.T) {
+func testOldDirectoryOfMovedNodeIsRefused(t *testing.T) {
 	c := newClusterInMemory(t, 3, 0)
 	c.awaitStoredTable()
-	start, folder := c.stopAndKeepPorts("n3"), memdir.New(t)
-	if err := os.CopyFS(filepath.Join(folder, "n3"), os.DirFS(filepath.Join(c.folder, "n3"))); err != nil {
+	start, directory := c.stopAndKeepPorts("n3"), memdir.New(t)
+	if err := os.CopyFS(filepath.Join(directory, "n3"), os.DirFS(filepath.Join(c.directory, "n3"))); err != nil {
 		t.Fatal(err)
 	}
 	l, err := listenTwoOn(t.Context(), c.network)
@@ -196,7 +196,7 @@ func testOldFolderOfMovedNodeIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	moved := *c
-	moved.folder, moved.nodes, moved.join = folder, map[string]*Node{}, []string{l.peers.Addr().String()}
+	moved.directory, moved.nodes, moved.join = directory, map[string]*Node{}, []string{l.peers.Addr().String()}
 	moved.startOn("n3", l)
 	defer moved.stop("n3")
 	c.eventually("the new address in the slot table", func(wire.PlacementPlan) bool {
@@ -206,7 +206,7 @@ func testOldFolderOfMovedNodeIsRefused(t *testing.T) {
 	start()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := c.nodes["n3"].Wait(ctx); err == nil || !strings.Contains(err.Error(), "this data folder is a copy") {
+	if err := c.nodes["n3"].Wait(ctx); err == nil || !strings.Contains(err.Error(), "this data directory is a copy") {
 		t.Errorf("the old node ended with %v", err)
 	}
 }
@@ -247,7 +247,7 @@ func TestNameAndValueLimitAreChecked(t *testing.T) {
 	}
 }
 
-// loggerThatSignals sends to seen, if there is room, when a line contains text.
+// loggerThatSignals sends to seen, if there is space, when a line contains text.
 func loggerThatSignals(text string, seen chan<- struct{}) *slog.Logger {
 	return slog.New(slog.NewTextHandler(signallingWriter{text, seen}, nil))
 }

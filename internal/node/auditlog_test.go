@@ -18,14 +18,14 @@ func TestAuditLogLeavesOutNoChange(t *testing.T) {
 	var out syncBuffer
 	log := nodelog.New(&out, nil)
 	c := newLoggedCluster(t, 1, withSecrets(access.NewSecret()), log.Logger())
-	narrow, err := c.client.CreateToken(t.Context(), "narrow", wire.Rights{Read: []string{"app:"}})
+	narrow, err := c.client.CreateToken(t.Context(), "narrow", wire.Permissions{Read: []string{"app:"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range calls {
 		c.call("POST", "/v1/tokens", "{}", narrow.Secret)
 		c.call("POST", "/console/api/sign-in", "", narrow.Secret)
-		if _, err := c.client.CreateToken(t.Context(), fmt.Sprint("admin-", i), wire.Rights{Admin: true}); err != nil {
+		if _, err := c.client.CreateToken(t.Context(), fmt.Sprint("admin-", i), wire.Permissions{Admin: true}); err != nil {
 			t.Fatal(err)
 		}
 	}

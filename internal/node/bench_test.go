@@ -94,7 +94,7 @@ func getFrom(b *testing.B, address string) {
 	var left atomic.Int64
 	left.Store(int64(b.N))
 	var clients sync.WaitGroup
-	before := processorTime(b)
+	before := cpuTime(b)
 	b.ResetTimer()
 	for range floorConnections {
 		clients.Go(func() {
@@ -116,13 +116,13 @@ func getFrom(b *testing.B, address string) {
 	clients.Wait()
 	b.StopTimer()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "GET/s")
-	used := processorTime(b) - before
+	used := cpuTime(b) - before
 	b.ReportMetric(float64(used.Nanoseconds())/float64(b.N), "cpu-ns/op")
 	b.ReportMetric(used.Seconds()/b.Elapsed().Seconds(), "cores")
 }
 
-// processorTime is what this process has used so far, the client's side of the benchmark included.
-func processorTime(b *testing.B) time.Duration {
+// cpuTime is what this process has used so far, the client's side of the benchmark included.
+func cpuTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
 		b.Fatal(err)

@@ -38,7 +38,7 @@ func gcPercent(heap heapState) int {
 // environment have priority. Only main functions and benchmarks call it.
 func TuneCollector(ctx context.Context) { TuneCollectorFor(ctx, "") }
 
-// TuneCollectorFor is TuneCollector for a process that will open the node in this data folder.
+// TuneCollectorFor is TuneCollector for a process that will open the node in this data directory.
 func TuneCollectorFor(ctx context.Context, dataDir string) {
 	if os.Getenv("GOGC") == "" {
 		if dataDir != "" && prepareHeap(dataDir) {

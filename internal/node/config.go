@@ -40,7 +40,7 @@ type Config struct {
 	// Addresses are the present ones of nodes, by name. They count more than what the cluster has
 	// stored, which a cluster that starts on other ports could not correct: see Dev.
 	Addresses map[string]wire.Member
-	DataDir   string // has a folder for each replica
+	DataDir   string // has a directory for each replica
 	// ReplaceAfter is how long a node may be unreachable before its replicas are created again
 	// on others.
 	ReplaceAfter time.Duration

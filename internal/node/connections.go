@@ -28,7 +28,7 @@ func newServer(handler http.Handler, cfg Config, limiter *httpserver.ConnectionL
 const (
 	filesOfNode    = 64     // log, snapshots, listeners and connections of raft
 	minConnections = 32     // fewer connections are of no use
-	maxConnections = 16_000 // room for 10,000 watches that come from one address
+	maxConnections = 16_000 // space for 10,000 watches that come from one address
 	// the client's connection, and one to the node that the request is forwarded to
 	filesPerRequest = 2
 )
@@ -63,7 +63,7 @@ func registerConnections(registerer prometheus.Registerer, limiter *httpserver.C
 		registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value(limiter.Counts())) }))
 	}
 	gauge("kvorum_client_connections", "Open connections of clients.", func() int { return limiter.Counts().Open })
-	gauge("kvorum_client_connections_limit", "Most of kvorum_client_connections: then idle ones make room for new ones.", limiter.Limit)
-	counter("kvorum_client_connections_evicted_total", "Connections of idle or slow clients that were closed to make room for new ones.", func(c httpserver.Counts) uint64 { return c.Evicted })
+	gauge("kvorum_client_connections_limit", "Most of kvorum_client_connections: then idle ones make space for new ones.", limiter.Limit)
+	counter("kvorum_client_connections_evicted_total", "Connections of idle or slow clients that were closed to make space for new ones.", func(c httpserver.Counts) uint64 { return c.Evicted })
 	counter("kvorum_client_connections_refused_total", "Connections of clients that got 503 because all others had a request under way.", func(c httpserver.Counts) uint64 { return c.Refused })
 }

@@ -74,7 +74,7 @@ func TestTokensOutlastShardZero(t *testing.T) {
 		c := newVirtualCluster(t, security, sixMachines...)
 		admin := client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)}
 		token := c.createToken(admin)
-		revoked, err := c.connect(admin).CreateToken(t.Context(), "old", wire.Rights{Admin: true})
+		revoked, err := c.connect(admin).CreateToken(t.Context(), "old", wire.Permissions{Admin: true})
 		c.must(err)
 		time.Sleep(5 * time.Second)
 		zero, one := c.holders(0), c.holders(1)
@@ -178,7 +178,7 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 			_, err = kv.Snapshot(t.Context(), 1)
 			c.must(err)
 			c.keepsRunning(0, 2*dataCheckInterval)
-			c.must(test.damage(filepath.Join(c.folder, "n1", test.path)))
+			c.must(test.damage(filepath.Join(c.directory, "n1", test.path)))
 			ctx, cancel := context.WithTimeout(t.Context(), 2*dataCheckInterval)
 			defer cancel()
 			if err := c.nodes[0].Wait(ctx); err == nil || !strings.Contains(err.Error(), "deleted, replaced or unmounted") {

@@ -88,7 +88,7 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if !isLoopback(front.Addr()) && !cfg.Limits.Security.Insecure {
 		return nil, errors.Join(fmt.Errorf("--listen %s: whoever reaches this address could read and change everything; allow it with --insecure", front.Addr()), front.Close())
 	}
-	if err := claimDevFolder(cfg.DataDir, devSize{cfg.Shards, cfg.Nodes}); err != nil {
+	if err := claimDevDirectory(cfg.DataDir, devSize{cfg.Shards, cfg.Nodes}); err != nil {
 		return nil, errors.Join(err, front.Close())
 	}
 	if cfg.Limits.Budget == nil {

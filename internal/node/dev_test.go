@@ -23,9 +23,9 @@ func devTuning() controller.Tuning {
 
 func listenTwo(ctx context.Context) (devListeners, error) { return listenTwoOn(ctx, sockets{}) }
 
-func openDev(t *testing.T, folder string) *Dev {
+func openDev(t *testing.T, directory string) *Dev {
 	t.Helper()
-	d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: folder, Shards: 3, Nodes: 3, Tuning: devTuning(), Version: "test"})
+	d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: directory, Shards: 3, Nodes: 3, Tuning: devTuning(), Version: "test"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,8 +77,8 @@ func call(t testing.TB, d *Dev, method, path, body string) (int, http.Header, st
 
 func TestDevClusterServesAndKeepsItsData(t *testing.T) {
 	t.Parallel()
-	folder := memdir.New(t)
-	d := openDev(t, folder)
+	directory := memdir.New(t)
+	d := openDev(t, directory)
 	for key, shard := range map[string]string{"user:a": "1", "user:b": "2", "user:c": "0"} {
 		// last bytes 97, 98, 99
 		status, header, body := call(t, d, "PUT", "/v1/kv/"+key, "value of "+key)
@@ -87,13 +87,13 @@ func TestDevClusterServesAndKeepsItsData(t *testing.T) {
 		}
 	}
 	closeDev(t, d)
-	d = openDev(t, folder) // other ports
+	d = openDev(t, directory) // other ports
 	for _, key := range []string{"user:a", "user:b", "user:c"} {
 		if status, _, body := call(t, d, "GET", "/v1/kv/"+key, ""); status != 200 || body != "value of "+key {
 			t.Fatalf("GET %s: %d %s", key, status, body)
 		}
 	}
-	if _, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: folder, Shards: 4, Nodes: 3, Tuning: devTuning()}); err == nil || !strings.Contains(err.Error(), "--shards 3 --nodes 3") {
+	if _, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: directory, Shards: 4, Nodes: 3, Tuning: devTuning()}); err == nil || !strings.Contains(err.Error(), "--shards 3 --nodes 3") {
 		t.Fatalf("opened with another shape: %v", err)
 	}
 }

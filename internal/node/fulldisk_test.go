@@ -23,8 +23,8 @@ func newClusterWithFullDisk(t *testing.T) (c *virtualCluster, healthy, full *cli
 		all := c.nodes[2].replicas.All()
 		return len(all) == 2 && all[0].Controller().HasCaughtUp() && all[1].Controller().HasCaughtUp()
 	})
-	// This folder keeps the probes of the disk from succeeding.
-	c.must(os.MkdirAll(filepath.Join(c.folder, "n3", "reserve.tmp", "in the way"), 0o700))
+	// This directory keeps the probes of the disk from succeeding.
+	c.must(os.MkdirAll(filepath.Join(c.directory, "n3", "reserve.tmp", "in the way"), 0o700))
 	_ = c.nodes[2].disk.Watch(func() error { return syscall.ENOSPC })
 	c.waitUntil(2, "given up leading", func() bool { return c.awaitLeader(0) != 2 && c.awaitLeader(1) != 2 })
 	return c, c.connect(client.Config{}, c.hosts[:2]...), c.connect(client.Config{}, c.hosts[2])

@@ -23,7 +23,7 @@ import (
 // growingCluster is a cluster whose nodes come and go, each as 'kvorum serve' starts it.
 type growingCluster struct {
 	t            testing.TB
-	folder       string
+	directory    string
 	join         []string
 	advertise    string // Config.AdvertisePeer of the next node
 	replaceAfter time.Duration
@@ -55,7 +55,7 @@ func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logg
 // begin starts the first nodes.
 func (c *growingCluster) begin(nodes int) *growingCluster {
 	t := c.t
-	c.folder, c.nodes = memdir.New(t), map[string]*Node{}
+	c.directory, c.nodes = memdir.New(t), map[string]*Node{}
 	listeners := map[string]devListeners{}
 	for i := range nodes {
 		l, err := listenTwoOn(t.Context(), c.network)
@@ -108,7 +108,7 @@ func (c *growingCluster) startOn(name string, l devListeners) {
 	if c.tune != nil {
 		c.tune(&tuning)
 	}
-	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, AdvertisePeer: c.advertise, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: tuning, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
+	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, AdvertisePeer: c.advertise, DataDir: filepath.Join(c.directory, name), MemoryQuota: 64 << 20, Tuning: tuning, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -245,7 +245,7 @@ func changeWhileClientsWrite(t *testing.T, c *growingCluster, pause time.Duratio
 	c.replicasOn("n4", 2)
 
 	c.stop("n2")
-	if err := os.RemoveAll(filepath.Join(c.folder, "n2")); err != nil {
+	if err := os.RemoveAll(filepath.Join(c.directory, "n2")); err != nil {
 		t.Fatal(err)
 	}
 	c.start("n2")

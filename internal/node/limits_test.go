@@ -23,7 +23,7 @@ func TestNodeKeepsItsLimits(t *testing.T) {
 	if status, text := n.ask(t, http.MethodPut, "/v1/kv/k", strings.Repeat("x", memory+memory/2)); status != http.StatusRequestEntityTooLarge || !strings.Contains(text, "--max-request-bytes") {
 		t.Errorf("a value larger than the memory for requests: %d %s", status, text)
 	}
-	// More connections than places: the one that has waited longest makes room.
+	// More connections than places: the one that has waited longest makes space.
 	first := dialNode(t, n)
 	for range minConnections {
 		dialNode(t, n)

@@ -33,7 +33,7 @@ func testFirstNodeThatLostItsDiskJoinsAgain(t *testing.T) {
 	}
 	c.awaitStoredTable()
 	start1, start2, start3 := c.stopAndKeepPorts("n1"), c.stopAndKeepPorts("n2"), c.stopAndKeepPorts("n3")
-	if err := os.RemoveAll(filepath.Join(c.folder, "n1")); err != nil {
+	if err := os.RemoveAll(filepath.Join(c.directory, "n1")); err != nil {
 		t.Fatal(err)
 	}
 	start1()
@@ -93,10 +93,10 @@ func TestNoReplicaIsPreparedWithoutMembers(t *testing.T) {
 	}
 }
 
-// TestLostFolderOfSplitShardIsNoticed: once a replica of a new shard has had a snapshot, it can't
-// be made again from its parent. So the node must refuse to start without its folder, and not wait
-// for ever.
-func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
+// TestLostDirectoryOfSplitShardIsNoticed: once a replica of a new shard has had a snapshot, it
+// can't be made again from its parent. So the node must refuse to start without its directory, and
+// not wait for ever.
+func TestLostDirectoryOfSplitShardIsNoticed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := openAloneOn(t, new(memnet.Network), nil)
 		if err := n.host.makeSplitReplica(n.replicas.Get(0).Controller(), partOf(t, "a", 7)); err != nil {
@@ -115,7 +115,7 @@ func TestLostFolderOfSplitShardIsNoticed(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := n.host.reopenReplicas(); err == nil || !strings.Contains(err.Error(), "shard-7 is gone") {
-			t.Errorf("opened without its folder: %v", err)
+			t.Errorf("opened without its directory: %v", err)
 		}
 		// before the first snapshot it waits for its parent
 		waits := membership.Replica{Shard: 8, ID: "a", Parent: made.Parent}
@@ -137,8 +137,8 @@ func TestCopyOfRunningNodeIsRefused(t *testing.T) {
 		c := newMemoryCluster(t, 1)
 		c.replicasOn("n1", 2)
 		c.stop("n1")
-		folder := memdir.New(t)
-		if err := os.CopyFS(folder, os.DirFS(filepath.Join(c.folder, "n1"))); err != nil {
+		directory := memdir.New(t)
+		if err := os.CopyFS(directory, os.DirFS(filepath.Join(c.directory, "n1"))); err != nil {
 			t.Fatal(err)
 		}
 		l, err := listenTwoOn(t.Context(), c.network)
@@ -156,30 +156,30 @@ func TestCopyOfRunningNodeIsRefused(t *testing.T) {
 			copied := c.nodes["n1"].member.Table()
 			return copied != nil && len(copied.Nodes) == 1 && copied.Nodes[0].PeerAddress == c.join[0]
 		})
-		record, err := os.ReadFile(filepath.Join(c.folder, "n1", "node.json"))
+		record, err := os.ReadFile(filepath.Join(c.directory, "n1", "node.json"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(folder, "node.json"), record, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(directory, "node.json"), record, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		other, err := listenTwoOn(t.Context(), c.network)
 		if err != nil {
 			t.Fatal(err)
 		}
-		n, err := open(Config{Cluster: "grow", Node: "n1", ShardCount: 2, DataDir: folder, MemoryQuota: 64 << 20, Tuning: devTuning(), dial: c.network.Dial}, other.api, other.peers)
+		n, err := open(Config{Cluster: "grow", Node: "n1", ShardCount: 2, DataDir: directory, MemoryQuota: 64 << 20, Tuning: devTuning(), dial: c.network.Dial}, other.api, other.peers)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer n.closeNow(t.Context())
-		if err := n.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "this data folder is a copy") {
+		if err := n.Wait(t.Context()); err == nil || !strings.Contains(err.Error(), "this data directory is a copy") {
 			t.Errorf("the copy ended with %v", err)
 		}
 	})
 }
 
-// TestDataFolderHasOneProcess: also that of a node without replicas, which has no log to lock.
-func TestDataFolderHasOneProcess(t *testing.T) {
+// TestDataDirectoryHasOneProcess: also that of a node without replicas, which has no log to lock.
+func TestDataDirectoryHasOneProcess(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := openAloneOn(t, new(memnet.Network), nil)
 		l, err := listenTwoOn(t.Context(), new(memnet.Network))

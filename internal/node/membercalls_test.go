@@ -85,7 +85,7 @@ var memberCalls = []memberCall{
 }
 
 // FuzzMemberCalls sends requests to the API between nodes. The node must not panic or fail, and
-// must start again from its data folder and from its snapshots.
+// must start again from its data directory and from its snapshots.
 //
 // Each call takes from the script: its number in memberCalls, a byte for the shard, and one for
 // each value. If the byte for the shard is above 191, raw is sent as the body.

@@ -20,7 +20,7 @@ func TestMemoryPlanFits(t *testing.T) {
 		}
 	}
 	if p := PlanMemory(256 << 20); p.Requests < 16<<20 {
-		t.Errorf("in 256 MiB requests get %d bytes: no room for many values of 1 MiB", p.Requests)
+		t.Errorf("in 256 MiB requests get %d bytes: no space for many values of 1 MiB", p.Requests)
 	}
 }
 

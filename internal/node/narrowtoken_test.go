@@ -29,7 +29,7 @@ func FuzzNarrowToken(f *testing.F) {
 		f.Add("GET", "/v1/watch?previous=true&prefix="+key, "Accept: text/event-stream", "")
 	}
 	c := newSecuredCluster(f, 1, Security{Secrets: []access.Secret{access.NewSecret()}})
-	token, err := c.client.CreateToken(f.Context(), "app", wire.Rights{Write: []string{"app:"}, Read: []string{"conf:"}})
+	token, err := c.client.CreateToken(f.Context(), "app", wire.Permissions{Write: []string{"app:"}, Read: []string{"conf:"}})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -74,15 +74,15 @@ func TestNewReplicaIsMadeForOneConfiguration(t *testing.T) {
 	}
 }
 
-// A crash can leave the folder of a replica that the node's record does not have. It never voted,
-// so a new one takes its place.
-func TestFolderOfUnknownReplicaIsReplaced(t *testing.T) {
+// A crash can leave the directory of a replica that the node's record does not have. It never
+// voted, so a new one takes its place.
+func TestDirectoryOfUnknownReplicaIsReplaced(t *testing.T) {
 	n := openAlone(t)
 	left, err := n.host.replicaConfig(membership.Replica{Shard: 7, ID: kv.NewReplicaID("a"), Joined: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := controller.MakeFolder(left); err != nil {
+	if err := controller.MakeDirectory(left); err != nil {
 		t.Fatal(err)
 	}
 	if id, err := n.host.addReplica(wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}); err != nil || id == left.ID {
@@ -90,13 +90,13 @@ func TestFolderOfUnknownReplicaIsReplaced(t *testing.T) {
 	}
 }
 
-// The node may never be asked for that shard again. Folders with data, or with a record, stay.
-func TestFolderOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
+// The node may never be asked for that shard again. Directories with data, or with a record, stay.
+func TestDirectoryOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
 	n := openAlone(t)
 	const unknown, withData, recorded = 7, 8, 9
 	for _, shard := range []uint32{unknown, withData, recorded} {
 		cfg, err := n.host.replicaConfig(membership.Replica{Shard: shard, ID: "a", Joined: true})
-		if err := errors.Join(err, controller.MakeFolder(cfg)); err != nil {
+		if err := errors.Join(err, controller.MakeDirectory(cfg)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,7 +107,7 @@ func TestFolderOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
 	}
 	for shard, stays := range map[uint32]bool{unknown: false, withData: true, recorded: true} {
 		if _, err := os.Stat(n.host.dirs.path(shard)); (err == nil) != stays {
-			t.Errorf("the folder of shard %d must stay: %t; got %v", shard, stays, err)
+			t.Errorf("the directory of shard %d must stay: %t; got %v", shard, stays, err)
 		}
 	}
 }
@@ -138,8 +138,8 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	}
 }
 
-// An error of the disk can leave such a folder too, and the node need not start again.
-func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
+// An error of the disk can leave such a directory too, and the node need not start again.
+func TestDirectoryIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 	parent := uint32(0)
 	for name, wanted := range map[string]wire.NewReplica{
 		"move":  {Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}},
@@ -149,7 +149,7 @@ func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 			n := openAloneOn(t, new(memnet.Network), nil)
 			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
 			waitUntil(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
-			waitUntil(t, "the folder", func() bool {
+			waitUntil(t, "the directory", func() bool {
 				if _, err := n.host.addReplica(wanted); err == nil {
 					t.Fatal("the replica was made without a record")
 				}
@@ -158,7 +158,7 @@ func TestFolderIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 			if err := os.RemoveAll(obstacle); err != nil {
 				t.Fatal(err)
 			}
-			waitUntil(t, "the deletion of the folder", func() bool {
+			waitUntil(t, "the deletion of the directory", func() bool {
 				_, err := os.Stat(n.host.dirs.path(wanted.Shard))
 				return errors.Is(err, os.ErrNotExist)
 			})
@@ -196,8 +196,8 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 		return n, cfg.DataDir
 	}
 	t.Run("log file half written", func(t *testing.T) {
-		n, folder := record(t)
-		if err := os.WriteFile(filepath.Join(folder, "raft.db"), make([]byte, 5000), 0o600); err != nil {
+		n, directory := record(t)
+		if err := os.WriteFile(filepath.Join(directory, "raft.db"), make([]byte, 5000), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := n.host.addReplica(wanted); err != nil {
@@ -205,8 +205,8 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 		}
 	})
 	t.Run("identity not written", func(t *testing.T) {
-		n, folder := record(t)
-		obstacle := filepath.Join(folder, raftstore.IdentityFile+".tmp")
+		n, directory := record(t)
+		obstacle := filepath.Join(directory, raftstore.IdentityFile+".tmp")
 		if err := os.Mkdir(obstacle, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -240,8 +240,9 @@ func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 	})
 }
 
-// A record whose write has failed may be on the disk, and a node does not start without its folder.
-func TestFolderStaysWhileTheRecordCannotBeWritten(t *testing.T) {
+// A record whose write has failed may be on the disk, and a node does not start without its
+// directory.
+func TestDirectoryStaysWhileTheRecordCannotBeWritten(t *testing.T) {
 	n := openAlone(t)
 	waitUntil(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
 	var identities []string
@@ -256,6 +257,6 @@ func TestFolderStaysWhileTheRecordCannotBeWritten(t *testing.T) {
 		identities = append(identities, string(identity))
 	}
 	if identities[0] != identities[1] {
-		t.Errorf("the folder was replaced: %q", identities)
+		t.Errorf("the directory was replaced: %q", identities)
 	}
 }

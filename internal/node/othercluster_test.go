@@ -58,7 +58,7 @@ func TestAddressGoesToAnotherCluster(t *testing.T) {
 			t.Fatalf("the router reads %s", reply.Body)
 		}
 		start := c.stopAndKeepPorts("n1")
-		if err := os.RemoveAll(filepath.Join(c.folder, "n1")); err != nil {
+		if err := os.RemoveAll(filepath.Join(c.directory, "n1")); err != nil {
 			t.Fatal(err)
 		}
 		start()

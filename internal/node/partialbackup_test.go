@@ -26,7 +26,7 @@ func TestPartialBackupSavesTheShardsThatAnswer(t *testing.T) {
 			_, err := kv.Put(t.Context(), key, []byte("v"))
 			c.must(err)
 		}
-		c.must(kv.RestoreToken(t.Context(), wire.Token{Name: "app", ID: "abcdefghij", Hash: access.HashToken("x"), Rights: wire.Rights{Admin: true}}))
+		c.must(kv.RestoreToken(t.Context(), wire.Token{Name: "app", ID: "abcdefghij", Hash: access.HashToken("x"), Permissions: wire.Permissions{Admin: true}}))
 		c.must(kv.PartialBackup(t.Context(), wantBackup("keys [a b c], 1 token, missing [], transactions []")))
 
 		var left []string

@@ -115,10 +115,10 @@ func TestPermissionsOfEachCall(t *testing.T) {
 		"root": {nothing, someToken, somePermission, readOwn, writeOwn, readAll, writeAll, everything},
 	}
 	tokens := map[string]string{}
-	for name, rights := range map[string]wire.Rights{
+	for name, permissions := range map[string]wire.Permissions{
 		"ro": {Read: []string{"app:"}}, "rw": {Write: []string{"app:"}}, "roa": {Read: []string{""}}, "rwa": {Write: []string{""}}, "root": {Admin: true},
 	} {
-		created, err := c.client.CreateToken(t.Context(), name, rights)
+		created, err := c.client.CreateToken(t.Context(), name, permissions)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -196,7 +196,7 @@ func matches(template, path string) bool {
 func TestAuditLog(t *testing.T) {
 	var log syncBuffer
 	c := newLoggedCluster(t, 1, Security{Secrets: []access.Secret{access.NewSecret()}}, slog.New(slog.NewTextHandler(&log, nil)))
-	created, err := c.client.CreateToken(t.Context(), "my app", wire.Rights{Write: []string{"secret prefix"}})
+	created, err := c.client.CreateToken(t.Context(), "my app", wire.Permissions{Write: []string{"secret prefix"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -242,7 +242,7 @@ func (b *syncBuffer) String() string {
 // and create a new token with it after its own was revoked.
 func TestTokenRevokedBeforeTheEndOfTheBodyIsRefused(t *testing.T) {
 	c := newSecuredCluster(t, 1, withSecrets(access.NewSecret()))
-	root, err := c.client.CreateToken(t.Context(), "root", wire.Rights{Admin: true})
+	root, err := c.client.CreateToken(t.Context(), "root", wire.Permissions{Admin: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,8 +289,8 @@ func TestPermissionsWithoutValidToken(t *testing.T) {
 	}{
 		"none":    {Security{}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in"}},
 		"metrics": {Security{PublicMetrics: true}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in", "/metrics"}},
-		"read":    {Security{Anonymous: wire.Rights{Read: []string{""}}}, []string{nothing, somePermission, readOwn, readAll}, nil},
-		"write":   {Security{Anonymous: wire.Rights{Write: []string{""}}}, []string{nothing, somePermission, readOwn, readAll, writeOwn, writeAll}, nil},
+		"read":    {Security{Anonymous: wire.Permissions{Read: []string{""}}}, []string{nothing, somePermission, readOwn, readAll}, nil},
+		"write":   {Security{Anonymous: wire.Permissions{Write: []string{""}}}, []string{nothing, somePermission, readOwn, readAll, writeOwn, writeAll}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -316,7 +316,7 @@ func TestPermissionsWithoutValidToken(t *testing.T) {
 func invalidTokens(c *growingCluster) map[string]string {
 	tokens := map[string]string{"foreign": access.NewSecret().AdminToken()}
 	for _, name := range []string{"guessed", "revoked"} {
-		created, err := c.client.CreateToken(c.t.Context(), name, wire.Rights{Admin: true})
+		created, err := c.client.CreateToken(c.t.Context(), name, wire.Permissions{Admin: true})
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -31,7 +31,7 @@ func (h *replicaHost) removalLoop(ctx context.Context, members committedMembers)
 			return
 		}
 		if err := h.deleteAfterFailure(); err != nil {
-			h.cfg.Logger.Debug("an unused folder could not be deleted yet", "error", err)
+			h.cfg.Logger.Debug("an unused directory could not be deleted yet", "error", err)
 		}
 		for _, made := range h.member.Replicas() {
 			// One that is not open waits for its split snapshot, see reopenReplicas. Nobody may
@@ -108,7 +108,7 @@ func (h *replicaHost) drop(ctx context.Context, made membership.Replica) error {
 	return nil
 }
 
-// deleteAfterFailure deletes folders of replicas that an error of the disk has kept from being
+// deleteAfterFailure deletes directories of replicas that an error of the disk has kept from being
 // recorded. A record whose write has failed may be on the disk all the same, so it is replaced
 // first.
 func (h *replicaHost) deleteAfterFailure() error {

@@ -18,25 +18,25 @@ import (
 type replicaDirs struct {
 	root          string
 	member        *membership.Member
-	hasUnrecorded atomic.Bool // a folder may be left that the record does not have
+	hasUnrecorded atomic.Bool // a directory may be left that the record does not have
 }
 
-// path is the data folder of the replica of a shard.
+// path is the data directory of the replica of a shard.
 func (d *replicaDirs) path(shard uint32) string {
-	return filepath.Join(d.root, fmt.Sprintf("%s%d", membership.ReplicaFolderPrefix, shard))
+	return filepath.Join(d.root, fmt.Sprintf("%s%d", membership.ReplicaDirectoryPrefix, shard))
 }
 
-// shardOfFolder returns the shard that the name of a replica's folder stands for.
-func shardOfFolder(name string) (shard uint32, ok bool) {
-	number, ok := strings.CutPrefix(name, membership.ReplicaFolderPrefix)
+// shardOfDirectory returns the shard that the name of a replica's directory stands for.
+func shardOfDirectory(name string) (shard uint32, ok bool) {
+	number, ok := strings.CutPrefix(name, membership.ReplicaDirectoryPrefix)
 	parsed, err := strconv.ParseUint(number, 10, 32)
 	return uint32(parsed), ok && err == nil
 }
 
-// create makes the folder of a replica, with only its identity, and records the replica. The
-// folder gets other files only afterwards, so deleteUnrecorded can tell that it was never used.
+// create makes the directory of a replica, with only its identity, and records the replica. The
+// directory gets other files only afterwards, so deleteUnrecorded can tell that it was never used.
 func (d *replicaDirs) create(cfg controller.Config, made membership.Replica) error {
-	err := controller.MakeFolder(cfg)
+	err := controller.MakeDirectory(cfg)
 	if err == nil {
 		err = d.member.SetMade(made)
 	}
@@ -50,17 +50,17 @@ func (d *replicaDirs) create(cfg controller.Config, made membership.Replica) err
 // the disk may have come before the end. The caller holds making, or nothing else runs yet.
 func (d *replicaDirs) deleteRemains(shard uint32) error {
 	if _, has := d.member.Replica(shard); has {
-		return nil // the folder is that of a newer replica
+		return nil // the directory is that of a newer replica
 	}
 	return os.RemoveAll(d.path(shard))
 }
 
-// deleteUnrecorded deletes folders of replicas that were made and not recorded. The node may never
-// get another replica of their shards. The record on the disk must be that in memory.
+// deleteUnrecorded deletes directories of replicas that were made and not recorded. The node may
+// never get another replica of their shards. The record on the disk must be that in memory.
 func (d *replicaDirs) deleteUnrecorded() error {
 	entries, err := os.ReadDir(d.root)
 	for _, e := range entries {
-		shard, isReplica := shardOfFolder(e.Name())
+		shard, isReplica := shardOfDirectory(e.Name())
 		if isReplica && raftstore.IsUnused(d.path(shard)) {
 			err = errors.Join(err, d.deleteRemains(shard))
 		}

@@ -63,10 +63,10 @@ func (h *replicaHost) openAll() error {
 func (h *replicaHost) reopenReplicas() error {
 	if err := h.dirs.deleteUnrecorded(); err != nil {
 		h.dirs.hasUnrecorded.Store(true)
-		h.cfg.Logger.Warn("an unused folder could not be deleted: the node tries it again", "error", err)
+		h.cfg.Logger.Warn("an unused directory could not be deleted: the node tries it again", "error", err)
 	}
 	for _, made := range h.member.Replicas() {
-		folder := h.dirs.path(made.Shard)
+		directory := h.dirs.path(made.Shard)
 		switch {
 		case h.replicas.Get(made.Shard) != nil: // made a moment ago
 			continue
@@ -76,7 +76,7 @@ func (h *replicaHost) reopenReplicas() error {
 			}
 			continue
 		case made.Parent != nil && !made.Independent:
-			has, err := raftstore.HasSnapshot(folder)
+			has, err := raftstore.HasSnapshot(directory)
 			if err == nil && !has {
 				continue
 			}
@@ -110,12 +110,12 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 		}
 		return h.openReplica(cfg)
 	}
-	if h.dirs.hasUnrecorded.Load() { // the disk may have a record of the folder: see deleteAfterFailure
+	if h.dirs.hasUnrecorded.Load() { // the disk may have a record of the directory: see deleteAfterFailure
 		if err := h.member.Rewrite(); err != nil {
 			return err
 		}
 	}
-	// A crash may have come between the two next steps, and left a folder under another id.
+	// A crash may have come between the two next steps, and left a directory under another id.
 	if err := os.RemoveAll(cfg.DataDir); err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ type Security struct {
 	Certificate, Key string
 	PlainHTTP        bool // no TLS for clients on other machines
 	// Anonymous are the permissions of clients without a token.
-	Anonymous                   wire.Rights
+	Anonymous                   wire.Permissions
 	PublicHealth, PublicMetrics bool // for clients without any permission
 	// StrictRevocation refuses tokens after a minute without the leader of shard 0.
 	StrictRevocation bool

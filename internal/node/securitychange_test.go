@@ -46,7 +46,7 @@ func TestRunningClusterIsProtectedWhileClientsWrite(t *testing.T) {
 		c := newVirtualCluster(t, Security{Insecure: true}, threeMachines...)
 		var token string
 		c.whileWriting(client.Config{}, func() {
-			c.restartEach(Security{Secrets: []access.Secret{secret}, Insecure: true, Anonymous: wire.Rights{Admin: true}}, 0, 1, 2)
+			c.restartEach(Security{Secrets: []access.Secret{secret}, Insecure: true, Anonymous: wire.Permissions{Admin: true}}, 0, 1, 2)
 			token = c.createToken(client.Config{})
 		})
 		c.whileWriting(client.Config{}, func() { c.restartEach(withSecrets(secret), 0) }, c.hosts[1:]...)
@@ -119,7 +119,7 @@ func trusting(t *testing.T, secrets ...access.Secret) *tls.Config {
 // createToken returns a token of the name app, which may write app:.
 func (c *virtualCluster) createToken(admin client.Config) string {
 	c.t.Helper()
-	created, err := c.connect(admin).CreateToken(c.t.Context(), "app", wire.Rights{Write: []string{"app:"}})
+	created, err := c.connect(admin).CreateToken(c.t.Context(), "app", wire.Permissions{Write: []string{"app:"}})
 	c.must(err)
 	return created.Secret
 }

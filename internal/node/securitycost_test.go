@@ -67,7 +67,7 @@ func newCostSide(b *testing.B, secrets []access.Secret) *costSide {
 	var token wire.CreatedToken
 	if secrets != nil {
 		var err error
-		if token, err = c.client.CreateToken(b.Context(), "app", wire.Rights{Write: []string{"app:"}}); err != nil {
+		if token, err = c.client.CreateToken(b.Context(), "app", wire.Permissions{Write: []string{"app:"}}); err != nil {
 			b.Fatal(err)
 		}
 		certificate, side.header = access.NewAuthority(secrets[0]).Sign, "Authorization: Bearer "+token.Secret+"\r\n"
@@ -123,11 +123,11 @@ func (s *costSide) request(method string, key int) []byte {
 	return append(head, "\r\n"...)
 }
 
-// turn returns operations a second, and microseconds of processor time for each.
+// turn returns operations a second, and microseconds of CPU time for each.
 func (s *costSide) turn(b *testing.B, method string) (rate, cpu float64) {
 	var done atomic.Int64
 	var clients sync.WaitGroup
-	began, before := time.Now(), processorTime(b)
+	began, before := time.Now(), cpuTime(b)
 	for key, conn := range s.conns {
 		clients.Go(func() {
 			request, reader := s.request(method, key), bufio.NewReader(conn)
@@ -142,5 +142,5 @@ func (s *costSide) turn(b *testing.B, method string) (rate, cpu float64) {
 	}
 	clients.Wait()
 	operations := float64(done.Load())
-	return operations / time.Since(began).Seconds(), float64((processorTime(b) - before).Microseconds()) / operations
+	return operations / time.Since(began).Seconds(), float64((cpuTime(b) - before).Microseconds()) / operations
 }

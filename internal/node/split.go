@@ -124,7 +124,7 @@ func (h *replicaHost) prepareSplit(shard, parentShard uint32) (id string, err er
 	case h.replicas.Get(shard) != nil, !has && h.member.HasMade(shard, made.ID):
 		return made.ID, nil // it is open, or was removed
 	case has && recorded.ID != made.ID:
-		return made.ID, nil // the folder is in use: see removeOtherPrepared
+		return made.ID, nil // the directory is in use: see removeOtherPrepared
 	}
 	cfg, err := h.replicaConfig(made)
 	if err == nil && !has {

@@ -17,9 +17,9 @@ const (
 	smallestHeap   = 4 << 20   // at which the runtime collects with GOGC=100
 )
 
-// prepareHeap gets the memory for the snapshots in a data folder from the system in one call. Page
-// by page that can take half of the time of a start. It also sets GOGC so that no collection runs
-// until this memory is used. It reports false if it has done nothing, as there is little data.
+// prepareHeap gets the memory for the snapshots in a data directory from the system in one call.
+// Page by page that can take half of the time of a start. It also sets GOGC so that no collection
+// runs until this memory is used. It reports false if it has done nothing, as there is little data.
 func prepareHeap(dataDir string) bool {
 	bytes := min(snapshotDataBytes(dataDir), mostStartHeap, PlanMemory(AvailableMemory()).Rows)
 	if bytes < leastStartHeap {
@@ -36,9 +36,9 @@ func prepareHeap(dataDir string) bool {
 // snapshotDataBytes is the size of the data in the newest snapshots of all replicas. It leaves out
 // what it cannot read: the replicas report that when they are opened.
 func snapshotDataBytes(dataDir string) (sum uint64) {
-	folders, _ := filepath.Glob(filepath.Join(dataDir, "shard-*"))
-	for _, folder := range folders {
-		if state, err := raftstore.OpenNewestState(folder); err == nil {
+	directories, _ := filepath.Glob(filepath.Join(dataDir, "shard-*"))
+	for _, directory := range directories {
+		if state, err := raftstore.OpenNewestState(directory); err == nil {
 			bytes, _ := store.SnapshotDataBytes(state)
 			sum += bytes
 			_ = state.Close()

@@ -16,7 +16,7 @@ import (
 )
 
 // storeSnapshot writes the snapshot of a shard with one value, and returns the size of its data.
-func storeSnapshot(t *testing.T, folder string, index uint64, valueBytes int) uint64 {
+func storeSnapshot(t *testing.T, directory string, index uint64, valueBytes int) uint64 {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -31,10 +31,10 @@ func storeSnapshot(t *testing.T, folder string, index uint64, valueBytes int) ui
 	}}))
 	check(err)
 	id := fmt.Sprintf("1-%d-0", index)
-	folder = filepath.Join(folder, "snapshots", id)
-	check(os.MkdirAll(folder, 0o700))
-	check(os.WriteFile(filepath.Join(folder, "meta.json"), fmt.Appendf(nil, `{"Version":1,"ID":%q,"Index":%d,"Term":1}`, id, index), 0o600))
-	state, err := os.Create(filepath.Join(folder, "state.bin"))
+	directory = filepath.Join(directory, "snapshots", id)
+	check(os.MkdirAll(directory, 0o700))
+	check(os.WriteFile(filepath.Join(directory, "meta.json"), fmt.Appendf(nil, `{"Version":1,"ID":%q,"Index":%d,"Term":1}`, id, index), 0o600))
+	state, err := os.Create(filepath.Join(directory, "state.bin"))
 	check(err)
 	check(errors.Join(m.View().WriteSnapshot(state), state.Close()))
 	return m.View().DataBytes()

@@ -122,7 +122,7 @@ type exposedNode struct {
 func newExposedNode(f *testing.F) *exposedNode {
 	secret := access.NewSecret()
 	c := newSecuredCluster(f, 1, Security{Secrets: []access.Secret{secret}, PublicHealth: true})
-	token, err := c.client.CreateToken(f.Context(), "root", wire.Rights{Admin: true})
+	token, err := c.client.CreateToken(f.Context(), "root", wire.Permissions{Admin: true})
 	if err != nil {
 		f.Fatal(err)
 	}

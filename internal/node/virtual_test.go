@@ -20,14 +20,14 @@ import (
 // virtualCluster is a cluster with two shards for tests under memnet.Test. Its nodes are numbered
 // from 0, and keep their addresses when they start again.
 type virtualCluster struct {
-	t       *testing.T
-	network memnet.Network
-	folder  string
-	hosts   []string
-	nodes   []*Node
-	errors  syncBuffer // of the logs
-	links   links
-	change  func(host string, cfg *Config) // nil: no change
+	t         *testing.T
+	network   memnet.Network
+	directory string
+	hosts     []string
+	nodes     []*Node
+	errors    syncBuffer // of the logs
+	links     links
+	change    func(host string, cfg *Config) // nil: no change
 }
 
 // newVirtualCluster starts a node on each IP address, and waits until all have joined.
@@ -37,7 +37,7 @@ func newVirtualCluster(t *testing.T, security Security, hosts ...string) *virtua
 
 // newChangedCluster is newVirtualCluster with a change of each node's configuration.
 func newChangedCluster(t *testing.T, security Security, hosts []string, change func(host string, cfg *Config)) *virtualCluster {
-	c := &virtualCluster{t: t, change: change, folder: memdir.New(t), hosts: hosts, nodes: make([]*Node, len(hosts))}
+	c := &virtualCluster{t: t, change: change, directory: memdir.New(t), hosts: hosts, nodes: make([]*Node, len(hosts))}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
 			if n != nil {
@@ -64,7 +64,7 @@ func (c *virtualCluster) start(i int, security Security) {
 	c.must(security.check(api, peers))
 	name := fmt.Sprintf("n%d", i+1)
 	cfg := Config{
-		Cluster: "virtual", Node: name, ShardCount: 2, DataDir: filepath.Join(c.folder, name), MemoryQuota: 64 << 20, Tuning: devTuning(),
+		Cluster: "virtual", Node: name, ShardCount: 2, DataDir: filepath.Join(c.directory, name), MemoryQuota: 64 << 20, Tuning: devTuning(),
 		Security: security, Logger: slog.New(slog.NewTextHandler(&c.errors, &slog.HandlerOptions{Level: slog.LevelError})), dial: c.dialFrom(c.hosts[i]),
 	}
 	for _, host := range c.hosts {

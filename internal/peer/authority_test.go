@@ -56,8 +56,8 @@ func writeCertificate(t *testing.T, template, parent *x509.Certificate, key, sig
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := t.TempDir()
-	f := files{filepath.Join(folder, "cert.pem"), filepath.Join(folder, "key.pem")}
+	directory := t.TempDir()
+	f := files{filepath.Join(directory, "cert.pem"), filepath.Join(directory, "key.pem")}
 	for name, block := range map[string]*pem.Block{f.certificate: {Type: "CERTIFICATE", Bytes: der}, f.key: {Type: "PRIVATE KEY", Bytes: private}} {
 		if err := os.WriteFile(name, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)

@@ -34,7 +34,7 @@ type Identity struct {
 	Shard   uint32 // of a replica; without meaning on connections of kind API
 	// of a replica its id, of a node its name; a standalone router is "router-..."
 	Node string
-	Disk string // random id of the data folder, made once; "" for a router, which has none
+	Disk string // random id of the data directory, made once; "" for a router, which has none
 	// random, made with the cluster: it tells clusters of one name apart; "" before a node has
 	// joined one, or a router has found one
 	ClusterID string

@@ -9,7 +9,7 @@ const (
 	WrongCluster Reason = 1 // the two ends are of different clusters
 	WrongShard   Reason = 2 // a raft or control connection comes from a replica of another shard
 	WrongNode    Reason = 3 // the address leads to another node
-	DiskChanged  Reason = 4 // the node is known with another data folder
+	DiskChanged  Reason = 4 // the node is known with another data directory
 	NotMember    Reason = 5 // the node is no member of the group
 	BadVersion   Reason = 6 // the ends speak different versions
 	Closing      Reason = 7 // the node is on its way down

@@ -71,7 +71,7 @@ type pending struct {
 	conn     net.Conn
 	from     string // host
 	accepted bool   // the dialer is about to be told so
-	ended    bool   // to make room for another one
+	ended    bool   // to make space for another one
 }
 
 // MissedBy returns which replica last wanted to reach one that this node does not have, if that was

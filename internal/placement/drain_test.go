@@ -29,7 +29,7 @@ func TestDrainAndStop(t *testing.T) {
 		{
 			name:  "no node has capacity",
 			nodes: []string{"n1", "n2", "n3", "n4 free=1"}, shards: three, node: "n2",
-			drain: "drain n2: 1 replica cannot leave it: no node has room for shard 0: add a node",
+			drain: "drain n2: 1 replica cannot leave it: no node has space for shard 0: add a node",
 			stop:  "0 GB",
 		},
 		{

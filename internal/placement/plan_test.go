@@ -178,7 +178,7 @@ func TestRebalance(t *testing.T) {
 				"remove the replica of shard 0 from node n3: the one on node n4 replaces it",
 			},
 			blocked: []string{
-				"no node has room for shard 1: add a node",
+				"no node has space for shard 1: add a node",
 			},
 		},
 		{
@@ -234,7 +234,7 @@ func TestRebalance(t *testing.T) {
 				"add a replica of shard 0 on node n4: node n4 has no replicas yet",
 				"remove the replica of shard 0 from node n1: the one on node n4 replaces it",
 			},
-			blocked: []string{"no node has room for shards 1 and 2: add a node"},
+			blocked: []string{"no node has space for shards 1 and 2: add a node"},
 		},
 		{
 			name:   "a spare replica goes before the next one comes, and not the only one of a zone",

@@ -104,7 +104,7 @@ func (c *Cluster) whyBlocked(s *Shard) reason {
 	leaving := slices.DeleteFunc(slices.Clone(s.Voters), func(name string) bool { return !c.leaves(c.node(name)) })
 	switch {
 	case len(s.Voters)-len(leaving) < min(c.Factor, usable):
-		return reason{"no node has room for ", ": add a node"}
+		return reason{"no node has space for ", ": add a node"}
 	case len(leaving) > 0:
 		return reason{whyLeaves(c.node(leaving[0])) + ", but there is no other node for ", ": add a node"}
 	default:

@@ -63,19 +63,20 @@ func wantViolation(t *testing.T, args ...string) {
 	t.Errorf("not caught with any of %d seeds", seeds)
 }
 
-// haproxyThatRepeatsWrites returns a folder with an HAProxy configuration that contains this bug.
-func haproxyThatRepeatsWrites(t *testing.T) (folder string) {
+// haproxyThatRepeatsWrites returns a directory with an HAProxy configuration that contains this
+// bug.
+func haproxyThatRepeatsWrites(t *testing.T) (directory string) {
 	t.Helper()
 	root, err := testrun.Root()
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder = t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS(filepath.Join(root, "haproxy"))); err != nil {
+	directory = t.TempDir()
+	if err := os.CopyFS(directory, os.DirFS(filepath.Join(root, "haproxy"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := cluster.MakeHAProxyRepeatWrites(folder); err != nil {
+	if err := cluster.MakeHAProxyRepeatWrites(directory); err != nil {
 		t.Fatal(err)
 	}
-	return folder
+	return directory
 }

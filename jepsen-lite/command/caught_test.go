@@ -55,7 +55,7 @@ func TestCommitWithoutQuorumIsCaughtInTime(t *testing.T) {
 	}
 }
 
-// findingsBesides returns the findings that are not about reads. The planted bugs only affect
+// findingsBesides returns the findings that are not about reads. The mutants only affect
 // reads, also those of whole lists at the end, and of applications that check themselves.
 func findingsBesides(findings []string) []string {
 	return slices.DeleteFunc(slices.Clone(findings), func(f string) bool {
@@ -63,7 +63,7 @@ func findingsBesides(findings []string) []string {
 	})
 }
 
-// buildWithBug builds the program with a planted bug.
+// buildWithBug builds the program with a mutant.
 func buildWithBug(t *testing.T, name string) string {
 	t.Helper()
 	root, err := testrun.Root()

@@ -25,7 +25,7 @@ type growCmd struct {
 	Runs        int           `default:"1" help:"Runs of each measurement; the worst counts (default ${default})."`
 	Kvorum      string        `placeholder:"PATH" help:"The program to measure. Default: built from this checkout."`
 	Previous    string        `placeholder:"PATH" help:"The program of the release before. Without it there is no upgrade."`
-	Out         string        `default:"jepsen-lite-grow" placeholder:"DIR" help:"Folder for data and logs. One of an earlier run is replaced (default ${default})."`
+	Out         string        `default:"jepsen-lite-grow" placeholder:"DIR" help:"Directory for data and logs. One of an earlier run is replaced (default ${default})."`
 }
 
 const growMark = ".jepsen-lite-grow"
@@ -44,7 +44,7 @@ func (c *growCmd) Run(p *program) error {
 	if err := c.check(); err != nil {
 		return cli.UsageError{Err: err}
 	}
-	if err := testrun.NewFolder(c.Out, growMark); err != nil {
+	if err := testrun.NewDirectory(c.Out, growMark); err != nil {
 		return err
 	}
 	if c.Kvorum == "" {

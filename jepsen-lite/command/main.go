@@ -38,7 +38,7 @@ Exit codes:
      lacks what was executed, a list lost an element, a weak read broke its bound
   2  wrong usage, not possible here, or the cluster did not start: no clients were let loose, and there is no last line
   3  undecided or interrupted, the search finds no order where the replay has one (one of the checkers has a bug), too few writes or
-     reads, a nemesis that is not known to have taken effect, or a folder that could not be written whole`
+     reads, a nemesis that is not known to have taken effect, or a directory that could not be written whole`
 
 type commands struct {
 	Run     runCmd     `cmd:"" help:"Run one trial of a fresh cluster."`

@@ -33,8 +33,8 @@ type runCmd struct {
 	Through    string        `enum:",haproxy,nodes" default:"" placeholder:"haproxy|nodes" help:"Where clients go. Default: haproxy where it is installed (or where the environment variable HAPROXY says), else nodes."`
 	TLS        bool          `name:"tls" help:"All clients use TLS and a token, and nodes refuse others. Only of processes."`
 	Kvorum     string        `placeholder:"PATH" help:"The program to break; for containers a static one. Default: built from this checkout."`
-	HAProxy    string        `name:"haproxy" placeholder:"DIR" help:"Folder of another configuration of HAProxy, as haproxy/ is. Default: haproxy/ of this checkout."`
-	Out        string        `placeholder:"DIR" help:"Folder for schedule, history, logs and report (default jepsen-lite-SEED). One of an earlier run is replaced, whatever its verdict."`
+	HAProxy    string        `name:"haproxy" placeholder:"DIR" help:"Directory of another configuration of HAProxy, as haproxy/ is. Default: haproxy/ of this checkout."`
+	Out        string        `placeholder:"DIR" help:"Directory for schedule, history, logs and report (default jepsen-lite-SEED). One of an earlier run is replaced, whatever its verdict."`
 	ServeFlags []string      `name:"serve-flag" sep:"none" placeholder:"--FLAG=X" help:"A further flag of each kvorum serve, such as --heartbeat-timeout=400ms; may be repeated. Default: none, the node's own defaults."`
 }
 
@@ -54,17 +54,17 @@ func (c *runCmd) Run(p *program) error {
 		return cli.UsageError{Err: err}
 	}
 	if config.Program == "" && config.Target != trial.Compose {
-		p.say("building kvorum") // before the folder of an earlier run is deleted
-		folder, err := os.MkdirTemp("", "jepsen-lite-*")
+		p.say("building kvorum") // before the directory of an earlier run is deleted
+		directory, err := os.MkdirTemp("", "jepsen-lite-*")
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(folder)
-		if config.Program, err = cluster.Build(p.ctx, folder, false); err != nil {
+		defer os.RemoveAll(directory)
+		if config.Program, err = cluster.Build(p.ctx, directory, false); err != nil {
 			return err
 		}
 	}
-	if err := testrun.NewFolder(config.Out, trial.Mark); err != nil {
+	if err := testrun.NewDirectory(config.Out, trial.Mark); err != nil {
 		return err
 	}
 	config.Say = p.say
@@ -83,7 +83,7 @@ func (c *runCmd) Run(p *program) error {
 // verdict becomes an error if a file could not be written.
 func (p *program) end(c trial.Config, r *trial.Result, unwritten error) error {
 	if unwritten != nil {
-		p.say("jepsen-lite: the folder is not whole: %v", unwritten)
+		p.say("jepsen-lite: the directory is not whole: %v", unwritten)
 	}
 	err := p.sayResult(c, r)
 	if err == nil && unwritten != nil {
@@ -273,7 +273,7 @@ func (p *program) sayResult(c trial.Config, r *trial.Result) error {
 	}
 	p.say("see the trace viewer: %s", filepath.Join(c.Out, traceviewer.File))
 	p.say("%s: %d operations, %d writes acknowledged, longest %.2f s without service (shard %d); see %s", r.Verdict, r.Report.Operations, r.Writes,
-		r.Longest.Seconds, r.Longest.Shard, filepath.Join(c.Out, trial.ReportFolder, "index.html"))
+		r.Longest.Seconds, r.Longest.Shard, filepath.Join(c.Out, trial.ReportDirectory, "index.html"))
 	line, err := json.Marshal(r)
 	if err != nil {
 		return err

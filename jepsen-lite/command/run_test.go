@@ -18,9 +18,9 @@ import (
 // TestWrongUsageIsRefusedBeforeTheStart checks that invalid or impossible requests end with code 2
 // and a reason, before anything is built or created.
 func TestWrongUsageIsRefusedBeforeTheStart(t *testing.T) {
-	t.Chdir("../..") // the default folder would be created here
+	t.Chdir("../..") // the default directory would be created here
 	t.Setenv("DOCKER_HOST", "unix:///nonexistent")
-	foreign, earlier := t.TempDir(), t.TempDir() // a folder of unknown origin, and one of an earlier run
+	foreign, earlier := t.TempDir(), t.TempDir() // a directory of unknown origin, and one of an earlier run
 	for _, name := range []string{filepath.Join(foreign, "precious"), filepath.Join(earlier, trial.Mark), filepath.Join(earlier, "precious")} {
 		if err := os.WriteFile(name, nil, 0o600); err != nil {
 			t.Fatal(err)
@@ -62,10 +62,10 @@ func TestWrongUsageIsRefusedBeforeTheStart(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat("jepsen-lite-1"); err == nil {
-		t.Error("a folder was made for a run that was refused")
+		t.Error("a directory was made for a run that was refused")
 	}
 	if _, err := os.Stat(filepath.Join(earlier, "precious")); err != nil {
-		t.Errorf("a run that was refused took the folder of an earlier one: %v", err)
+		t.Errorf("a run that was refused took the directory of an earlier one: %v", err)
 	}
 }
 

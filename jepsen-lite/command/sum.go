@@ -12,7 +12,7 @@ import (
 )
 
 type sumCmd struct {
-	Folders []string `arg:"" name:"folder" help:"Folders of runs."`
+	Directories []string `arg:"" name:"directory" help:"Directories of runs."`
 }
 
 // sum is the last line of standard output.
@@ -30,14 +30,14 @@ type sum struct {
 func (c *sumCmd) Run(p *program) error {
 	all := sum{Verdict: trial.Linearizable, Verdicts: map[trial.Verdict]int{}, Nemeses: map[string]trial.Fired{}}
 	var faults [][]trial.InjectedFault
-	var missing error // the other folders are still summarized
-	for _, folder := range c.Folders {
-		f, err := trial.Load(folder)
+	var missing error // the other directories are still summarized
+	for _, directory := range c.Directories {
+		f, err := trial.Load(directory)
 		if err != nil {
 			missing = errors.Join(missing, err)
 			continue
 		}
-		p.say("%s: %s by %v, seed %d, %.0f s, %d writes acknowledged", folder, f.Verdict, f.DecidedBy, f.Seed, f.Seconds, f.Writes)
+		p.say("%s: %s by %v, seed %d, %.0f s, %d writes acknowledged", directory, f.Verdict, f.DecidedBy, f.Seed, f.Seconds, f.Writes)
 		if f.NoReplay != "" {
 			p.say("  no replay: %s", f.NoReplay)
 		}

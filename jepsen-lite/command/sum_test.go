@@ -15,7 +15,7 @@ import (
 // TestSumHasTheWorstVerdict checks that the summary has the worst verdict of all runs, one table
 // with the faults of all, and the exit code of this verdict.
 func TestSumHasTheWorstVerdict(t *testing.T) {
-	folder := func(verdict, seconds string) string {
+	directory := func(verdict, seconds string) string {
 		dir := t.TempDir()
 		result := `{"verdict": "` + verdict + `", "seconds": 60, "writes_acknowledged": 700, "nemeses": {"kill-leader": {"fired": 2, "proved": 2}}, "no_replay": "cut off",
 			"faults": [{"nemesis": "kill-leader", "shard": 0, "role": "leader", "without_service": {"nodes": {"seconds": ` + seconds + `}}}]}`
@@ -25,24 +25,24 @@ func TestSumHasTheWorstVerdict(t *testing.T) {
 		return dir
 	}
 	empty := t.TempDir()
-	good, slow, vacuous, bad := folder("linearizable", "1.25"), folder("linearizable", "3.5"), folder("vacuous", "1"), folder("violation", "1")
+	good, slow, vacuous, bad := directory("linearizable", "1.25"), directory("linearizable", "3.5"), directory("vacuous", "1"), directory("violation", "1")
 	for _, c := range []struct {
-		folders []string
-		code    int
-		verdict trial.Verdict
+		directories []string
+		code        int
+		verdict     trial.Verdict
 	}{
 		{[]string{good, slow}, exitLinearizable, trial.Linearizable}, {[]string{good, vacuous, slow}, exitUndecided, trial.Vacuous},
 		{[]string{good, empty, slow}, exitUndecided, trial.Undecided}, {[]string{bad, empty}, exitViolation, trial.Violation},
 		{[]string{bad, vacuous}, exitViolation, trial.Violation}, {[]string{vacuous, bad, good}, exitViolation, trial.Violation},
 	} {
 		var out, text bytes.Buffer
-		code := run(t.Context(), append([]string{"sum"}, c.folders...), &out, &text)
+		code := run(t.Context(), append([]string{"sum"}, c.directories...), &out, &text)
 		var s sum
 		if err := json.Unmarshal(out.Bytes(), &s); err != nil {
 			t.Fatal(err)
 		}
-		n := len(c.folders)
-		if slices.Contains(c.folders, empty) {
+		n := len(c.directories)
+		if slices.Contains(c.directories, empty) {
 			n--
 		}
 		if code != c.code || s.Verdict != c.verdict || s.Runs != n || s.Writes != 700*n || s.Nemeses["kill-leader"].Proved != 2*n || s.Outages[0].Faults != n {

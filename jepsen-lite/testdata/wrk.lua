@@ -1,5 +1,5 @@
 -- Drives kvorum with wrk: each thread puts new keys, one after the other, and reads what was acknowledged last. One connection a
--- thread, so that a reply is that to the thread's last request. Each thread keeps a file in the folder named after "--":
+-- thread, so that a reply is that to the thread's last request. Each thread keeps a file in the directory named after "--":
 --   acked KEY REVISION       a put was answered with success
 --   reply STATUS OUTCOME     any other reply to a put
 --   wrong WHAT               something that must never come

@@ -15,7 +15,7 @@ type findings struct {
 // names gives the names of transactions in the texts of one finding.
 type names func(t int32) string
 
-// count counts a finding. It reports whether there is room for it.
+// count counts a finding. It reports whether there is space for it.
 func (f *findings) count(a Anomaly) bool {
 	if f.counts == nil {
 		f.counts = map[Anomaly]int{}

@@ -9,7 +9,7 @@ import (
 // Measures of the picture of a circle, in pixels of its SVG.
 const (
 	boxWidth       = 290
-	boxGapX        = 270 // room for the label of an arrow
+	boxGapX        = 270 // space for the label of an arrow
 	boxGapY        = 110
 	boxLine        = 18
 	boxTitle       = 26

@@ -39,10 +39,10 @@ func (c *Controller) WaitView(ctx context.Context, holds func(*store.View) bool)
 }
 
 // ExpiresIn returns how long a row still lives, whose expiry is as in store.Row. While the shard
-// has no leader, the time of the machine may stand still, and the row live longer. Only the leader
-// knows this time exactly. Another replica counts from when it applied the last entry, so it may
-// return more than is left: little more, or, after its restart in an idle shard, for how long it
-// was idle.
+// has no leader, the time of the state machine may stand still, and the row live longer. Only the
+// leader knows this time exactly. Another replica counts from when it applied the last entry, so it
+// may return more than is left: little more, or, after its restart in an idle shard, for how long
+// it was idle.
 func (c *Controller) ExpiresIn(expires uint64) time.Duration {
 	view, now := c.View(), uint64(0)
 	if c.Leading() {
@@ -56,7 +56,8 @@ func (c *Controller) ExpiresIn(expires uint64) time.Duration {
 	return time.Duration(expires-now) * time.Millisecond
 }
 
-// Age returns how long ago something happened at a time of the machine: see store.View.Elapsed.
+// Age returns how long ago something happened at a time of the state machine: see
+// store.View.Elapsed.
 func (c *Controller) Age(since uint64) time.Duration {
 	return time.Duration(c.View().Elapsed()-since)*time.Millisecond + c.fsm.sinceApplied()
 }

@@ -240,7 +240,7 @@ func BenchmarkRead(b *testing.B) {
 
 // BenchmarkReadBesideWrites: reads of one key while nobody writes, and while 64 callers write to
 // the same slot as fast as they can. The stale reads take no part in consensus, so what writers
-// cost them is the processor; the linearizable ones show that a read waits for a round, not for a
+// cost them is the CPU; the linearizable ones show that a read waits for a round, not for a
 // writer's fsync.
 func BenchmarkReadBesideWrites(b *testing.B) {
 	s := newTestShard(b, 3, func(_ int, cfg *Config) { cfg.Tuning = benchTuning() })

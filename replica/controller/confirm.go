@@ -113,7 +113,7 @@ func movePromptFirst(voters []*controlPeer, needed int) int {
 }
 
 // requestTerm asks a voter whether it is in term, and remembers whether it answers promptly. If no
-// reply comes, replies gets the zero frame, which counts as "no". The channel needs room for it,
+// reply comes, replies gets the zero frame, which counts as "no". The channel needs space for it,
 // since confirmTerm may have returned.
 func (p *controlPeer) requestTerm(term uint64, replies chan<- controlFrame) {
 	asked := time.Now()

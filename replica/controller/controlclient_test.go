@@ -14,7 +14,7 @@ import (
 
 // TestReadsOutliveForgottenConnections: a middlebox forgets the leader's connections to all others
 // while new ones work. What it writes on them goes into the kernel's buffer, so only missing
-// replies show it. Raft is patient here: no election helps.
+// replies show it. Raft has long timeouts here: no election helps.
 func TestReadsOutliveForgottenConnections(t *testing.T) {
 	for name, lost := range map[string][]direction{"requests": {forward}, "replies": {back}, "both": {forward, back}} {
 		memnet.Run(t, name, func(t *testing.T) {

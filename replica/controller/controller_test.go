@@ -69,7 +69,7 @@ func TestFailedNodeAnswersNoRead(t *testing.T) {
 		s.leader()
 		s.mustPut("k", "v")
 		s.allReady()
-		s.nodes[0].life.fail(errors.New("planted"))
+		s.nodes[0].life.fail(errors.New("injected"))
 		for _, consistency := range []wire.Consistency{wire.Linearizable, wire.Bounded, wire.Stale} {
 			if value, err := s.get(0, "k", consistency); err == nil {
 				t.Errorf("%s read of a failed node answered %q", consistency, value)
@@ -94,13 +94,13 @@ func TestWaitingReadFailsWithItsNode(t *testing.T) {
 		s.cutBoth(2, 0, 1) // nobody tells it that the index is not there yet
 		c := s.nodes[2]
 		ended := make(chan error, 1)
-		target := c.View().Index() + 2 // a failed machine still publishes what it had applied
+		target := c.View().Index() + 2 // a failed state machine still publishes what it had applied
 		go func() {
 			_, _, err := c.Read(context.Background(), ReadOptions{Consistency: wire.Stale, MinIndex: target})
 			ended <- err
 		}()
 		s.mustPut("one", "1")
-		c.life.fail(errors.New("planted"))
+		c.life.fail(errors.New("injected"))
 		c.fsm.machine.Advance(target, 1)
 		c.fsm.machine.Publish()
 		c.fsm.changed.Fire()

@@ -17,13 +17,13 @@ import (
 type dialer struct {
 	*env
 	role          *role
-	folder        *raftstore.Folder
+	directory     *raftstore.Directory
 	diskRefusedBy atomic.Pointer[string] // the last member that has refused this node for its disk
 }
 
 // identity is what this replica says of itself in handshakes.
 func (d *dialer) identity() peer.Identity {
-	return peer.Identity{Cluster: d.cfg.Cluster, Shard: d.cfg.Shard, Node: d.cfg.ID, Disk: d.folder.Identity().Disk, ClusterID: d.cfg.ClusterID}
+	return peer.Identity{Cluster: d.cfg.Cluster, Shard: d.cfg.Shard, Node: d.cfg.ID, Disk: d.directory.Identity().Disk, ClusterID: d.cfg.ClusterID}
 }
 
 func (d *dialer) locate(id string) wire.Member {
@@ -87,12 +87,12 @@ func (d *dialer) admit(_ peer.Kind, from peer.Identity) error { return d.meetIde
 // meetIdentity stores the disk id of a node that is met for the first time. Later it refuses the
 // node if it has another disk (guard G11, wiped disk).
 func (d *dialer) meetIdentity(them peer.Identity) error {
-	same, err := d.folder.Learn(them.Node, them.Disk)
+	same, err := d.directory.Learn(them.Node, them.Disk)
 	if err != nil {
 		return fmt.Errorf("disk id of %s could not be stored: %w", them.Node, err)
 	}
 	if !same {
-		return &peer.Refusal{Reason: peer.DiskChanged, Detail: fmt.Sprintf("node %s is known with another data folder: its disk was wiped or swapped, and with it the promises it gave; bring the old folder back, or start the node with an empty one: it gets new replicas", them.Node)}
+		return &peer.Refusal{Reason: peer.DiskChanged, Detail: fmt.Sprintf("node %s is known with another data directory: its disk was wiped or swapped, and with it the promises it gave; bring the old directory back, or start the node with an empty one: it gets new replicas", them.Node)}
 	}
 	return nil
 }

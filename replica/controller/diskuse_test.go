@@ -13,10 +13,10 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// folderBytes is what all files in the folder take.
-func folderBytes(t *testing.T, folder string) (sum int64) {
+// directoryBytes is what all files in the directory take.
+func directoryBytes(t *testing.T, directory string) (sum int64) {
 	t.Helper()
-	must(t, filepath.WalkDir(folder, func(_ string, entry fs.DirEntry, err error) error {
+	must(t, filepath.WalkDir(directory, func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return nil // the node removes files meanwhile
 		}
@@ -29,12 +29,12 @@ func folderBytes(t *testing.T, folder string) (sum int64) {
 }
 
 // TestDiskUseFollowsData: overwriting does not fill the disk, restarts don't either, and what was
-// deleted is given back: the log's entries, the room in its file, and the old snapshot.
+// deleted is given back: the log's entries, the space in its file, and the old snapshot.
 func TestDiskUseFollowsData(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const value, keys = 64 << 10, 16 // 1 MiB
 		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.Tuning.LogLeastBytes = 64 << 10 })
-		use := func() int64 { return folderBytes(t, s.folders[0]) }
+		use := func() int64 { return directoryBytes(t, s.directories[0]) }
 		for round := range 8 {
 			for n := range keys {
 				s.mustPut(fmt.Sprint("k", n), strings.Repeat("v", value))

@@ -23,7 +23,7 @@ import (
 )
 
 // FuzzFaultyMember sends messages to a real replica, through raft's own decoder. The replica must
-// neither panic, hang nor fail, and must start again from its data folder.
+// neither panic, hang nor fail, and must start again from its data directory.
 func FuzzFaultyMember(f *testing.F) {
 	for _, steps := range faultyScripts() {
 		var script []byte
@@ -199,7 +199,7 @@ func faultyMembers(data []byte) []byte {
 type victim struct{ *testShard }
 
 func newVictim(t *testing.T) victim {
-	v := victim{&testShard{t: t, nodes: make([]*Controller, 1), folders: []string{memdir.New(t)}, change: func(_ int, cfg *Config) {
+	v := victim{&testShard{t: t, nodes: make([]*Controller, 1), directories: []string{memdir.New(t)}, change: func(_ int, cfg *Config) {
 		cfg.Tuning.TrailingLogs, cfg.Tuning.DiskStallTimeout = 2, time.Minute
 	}}}
 	for _, id := range []string{"n0", "n1", "n2"} {

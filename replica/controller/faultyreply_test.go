@@ -24,7 +24,7 @@ import (
 
 // FuzzFaultyReplies lets the two other members of a shard give wrong replies to a real replica,
 // while that is elected, replicates, sends snapshots and reads. When they reply correctly again, it
-// must take writes and reads, and start again from its data folder.
+// must take writes and reads, and start again from its data directory.
 func FuzzFaultyReplies(f *testing.F) {
 	correct := []byte{replyCorrect, 0, 0, replyCorrect, 0, 0, replyCorrect, 0, 0, replyCorrect, 0, 0}
 	f.Add([]byte{replyYes, 255, 0, replyNo, 255, 255}, []byte{replyHangUp, 0, 0}, []byte{replyYes, 255, 255})

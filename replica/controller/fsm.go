@@ -146,7 +146,7 @@ func (f *fsm) checkIdentity(v *store.View) {
 	if !ok || f.isOwn(id) {
 		return
 	}
-	f.life.fail(fmt.Errorf("this shard was made as shard %d of cluster %q, with %d shards and slot function %s, but its node's record says shard %d of cluster %q, %d and %s: the data folder has parts of two clusters; %s",
+	f.life.fail(fmt.Errorf("this shard was made as shard %d of cluster %q, with %d shards and slot function %s, but its node's record says shard %d of cluster %q, %d and %s: the data directory has parts of two clusters; %s",
 		id.Shard, id.Cluster, id.ShardCount, id.SlotFunction, f.cfg.Shard, f.cfg.Cluster, f.cfg.ShardCount, f.cfg.SlotFunction, raftstore.DamageAdvice))
 }
 

@@ -17,18 +17,18 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// fillDisk makes the disk of node i full: log writes fail, and a folder in place of the reserve
+// fillDisk makes the disk of node i full: log writes fail, and a directory in place of the reserve
 // file keeps probes from succeeding.
 func (s *linkedShard) fillDisk(i int) {
 	s.t.Helper()
-	must(s.t, os.MkdirAll(filepath.Join(s.folders[i], "reserve.tmp", "in the way"), 0o700))
+	must(s.t, os.MkdirAll(filepath.Join(s.directories[i], "reserve.tmp", "in the way"), 0o700))
 	s.logs[i].fail(syscall.ENOSPC)
 }
 
 func (s *linkedShard) freeDisk(i int) {
 	s.t.Helper()
 	s.logs[i].fail(nil)
-	must(s.t, os.RemoveAll(filepath.Join(s.folders[i], "reserve.tmp")))
+	must(s.t, os.RemoveAll(filepath.Join(s.directories[i], "reserve.tmp")))
 }
 
 // TestG7FullDiskOnTheLeader: writes under way are unknown, another node leads, and this one refuses

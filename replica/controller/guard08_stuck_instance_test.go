@@ -172,8 +172,8 @@ func TestG8ConflictIsFoundAfterAReadError(t *testing.T) {
 	})
 }
 
-// installBesideDamagedSnapshot makes n2 install a snapshot while the folder of an older one is
-// damaged. It returns that folder. The log of n2 ends with a number of uncommitted entries.
+// installBesideDamagedSnapshot makes n2 install a snapshot while the directory of an older one is
+// damaged. It returns that directory. The log of n2 ends with a number of uncommitted entries.
 func installBesideDamagedSnapshot(t *testing.T, uncommitted int) (s *linkedShard, damaged string) {
 	s = newLinkedShard(t, 3, func(i int, cfg *Config) {
 		neverElects(cfg)
@@ -195,7 +195,7 @@ func installBesideDamagedSnapshot(t *testing.T, uncommitted int) (s *linkedShard
 	s.cutBoth(2, 1)
 	s.start(2)
 	eventually(t, "raft to run", func() bool { return s.nodes[2].raft() != nil })
-	damaged = filepath.Join(s.folders[2], "snapshots", "1-1-1")
+	damaged = filepath.Join(s.directories[2], "snapshots", "1-1-1")
 	must(t, os.Mkdir(damaged, 0o700))
 	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version":1,"ID":"1-1-1","Index":1,"Term":1}`), 0o600))
 	must(t, os.WriteFile(filepath.Join(damaged, "meta.sum"), []byte("wrong"), 0o600))

@@ -22,17 +22,17 @@ func fatalWithin(t *testing.T, c *Controller) string {
 	}
 }
 
-// wipe empties node i's data folder.
+// wipe empties node i's data directory.
 func (s *testShard) wipe(i int) {
 	s.t.Helper()
-	must(s.t, os.RemoveAll(s.folders[i]))
+	must(s.t, os.RemoveAll(s.directories[i]))
 	if s.wiped == nil {
 		s.wiped = map[int]int{}
 	}
 	s.wiped[i]++
 }
 
-// TestG11WipedNodeIsRefused: a node that lost its data folder has forgotten its votes and the
+// TestG11WipedNodeIsRefused: a node that lost its data directory has forgotten its votes and the
 // entries that it acknowledged. It can not come back under its old id.
 func TestG11WipedNodeIsRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestG11WipedNodeIsRefused(t *testing.T) {
 		s.wipe(2)
 		s.start(2)
 		text := fatalWithin(t, s.nodes[2])
-		for _, part := range []string{"n2", "wiped or swapped", "bring the old folder back", "it gets new replicas"} {
+		for _, part := range []string{"n2", "wiped or swapped", "bring the old directory back", "it gets new replicas"} {
 			if !strings.Contains(text, part) {
 				t.Errorf("%q does not say %q", text, part)
 			}
@@ -87,8 +87,8 @@ func TestG11WipedNodeIsRefusedByAnyone(t *testing.T) {
 	})
 }
 
-// TestG11SameFolderIsAccepted: a restarted node is accepted, also with another address.
-func TestG11SameFolderIsAccepted(t *testing.T) {
+// TestG11SameDirectoryIsAccepted: a restarted node is accepted, also with another address.
+func TestG11SameDirectoryIsAccepted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 3, nil)
 		s.leader()

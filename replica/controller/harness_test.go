@@ -43,13 +43,13 @@ func dialFor(t testing.TB) peer.DialFunc {
 // testShard is a real shard: controllers with real disks. Use it under memnet.Test: in real time a
 // short stall of the machine changes its leader.
 type testShard struct {
-	t       testing.TB
-	members []wire.Member
-	folders []string
-	nodes   []*Controller
-	ports   map[int]*peer.Server
-	wiped   map[int]int // how often each disk was wiped
-	change  func(i int, cfg *Config)
+	t           testing.TB
+	members     []wire.Member
+	directories []string
+	nodes       []*Controller
+	ports       map[int]*peer.Server
+	wiped       map[int]int // how often each disk was wiped
+	change      func(i int, cfg *Config)
 	// prepared, unless nil, is called with each controller before it starts
 	prepared func(i int, c *Controller)
 }
@@ -90,7 +90,7 @@ func (s *testShard) config(i int) Config {
 		disks[m.ID] = fmt.Sprintf("disk-%d-%d", j, s.wiped[j])
 	}
 	cfg := Config{Cluster: "test", Shard: 0, Disks: disks, Node: s.members[i].ID, ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20,
-		Members: s.members, DataDir: s.folders[i], Tuning: fastTuning(), Dial: dialFor(s.t), Logger: log}
+		Members: s.members, DataDir: s.directories[i], Tuning: fastTuning(), Dial: dialFor(s.t), Logger: log}
 	if s.change != nil {
 		s.change(i, &cfg)
 	}
@@ -125,7 +125,7 @@ func (s *testShard) startAll() {
 	}
 }
 
-// start opens a stopped node on its old address and folder.
+// start opens a stopped node on its old address and directory.
 func (s *testShard) start(i int) { s.openOn(i, s.listen(s.members[i].PeerAddress)) }
 
 func (s *testShard) stop(i int) {
@@ -265,7 +265,7 @@ func (c *Controller) raft() *raft.Raft { return c.guard.Raft() }
 
 // newUnopened returns the components of n0 without stores, raft or goroutines.
 func newUnopened(t *testing.T) *Controller {
-	s := testShard{t: t, members: testMembers(1), folders: []string{memdir.New(t)}}
+	s := testShard{t: t, members: testMembers(1), directories: []string{memdir.New(t)}}
 	return newController(s.config(0).withDefaults(), nil)
 }
 
@@ -278,14 +278,14 @@ func testMembers(n int) []wire.Member {
 	return out
 }
 
-// newUnstartedShard has folders and addresses for n nodes, and none of them runs.
+// newUnstartedShard has directories and addresses for n nodes, and none of them runs.
 func newUnstartedShard(t testing.TB, n int) *testShard {
 	s := &testShard{t: t, nodes: make([]*Controller, n), members: testMembers(n)}
 	for i := range n {
 		l := s.listen("127.0.0.1:0")
 		s.members[i].PeerAddress = l.Addr().String()
 		l.Close()
-		s.folders = append(s.folders, filepath.Join(memdir.New(t), s.members[i].ID))
+		s.directories = append(s.directories, filepath.Join(memdir.New(t), s.members[i].ID))
 	}
 	t.Cleanup(func() {
 		for i := range s.nodes {

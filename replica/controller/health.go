@@ -46,7 +46,7 @@ func (h *health) run(supervisor *raftguard.Supervisor) {
 
 // diskFailed is called when a write of any replica fails on a disk that was ok before.
 func (h *health) diskFailed(err error) {
-	h.log.Error("the disk refused a write: this replica gives up leadership and takes no writes until the disk has room", "error", err)
+	h.log.Error("the disk refused a write: this replica gives up leadership and takes no writes until the disk has space", "error", err)
 	// before raft hears of the error and steps down: only a leader can do this
 	h.successors.sendTimeoutNow()
 	h.mustCheckMapping.Store(true)

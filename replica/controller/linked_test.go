@@ -154,7 +154,7 @@ func neverElects(cfg *Config) {
 // peer port.
 func (s *testShard) fakePeer(i int) *raft.NetworkTransport {
 	s.t.Helper()
-	id := s.folder(i).Identity()
+	id := s.directory(i).Identity()
 	stream := fakePeerStream{s: s, self: peer.Identity{Cluster: id.Cluster, Shard: id.Shard, Node: id.Node, Disk: id.Disk}, closed: make(chan struct{})}
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: stream, MaxPool: 1, Timeout: 10 * time.Second, Logger: hclog.NewNullLogger()})
 	s.t.Cleanup(func() { transport.Close() })

@@ -45,10 +45,10 @@ func zeroPages(kept int) logDamage {
 // damageLog changes the files in place, so that the running replica sees it.
 func (s *testShard) damageLog(i int, index uint64, damage logDamage) {
 	s.t.Helper()
-	paths, err := filepath.Glob(filepath.Join(s.folders[i], "wal", "*.wal"))
+	paths, err := filepath.Glob(filepath.Join(s.directories[i], "wal", "*.wal"))
 	must(s.t, err)
 	if len(paths) == 0 {
-		paths = []string{filepath.Join(s.folders[i], "raft.db")}
+		paths = []string{filepath.Join(s.directories[i], "raft.db")}
 	}
 	for _, path := range paths {
 		content, err := os.ReadFile(path)
@@ -67,8 +67,8 @@ func (s *testShard) mustEndWithAdvice(i int) {
 	c := s.nodes[i]
 	eventually(s.t, "the replica to fail", func() bool { return c.life.failed() != nil })
 	text := (<-c.Fatal()).Error()
-	if !strings.Contains(text, s.folders[i]) || !strings.Contains(text, raftstore.DamageAdvice) {
-		s.t.Errorf("%q does not name the folder and what to do", text)
+	if !strings.Contains(text, s.directories[i]) || !strings.Contains(text, raftstore.DamageAdvice) {
+		s.t.Errorf("%q does not name the directory and what to do", text)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

@@ -18,7 +18,7 @@ const (
 )
 
 // pacer makes long work pause while isBusy is true. Go lets a goroutine compute for 10 ms before
-// another one gets its processor, and a write passes several goroutines on several nodes.
+// another one gets its CPU, and a write passes several goroutines on several nodes.
 type pacer struct {
 	isBusy func() bool
 	began  time.Time // of the work since the last pause

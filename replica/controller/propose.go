@@ -61,21 +61,21 @@ func (c *Controller) ConfirmNoOp(view *store.View, read ReadReceipt, command sto
 // node is the leader, which can confirm it. For a put without a condition it costs nothing, for
 // other writes a look at their key.
 func (c *Controller) IsNoOp(command *store.Command) bool {
-	_, noEffect := c.dryRun(c.View(), command)
-	return noEffect && c.Leading() && !c.life.closing.Load()
+	_, isNoOp := c.dryRun(c.View(), command)
+	return isNoOp && c.Leading() && !c.life.closing.Load()
 }
 
 // dryRun reports whether the command would change nothing in view, and the result that it would
 // have. It is store.View.DryRun with one more case: it refuses a write with a new idempotency key
-// if the slot had no room for such keys within the last second. The view does not know that, and
-// the state machine frees room only as time passes, which it learns from writes in the log.
-func (c *Controller) dryRun(view *store.View, command *store.Command) (result store.Result, noEffect bool) {
-	result, noEffect = view.DryRun(command)
-	if noEffect && view.ShowsDueRow(WallClock(), command.Key) {
+// if the slot had no space for such keys within the last second. The view does not know that, and
+// the state machine frees space only as time passes, which it learns from writes in the log.
+func (c *Controller) dryRun(view *store.View, command *store.Command) (result store.Result, isNoOp bool) {
+	result, isNoOp = view.DryRun(command)
+	if isNoOp && view.ShowsDueRow(WallClock(), command.Key) {
 		return store.Result{}, false // its entry removes the row first
 	}
-	if noEffect || command.IdempotencyKey == "" {
-		return result, noEffect
+	if isNoOp || command.IdempotencyKey == "" {
+		return result, isNoOp
 	}
 	slot := view.Slot(command.Key)
 	if !c.proposer.idempotencyFull.isRecent(slot, command.Share(), time.Since(c.started)) || view.Remembers(command) {
@@ -84,7 +84,7 @@ func (c *Controller) dryRun(view *store.View, command *store.Command) (result st
 	return store.Result{Code: store.IdempotencyFull, Slot: slot, Epoch: view.Epoch()}, true
 }
 
-// idempotencyFull is when the state machine last had no room for idempotency rows, by slot and
+// idempotencyFull is when the state machine last had no space for idempotency rows, by slot and
 // share, in nanoseconds since the start; 0 = never.
 type idempotencyFull [store.SlotCount][store.Shares]atomic.Int64
 

@@ -84,8 +84,8 @@ func TestOnlyTheLeaderSaysThatKeysAreLocked(t *testing.T) {
 	})
 }
 
-// TestRefusedIdempotencyKeysAreRarelyLogged: once there is no room for idempotency rows, one write
-// a second finds out if there is some again. Writes of other kinds have their own room, and go on.
+// TestRefusedIdempotencyKeysAreRarelyLogged: once there is no space for idempotency rows, one write
+// a second finds out if there is some again. Writes of other kinds have their own space, and go on.
 func TestRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.IdempotencyBytes = 64 * store.IdempotencyRowBytes })

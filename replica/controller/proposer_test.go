@@ -105,7 +105,7 @@ func TestWriteUnderWayIsUnknown(t *testing.T) {
 	})
 }
 
-// TestQueueBounds: what does not fit is refused at once, and room comes back.
+// TestQueueBounds: what does not fit is refused at once, and space comes back.
 func TestQueueBounds(t *testing.T) {
 	for name, change := range map[string]func(cfg *Config){
 		"operations": func(cfg *Config) { cfg.Tuning.QueueOperations = 10 },
@@ -140,7 +140,7 @@ func TestQueueBounds(t *testing.T) {
 			if operations, bytes := c.queue.queued(); operations != 0 || bytes != 0 {
 				t.Fatalf("%d operations, %d bytes stay accounted", operations, bytes)
 			}
-			s.mustPutAt(0, "again", "room")
+			s.mustPutAt(0, "again", "space")
 		})
 	}
 }
@@ -199,7 +199,7 @@ func TestRaftErrorOutcomes(t *testing.T) {
 	}
 }
 
-func TestCommitsLeaveRoomForOtherWrites(t *testing.T) {
+func TestCommitsLeaveSpaceForOtherWrites(t *testing.T) {
 	b := waitingWrites(nil, 0)
 	of := func(kind store.CommandKind, size int) *Proposal {
 		return &Proposal{command: store.Command{Kind: kind}, size: size}

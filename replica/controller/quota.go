@@ -59,7 +59,7 @@ func keepsSize(view *store.View, command *store.Command) bool {
 
 // reserve reserves memory for a write; release must follow. It refuses a put that does not fit.
 // It adds before it compares, so concurrent writes can not take the same space. Deletes
-// always pass, since they make room.
+// always pass, since they make space.
 func (q *quota) reserve(p *Proposal) *Error {
 	n := footprint(&p.command, p.size)
 	reserved := q.reserved.Add(n)

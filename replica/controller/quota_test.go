@@ -15,7 +15,7 @@ import (
 )
 
 // TestMemoryQuota: puts are refused beyond the quota; deletes and reads go on, and deletes make
-// room.
+// space.
 func TestMemoryQuota(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 3, func(_ int, cfg *Config) {
@@ -54,13 +54,13 @@ func TestMemoryQuota(t *testing.T) {
 			}
 		}
 		if _, err := c.Propose(ctx, put("again", large)); err != nil {
-			t.Fatalf("deletes made room: %v", err)
+			t.Fatalf("deletes made space: %v", err)
 		}
 	})
 }
 
-// TestOnlyDataUsesUpTheQuota: neither idempotency keys nor the log cache can take the room of data.
-// Nobody could give it back by deleting keys.
+// TestOnlyDataUsesUpTheQuota: neither idempotency keys nor the log cache can take the space of
+// data. Nobody could give it back by deleting keys.
 func TestOnlyDataUsesUpTheQuota(t *testing.T) {
 	const quota = 128 << 10
 	for name, write := range map[string]func(n int) store.Command{
@@ -98,7 +98,7 @@ func TestOnlyDataUsesUpTheQuota(t *testing.T) {
 	}
 }
 
-// TestQuotaHoldsInBursts: writes that wait or are in flight have their room before anybody else
+// TestQuotaHoldsInBursts: writes that wait or are in flight have their space before anybody else
 // gets it, so a burst ends within the quota, whatever the size of its values; what is refused only
 // because of others may be sent again.
 func TestQuotaHoldsInBursts(t *testing.T) {
@@ -168,7 +168,7 @@ func TestReservationsAreReleased(t *testing.T) {
 			t.Errorf("reserved %d when only the write in flight is left, want %d", got, want)
 		}
 		s.logs[0].release()
-		eventually(t, "the write in flight to give its room back", func() bool { return c.quota.reserved.Load() == 0 })
+		eventually(t, "the write in flight to give its space back", func() bool { return c.quota.reserved.Load() == 0 })
 	})
 }
 

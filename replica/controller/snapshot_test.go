@@ -125,7 +125,7 @@ func TestDamagedSnapshotIsNotRestored(t *testing.T) {
 		must(t, err)
 		list, err := c.stores.Snapshots.List()
 		must(t, err)
-		path := filepath.Join(s.folders[0], "snapshots", list[0].ID, "state.bin")
+		path := filepath.Join(s.directories[0], "snapshots", list[0].ID, "state.bin")
 		content, err := os.ReadFile(path)
 		must(t, err)
 		must(t, os.WriteFile(path, bytes.Replace(content, []byte("the value"), []byte("the valud"), 1), 0o600))

@@ -113,7 +113,7 @@ func (c *Controller) MemoryUsed() uint64 {
 // ShardID identifies this shard among all that were ever made, also under the same names: it is a
 // hash of the disk ids of its first members. "" until all of them are known.
 func (c *Controller) ShardID() string {
-	id := c.dialer.folder.Identity()
+	id := c.dialer.directory.Identity()
 	disks := make([]string, 0, len(c.cfg.Members))
 	for _, m := range c.cfg.Members {
 		disk := id.Peers[m.ID]

@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// TestElapsedTimeIsMeasured: the machine's time goes on with the writes of each leader, over
+// TestElapsedTimeIsMeasured: the state machine's time goes on with the writes of each leader, over
 // restarts, and never ahead of the time that has passed.
 func TestElapsedTimeIsMeasured(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// folderIdentity is the identity that the data folder must have.
-func (cfg *Config) folderIdentity() raftstore.Identity {
+// directoryIdentity is the identity that the data directory must have.
+func (cfg *Config) directoryIdentity() raftstore.Identity {
 	id := raftstore.Identity{Cluster: cfg.Cluster, Shard: cfg.Shard, Node: cfg.ID, ShardCount: cfg.ShardCount, SlotFunction: cfg.SlotFunction.String()}
 	if id.Node == "" {
 		id.Node = cfg.Node
@@ -38,28 +38,28 @@ func (cfg *Config) folderIdentity() raftstore.Identity {
 	return id
 }
 
-// MakeFolder makes the data folder of a replica durably, if it does not exist. Open does so, too; a
-// caller who has to note first that the folder exists makes it before.
-func MakeFolder(cfg Config) error {
+// MakeDirectory makes the data directory of a replica durably, if it does not exist. Open does so,
+// too; a caller who has to note first that the directory exists makes it before.
+func MakeDirectory(cfg Config) error {
 	if err := cfg.validate(); err != nil { // a node with a replica that Open refuses does not start
 		return err
 	}
-	_, err := raftstore.OpenFolder(cfg.DataDir, cfg.folderIdentity())
+	_, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
 	return err
 }
 
 // Prepare makes all files of a replica whose first state will be a split snapshot, and closes them.
-// So when the parent splits, the replica starts without waiting for the disk. MakeFolder must have
-// made the folder. If the files are complete already, nothing is changed.
+// So when the parent splits, the replica starts without waiting for the disk. MakeDirectory must
+// have made the directory. If the files are complete already, nothing is changed.
 func Prepare(cfg Config) error {
-	if !raftstore.HasIdentity(cfg.DataDir) { // a new folder would have forgotten its votes
-		return fmt.Errorf("data folder %s is gone: bring it back, or %s", cfg.DataDir, raftstore.DamageAdvice)
+	if !raftstore.HasIdentity(cfg.DataDir) { // a new directory would have forgotten its votes
+		return fmt.Errorf("data directory %s is gone: bring it back, or %s", cfg.DataDir, raftstore.DamageAdvice)
 	}
-	folder, err := raftstore.OpenFolder(cfg.DataDir, cfg.folderIdentity())
-	if err != nil || folder.Identity().Formed {
+	directory, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
+	if err != nil || directory.Identity().Formed {
 		return err
 	}
-	stores, err := raftstore.Open(folder, raftstore.Options{
+	stores, err := raftstore.Open(directory, raftstore.Options{
 		Disk: cfg.Disk, SizeStep: 1, SnapshotRetain: cfg.Tuning.SnapshotRetain, Logger: hclog.NewNullLogger(),
 	})
 	if err != nil {
@@ -67,20 +67,20 @@ func Prepare(cfg Config) error {
 	}
 	err = raftguard.StartBehindFirstState(stores.Votes)
 	if err == nil {
-		err = folder.SetFormed()
+		err = directory.SetFormed()
 	}
 	return errors.Join(err, stores.Close(context.Background()))
 }
 
-// openStorage checks and opens the stores in the data folder.
+// openStorage checks and opens the stores in the data directory.
 func (c *Controller) openStorage() (err error) {
 	t := &c.cfg.Tuning
 	const walLimit = raftstore.MaxWALEntryBytes - spareMessageBytes
-	if c.dialer.folder.Identity().LogStore == raftstore.LogStoreWAL && c.cfg.MaxValueBytes+int64(t.BatchBytes) > walLimit {
-		return fmt.Errorf("data folder %s has the log store wal: lower --max-value-bytes and --batch-bytes to %d MiB together", c.cfg.DataDir, walLimit>>20)
+	if c.dialer.directory.Identity().LogStore == raftstore.LogStoreWAL && c.cfg.MaxValueBytes+int64(t.BatchBytes) > walLimit {
+		return fmt.Errorf("data directory %s has the log store wal: lower --max-value-bytes and --batch-bytes to %d MiB together", c.cfg.DataDir, walLimit>>20)
 	}
 	c.unobserve = c.disk.Observe(c.health.diskFailed)
-	c.stores, err = raftstore.Open(c.dialer.folder, raftstore.Options{
+	c.stores, err = raftstore.Open(c.dialer.directory, raftstore.Options{
 		Disk: c.disk, Closed: c.ctx.Done(), CacheBytes: c.cfg.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
 		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.SplitSnapshot), Logger: raftguard.NewLogger(c.log).Named("snapshot"),
 		OnWrite: func(took time.Duration) {
@@ -95,7 +95,7 @@ func (c *Controller) openStorage() (err error) {
 		return err
 	}
 	// Not when raft starts: there an error ends the node, and here the caller can try again.
-	if err := c.dialer.folder.SetFormed(); err != nil {
+	if err := c.dialer.directory.SetFormed(); err != nil {
 		c.unobserve()
 		return errors.Join(err, c.stores.Close(c.ctx))
 	}
@@ -108,7 +108,7 @@ func (c *Controller) openStorage() (err error) {
 // that the node makes itself are private there, too.
 func (c *Controller) makePrivate() {
 	if err := raftstore.MakePrivate(c.cfg.DataDir); err != nil {
-		c.log.Warn("other users may have access to the data folder, and its permissions could not be changed: make this process's user the owner of the folder and of all files in it",
+		c.log.Warn("other users may have access to the data directory, and its permissions could not be changed: make this process's user the owner of the directory and of all files in it",
 			"data", c.cfg.DataDir, "error", err)
 	}
 }

@@ -27,31 +27,31 @@ import (
 // one with which its node helped to create the cluster.
 func TestOnlyFirstReplicasHaveKnownDisks(t *testing.T) {
 	cfg := Config{Node: "n1", ID: "n1~2", Disks: map[string]string{"n1": "new", "n2": "lost", "n3": "first"}, Members: []wire.Member{{ID: "n1~2"}, {ID: "n2~7"}, {ID: "n3"}}}
-	if id := cfg.folderIdentity(); id.Disk != "new" || !maps.Equal(id.Peers, map[string]string{"n3": "first"}) {
+	if id := cfg.directoryIdentity(); id.Disk != "new" || !maps.Equal(id.Peers, map[string]string{"n3": "first"}) {
 		t.Errorf("disk %s, known disks %v", id.Disk, id.Peers)
 	}
 }
 
-// folder reads the data folder of node i, which may run.
-func (s *testShard) folder(i int) *raftstore.Folder {
+// directory reads the data directory of node i, which may run.
+func (s *testShard) directory(i int) *raftstore.Directory {
 	s.t.Helper()
 	cfg := s.config(i)
-	folder, err := raftstore.OpenFolder(cfg.DataDir, cfg.folderIdentity())
+	directory, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
 	must(s.t, err)
-	return folder
+	return directory
 }
 
 // openStopped opens the stores of node i, which does not run. The caller closes them.
 func (s *testShard) openStopped(i int) *raftstore.Store {
 	s.t.Helper()
-	disk := raftstore.NewDisk(s.folders[i], 0, time.Hour)
-	store, err := raftstore.Open(s.folder(i), raftstore.Options{Disk: disk, SnapshotRetain: 1, Logger: hclog.NewNullLogger()})
+	disk := raftstore.NewDisk(s.directories[i], 0, time.Hour)
+	store, err := raftstore.Open(s.directory(i), raftstore.Options{Disk: disk, SnapshotRetain: 1, Logger: hclog.NewNullLogger()})
 	must(s.t, err)
 	return store
 }
 
-// mustRefuse opens stopped node i and wants an error that says all of parts, and a folder with the
-// same content as before.
+// mustRefuse opens stopped node i and wants an error that says all of parts, and a directory with
+// the same content as before.
 func (s *testShard) mustRefuse(i int, parts ...string) {
 	s.t.Helper()
 	before := s.content(i)
@@ -68,7 +68,7 @@ func (s *testShard) mustRefuse(i int, parts ...string) {
 		}
 	}
 	if !maps.Equal(s.content(i), before) {
-		s.t.Error("the refused folder was changed")
+		s.t.Error("the refused directory was changed")
 	}
 }
 
@@ -76,7 +76,7 @@ func (s *testShard) mustRefuse(i int, parts ...string) {
 func (s *testShard) content(i int) map[string]string {
 	s.t.Helper()
 	files := map[string]string{}
-	err := filepath.WalkDir(s.folders[i], func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(s.directories[i], func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
@@ -88,15 +88,15 @@ func (s *testShard) content(i int) map[string]string {
 	return files
 }
 
-// TestNodeRefusesDamagedFolder: a node does not start on a damaged log, leaves the folder as it is,
-// and starts once the log is whole again.
-func TestNodeRefusesDamagedFolder(t *testing.T) {
+// TestNodeRefusesDamagedDirectory: a node does not start on a damaged log, leaves the directory as
+// it is, and starts once the log is whole again.
+func TestNodeRefusesDamagedDirectory(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 1, nil)
 		s.leader()
 		s.mustPut("k", "v")
 		s.stop(0)
-		path := filepath.Join(s.folders[0], "raft.db")
+		path := filepath.Join(s.directories[0], "raft.db")
 		whole, err := os.ReadFile(path)
 		must(t, err)
 		must(t, os.WriteFile(path, whole[:len(whole)/2], 0o600))
@@ -115,24 +115,24 @@ func TestNodeRefusesDamagedFolder(t *testing.T) {
 func TestCrashDuringBootstrapIsRepaired(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newUnstartedShard(t, 1)
-		folder := s.folder(0)
+		directory := s.directory(0)
 		stored := s.openStopped(0)
 		must(t, stored.Votes.SetUint64(keyTerm, 1))
 		must(t, stored.Close(t.Context()))
-		must(t, folder.SetFormed())
+		must(t, directory.SetFormed())
 		s.start(0)
 		s.leader()
 		s.mustPut("k", "v")
 	})
 }
 
-func TestLogStoreFlagChoosesTheStoreOfNewFolders(t *testing.T) {
+func TestLogStoreFlagChoosesTheStoreOfNewDirectories(t *testing.T) {
 	cfg := Config{Tuning: DefaultTuning()}
-	if got := cfg.folderIdentity().LogStore; got != "" {
+	if got := cfg.directoryIdentity().LogStore; got != "" {
 		t.Errorf("the default is %q", got)
 	}
 	cfg.Tuning.LogStore = "wal"
-	if got := cfg.folderIdentity().LogStore; got != raftstore.LogStoreWAL {
+	if got := cfg.directoryIdentity().LogStore; got != raftstore.LogStoreWAL {
 		t.Errorf("wal gives %q", got)
 	}
 	cfg.Tuning.LogStore = "WAL"
@@ -141,21 +141,21 @@ func TestLogStoreFlagChoosesTheStoreOfNewFolders(t *testing.T) {
 	}
 }
 
-// TestValuesTooLargeForWALAreRefused: it is the store of the folder that counts, not the flag.
+// TestValuesTooLargeForWALAreRefused: it is the store of the directory that counts, not the flag.
 func TestValuesTooLargeForWALAreRefused(t *testing.T) {
-	folder, err := raftstore.OpenFolder(memdir.New(t), raftstore.Identity{LogStore: raftstore.LogStoreWAL})
+	directory, err := raftstore.OpenDirectory(memdir.New(t), raftstore.Identity{LogStore: raftstore.LogStoreWAL})
 	must(t, err)
-	c := newController(Config{Tuning: DefaultTuning(), MaxValueBytes: 48 << 20}.withDefaults(), folder)
+	c := newController(Config{Tuning: DefaultTuning(), MaxValueBytes: 48 << 20}.withDefaults(), directory)
 	if err := c.openStorage(); err == nil || !strings.Contains(err.Error(), "--max-value-bytes") {
 		t.Error(err)
 	}
 }
 
-// othersMay lists what in the folder, and whether the folder itself, gives any permission to the
-// group or to other users.
-func othersMay(t *testing.T, folder string) (open []string) {
+// othersMay lists what in the directory, and whether the directory itself, gives any permission to
+// the group or to other users.
+func othersMay(t *testing.T, directory string) (open []string) {
 	t.Helper()
-	must(t, filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+	must(t, filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.Type()&fs.ModeSymlink != 0 {
 			return err
 		}
@@ -168,11 +168,11 @@ func othersMay(t *testing.T, folder string) (open []string) {
 	return open
 }
 
-// openToOthers gives everybody access to the folder and all in it, as earlier versions and a folder
-// made by mkdir did.
-func openToOthers(t *testing.T, folder string) {
+// openToOthers gives everybody access to the directory and all in it, as earlier versions and a
+// directory made by mkdir did.
+func openToOthers(t *testing.T, directory string) {
 	t.Helper()
-	must(t, filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+	must(t, filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -183,28 +183,28 @@ func openToOthers(t *testing.T, folder string) {
 	}))
 }
 
-// TestFolderIsPrivate: whatever the modes were before, and whatever is written later, only the
+// TestDirectoryIsPrivate: whatever the modes were before, and whatever is written later, only the
 // owner has access.
-func TestFolderIsPrivate(t *testing.T) {
+func TestDirectoryIsPrivate(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newUnstartedShard(t, 1)
-		folder := s.folders[0]
-		must(t, os.MkdirAll(folder, 0o755))
-		must(t, os.Chmod(folder, 0o755))
+		directory := s.directories[0]
+		must(t, os.MkdirAll(directory, 0o755))
+		must(t, os.Chmod(directory, 0o755))
 		snapshot := func() {
 			c := s.nodes[s.leader()]
 			s.mustPut("k", "secret")
 			if _, err := c.Snapshot(context.Background()); err != nil {
 				t.Fatal(err)
 			}
-			if open := othersMay(t, folder); len(open) > 0 {
+			if open := othersMay(t, directory); len(open) > 0 {
 				t.Errorf("others may use %q", open)
 			}
 		}
 		s.start(0)
 		snapshot()
 		s.stop(0)
-		openToOthers(t, folder)
+		openToOthers(t, directory)
 		s.start(0)
 		snapshot()
 	})
@@ -237,7 +237,7 @@ func TestNewShardWorksWithoutAllItsNodes(t *testing.T) {
 	for i, id := range part.Members {
 		l := s.listen("127.0.0.1:0")
 		s.members = append(s.members, wire.Member{ID: id, PeerAddress: l.Addr().String()})
-		s.folders = append(s.folders, filepath.Join(memdir.New(t), kv.NodeOf(id)))
+		s.directories = append(s.directories, filepath.Join(memdir.New(t), kv.NodeOf(id)))
 		must(t, l.Close())
 		t.Cleanup(func() { s.stop(i) })
 	}

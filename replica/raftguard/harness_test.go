@@ -34,10 +34,10 @@ type follower struct {
 // newFollower also returns the term of n2, and the end of its log. All entries are committed.
 func newFollower(t *testing.T) (s *follower, term, last uint64) {
 	path, logger := memdir.New(t), slog.New(slog.DiscardHandler)
-	folder, err := raftstore.OpenFolder(path, raftstore.Identity{Node: "n2"})
+	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{Node: "n2"})
 	must(t, err)
 	disk := raftstore.NewDisk(path, 0, time.Minute)
-	stores, err := raftstore.Open(folder, raftstore.Options{Disk: disk, SizeStep: 1, SnapshotRetain: 2, Logger: NewLogger(logger)})
+	stores, err := raftstore.Open(directory, raftstore.Options{Disk: disk, SizeStep: 1, SnapshotRetain: 2, Logger: NewLogger(logger)})
 	must(t, err)
 	s = &follower{t: t, stores: stores, log: &slowLog{LogStore: stores.Log}}
 	config, counter := raft.DefaultConfig(), prometheus.NewCounter(prometheus.CounterOpts{Name: "unused"})

@@ -97,11 +97,11 @@ func bootstrap(cfg *Config, config *raft.Config, transport raft.Transport) error
 	s := cfg.Stores
 	last, err := s.Log.LastIndex()
 	if err != nil {
-		return fmt.Errorf("data folder %s: %w", cfg.DataDir, err)
+		return fmt.Errorf("data directory %s: %w", cfg.DataDir, err)
 	}
 	snapshots, err := s.Snapshots.List()
 	if err != nil {
-		return fmt.Errorf("data folder %s: %w", cfg.DataDir, err)
+		return fmt.Errorf("data directory %s: %w", cfg.DataDir, err)
 	}
 	if last == 0 && len(snapshots) == 0 {
 		s.Votes.ForgetBootstrap()
@@ -114,7 +114,7 @@ func bootstrap(cfg *Config, config *raft.Config, transport raft.Transport) error
 	}
 	has, err := raft.HasExistingState(s.Log, s.Votes, s.Snapshots)
 	if err != nil {
-		return fmt.Errorf("data folder %s: %w", cfg.DataDir, err)
+		return fmt.Errorf("data directory %s: %w", cfg.DataDir, err)
 	}
 	if has {
 		return nil

@@ -62,7 +62,7 @@ func newGuardedLog(ctx context.Context, cfg *Config, log raft.LogStore, started 
 		if ctx.Err() != nil {
 			return // the log may be closed already
 		}
-		unreadable := fmt.Errorf("data folder %s: log entry %d cannot be read (%w): %s", cfg.DataDir, index, cause, raftstore.RestartAdvice)
+		unreadable := fmt.Errorf("data directory %s: log entry %d cannot be read (%w): %s", cfg.DataDir, index, cause, raftstore.RestartAdvice)
 		cfg.Fail(cmp.Or(cfg.Stores.CheckMapping(), cfg.Stores.Damage(), unreadable))
 	}
 	return guardedLog{log, isDue, fail}

@@ -16,7 +16,7 @@ import (
 )
 
 // TestSnapshotFromDeadPeerTimesOut: a snapshot whose sender falls silent midway does not keep its
-// reader, and its connection ends. (Found by the simulator with seed 30 of a planted bug: the only
+// reader, and its connection ends. (Found by the simulator with seed 30 of a mutant: the only
 // other node of a majority waited for ever for a leader that had lost its power.)
 func TestSnapshotFromDeadPeerTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

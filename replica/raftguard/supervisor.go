@@ -33,8 +33,8 @@ func Start(h *Handle, cfg Config) (*Supervisor, error) {
 
 // Repair ends states that raft does not leave by itself, by replacing the raft instance on the same
 // stores (guard G8, stuck instance). The state machine stays as it is: raft restores a snapshot
-// that the machine already contains, which changes nothing. Call it a few times a second while the
-// disk is ok.
+// that the state machine already contains, which changes nothing. Call it a few times a second
+// while the disk is ok.
 func (s *Supervisor) Repair() {
 	if in := s.handle.instance.Load(); in != nil && in.log.hasUnstoredMembers.Load() {
 		s.replaceRaft("raft uses a change of members that it could not store", nil)

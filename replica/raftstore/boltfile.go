@@ -14,16 +14,16 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// DamageAdvice is the end of every message about a damaged folder.
+// DamageAdvice is the end of every message about a damaged directory.
 //
-// It does not recommend a copy of the folder: an older one lacks votes and entries that the node
+// It does not recommend a copy of the directory: an older one lacks votes and entries that the node
 // has acknowledged.
-const DamageAdvice = "keep this data folder for inspection, and start the node under the same name with an empty one: it gets its data again from the other nodes (a cluster of one node needs a backup: kvorum restore)"
+const DamageAdvice = "keep this data directory for inspection, and start the node under the same name with an empty one: it gets its data again from the other nodes (a cluster of one node needs a backup: kvorum restore)"
 
 var errLogInUse = errors.New("is in use by another process")
 
 // removeUnfinishedLogFile removes a log file whose making was ended by a crash or an error of the
-// disk. It is only for a folder that is not formed: there no entry or vote was stored yet.
+// disk. It is only for a directory that is not formed: there no entry or vote was stored yet.
 func removeUnfinishedLogFile(path string) error {
 	err := checkLogFile(path, false)
 	if err == nil || errors.Is(err, errLogInUse) {
@@ -155,7 +155,7 @@ func checkBoltPages(path string, f io.ReaderAt, size int64, formed bool) (err er
 	}()
 	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second, ReadOnly: true})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return fmt.Errorf("%s %w: stop that kvorum, or give another folder with --data", path, errLogInUse)
+		return fmt.Errorf("%s %w: stop that kvorum, or give another directory with --data", path, errLogInUse)
 	}
 	if err != nil {
 		return fmt.Errorf("%s is corrupt (%w); %s", path, err, DamageAdvice)

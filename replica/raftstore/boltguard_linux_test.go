@@ -17,7 +17,7 @@ func TestLogFileThatIsCutWhileOpen(t *testing.T) {
 		"shrink": func(s *Store) error { return s.Shrink(t.Context()) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newUsedFolder(t)
+			f := newUsedDirectory(t)
 			s := f.mustOpen()
 			must(t, os.Truncate(f.file(logFile), 2*int64(os.Getpagesize())))
 			if use(s) == nil {

@@ -31,7 +31,7 @@ type boltTree struct {
 	meta boltMeta
 	seen map[uint64]bool
 	// buffers of pages that are checked. All leaves use the same one, which stays in the
-	// processor's cache.
+	// CPU's cache.
 	spare [][]byte
 }
 

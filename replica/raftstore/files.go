@@ -7,14 +7,14 @@ import (
 	"path/filepath"
 )
 
-// MakeFolder makes the folder, and those above it that do not exist, durably: a new name survives a
-// power cut only if the folder that it is in was synced.
-func MakeFolder(path string) error {
+// MakeDirectory makes the directory, and those above it that do not exist, durably: a new name
+// survives a power cut only if the directory that it is in was synced.
+func MakeDirectory(path string) error {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return err
 	}
-	highest := path // the highest folder whose name may not be durable
+	highest := path // the highest directory whose name may not be durable
 	for at := filepath.Dir(path); at != filepath.Dir(at); at = filepath.Dir(at) {
 		if _, err := os.Stat(at); err == nil {
 			break
@@ -25,9 +25,9 @@ func MakeFolder(path string) error {
 		return err
 	}
 	for at := path; ; at = filepath.Dir(at) {
-		// Also if the folder was there: an earlier start may have crashed before this sync. A
+		// Also if the directory was there: an earlier start may have crashed before this sync. A
 		// parent without read permission was made by somebody else.
-		if err := syncFolder(filepath.Dir(at)); err != nil && !errors.Is(err, fs.ErrPermission) {
+		if err := syncDirectory(filepath.Dir(at)); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
 		if at == highest || at == filepath.Dir(at) {
@@ -46,7 +46,7 @@ func ReplaceFile(path string, content []byte) error {
 	if err := os.Rename(temporary, path); err != nil {
 		return err
 	}
-	return syncFolder(filepath.Dir(path))
+	return syncDirectory(filepath.Dir(path))
 }
 
 func writeSynced(path string, content []byte) error {
@@ -61,7 +61,7 @@ func writeSynced(path string, content []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-func syncFolder(path string) error {
+func syncDirectory(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err

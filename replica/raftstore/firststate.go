@@ -29,18 +29,18 @@ func (f *FirstState) meta(size int64) *raft.SnapshotMeta {
 	}
 }
 
-// HasSnapshot reports whether a replica's data folder has a finished snapshot, damaged or not. It
-// makes the snapshot's name durable, and changes nothing.
-func HasSnapshot(folder string) (bool, error) {
-	list, err := listSnapshots(filepath.Join(folder, snapshotFolder))
+// HasSnapshot reports whether a replica's data directory has a finished snapshot, damaged or not.
+// It makes the snapshot's name durable, and changes nothing.
+func HasSnapshot(directory string) (bool, error) {
+	list, err := listSnapshots(filepath.Join(directory, snapshotDirectory))
 	if len(list) > 0 && err == nil {
-		err = syncFolder(filepath.Join(folder, snapshotFolder))
+		err = syncDirectory(filepath.Join(directory, snapshotDirectory))
 	}
 	return len(list) > 0 || err != nil, err
 }
 
-// HasIdentity reports whether a folder is the data folder of a replica.
-func HasIdentity(folder string) bool {
-	_, err := os.Stat(filepath.Join(folder, IdentityFile))
+// HasIdentity reports whether a directory is the data directory of a replica.
+func HasIdentity(directory string) bool {
+	_, err := os.Stat(filepath.Join(directory, IdentityFile))
 	return err == nil
 }

@@ -8,10 +8,10 @@ import (
 	"fmt"
 )
 
-// IdentityFile is the first file in a new folder. Later it only gains the disk ids of peers.
+// IdentityFile is the first file in a new directory. Later it only gains the disk ids of peers.
 const IdentityFile = "identity.json"
 
-// Identity says which node a data folder belongs to. A node whose flags disagree does not start:
+// Identity says which node a data directory belongs to. A node whose flags disagree does not start:
 // its log is that of another shard or node.
 type Identity struct {
 	Version      int    `json:"version"`
@@ -20,23 +20,24 @@ type Identity struct {
 	Node         string `json:"node"`
 	ShardCount   uint32 `json:"shard_count"`
 	SlotFunction string `json:"slot_function"`
-	// random, made with the folder: a wiped disk gets another one (guard G11, wiped disk)
+	// random, made with the directory: a wiped disk gets another one (guard G11, wiped disk)
 	Disk string `json:"disk"`
 	// disk ids of the shard's other members, by their ids in Raft
 	Peers map[string]string `json:"peers"`
 	// Raft has been started here once: log, term and vote must be there
 	Formed bool `json:"formed"`
 	// LogStoreWAL, or empty if the log is in raft.db. It never changes. A kvorum that does not know
-	// this field computes another checksum, and so refuses the folder.
+	// this field computes another checksum, and so refuses the directory.
 	LogStore string `json:"log_store,omitempty"`
 	// of all other fields
 	Checksum string `json:"checksum"`
 }
 
-// LogStoreWAL is the Identity.LogStore of a folder whose log entries are in segment files.
+// LogStoreWAL is the Identity.LogStore of a directory whose log entries are in segment files.
 const LogStoreWAL = "wal"
 
-// identityVersion is the version of the whole folder. Older ones had one folder for each node.
+// identityVersion is the version of the whole directory. Older ones had one directory for each
+// node.
 const identityVersion = 3
 
 // decodeIdentity reads an identity file. ok is false if it is damaged or of a later version.
@@ -70,7 +71,7 @@ func (have Identity) isValid() bool {
 	return err == nil && isKnownStore && have.Version == identityVersion && sum == have.Checksum
 }
 
-// checkFlags returns an error if the folder is not the one that the node wants there.
+// checkFlags returns an error if the directory is not the one that the node wants there.
 func (have Identity) checkFlags(path string, want Identity) error {
 	for _, f := range []struct{ what, have, want string }{
 		{"cluster", have.Cluster, want.Cluster},
@@ -80,7 +81,7 @@ func (have Identity) checkFlags(path string, want Identity) error {
 		{"slot function", have.SlotFunction, want.SlotFunction},
 	} {
 		if f.have != f.want {
-			return fmt.Errorf("data folder %s belongs to %s %s, but %s %s was expected there: put back the folder that belongs there, or give another with --data", path, f.what, f.have, f.what, f.want)
+			return fmt.Errorf("data directory %s belongs to %s %s, but %s %s was expected there: put back the directory that belongs there, or give another with --data", path, f.what, f.have, f.what, f.want)
 		}
 	}
 	return nil

@@ -62,9 +62,9 @@ func (s *Snapshots) checkInPlace() error {
 	if s.finished.Load() == 0 || s.first.Load() != nil {
 		return nil
 	}
-	entries, err := os.ReadDir(s.folder)
+	entries, err := os.ReadDir(s.directory)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
-		return errNotInPlace(s.folder)
+		return errNotInPlace(s.directory)
 	}
 	return nil
 }

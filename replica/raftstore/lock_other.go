@@ -2,5 +2,5 @@
 
 package raftstore
 
-// LockFolder does nothing: this system has no such locks.
-func LockFolder(string) (unlock func() error, err error) { return func() error { return nil }, nil }
+// LockDirectory does nothing: this system has no such locks.
+func LockDirectory(string) (unlock func() error, err error) { return func() error { return nil }, nil }

@@ -168,7 +168,7 @@ func TestDeleteRangeKeepsLastEntryOfPrefix(t *testing.T) {
 // TestDamagedEntryIsRefused: one flipped bit in one entry, or a missing entry, keeps the node
 // from starting.
 func TestDamagedEntryIsRefused(t *testing.T) {
-	f := newUsedFolder(t)
+	f := newUsedDirectory(t)
 	path := f.file(logFile)
 	key := []byte{0, 0, 0, 0, 0, 0, 0, 10}
 	change := func(do func(logs *bolt.Bucket) error) {
@@ -188,7 +188,7 @@ func TestDamagedEntryIsRefused(t *testing.T) {
 		broken[at] ^= 1
 		return logs.Put(key, broken)
 	})
-	f.mustRefuse("log entry 10 is damaged", "checksum", "keep this data folder")
+	f.mustRefuse("log entry 10 is damaged", "checksum", "keep this data directory")
 	var entry raft.Log
 	b, err := raftboltdb.New(raftboltdb.Options{Path: path})
 	must(t, err)
@@ -239,7 +239,7 @@ func TestEntryWithAnotherIndexIsRefused(t *testing.T) {
 // committed, to a new replica.
 func TestEntriesBeforeAGapAreDeleted(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		s := newUsedFolderWith(t, logStore).mustOpen()
+		s := newUsedDirectoryWith(t, logStore).mustOpen()
 		defer func() { must(t, s.Close(t.Context())) }()
 		log, old := s.Log, s.Log.Stored()
 		log.snapshotted = func(index uint64) bool { return index <= old+10 }
@@ -255,7 +255,7 @@ func TestEntriesBeforeAGapAreDeleted(t *testing.T) {
 
 func TestGapWithoutASnapshotIsRefused(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		log := newUsedFolderWith(t, logStore).mustOpen().Log
+		log := newUsedDirectoryWith(t, logStore).mustOpen().Log
 		old := log.Stored()
 		if err := log.StoreLog(&raft.Log{Index: old + 11, Term: 2}); err != errGap || log.Stored() != old {
 			t.Errorf("%v; the log ends at %d, want %d", err, log.Stored(), old)
@@ -265,7 +265,7 @@ func TestGapWithoutASnapshotIsRefused(t *testing.T) {
 
 func TestGapBeforeASnapshotIsDamage(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedFolderWith(t, logStore)
+		f := newUsedDirectoryWith(t, logStore)
 		s := f.mustOpen()
 		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 50, 2, raft.Configuration{}, 1, &raft.InmemTransport{})
 		must(t, err)

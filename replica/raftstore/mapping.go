@@ -8,7 +8,7 @@ import (
 
 // ReleasePages takes the pages of raft.db out of the resident memory of the process. bbolt reads
 // through a mapping, which keeps each page that was read once. The pages stay in the disk cache
-// while the system has room, and the next access maps them again. After an error they stay mapped.
+// while the system has space, and the next access maps them again. After an error they stay mapped.
 func (s *Store) ReleasePages() {
 	s.file.reading.RLock()
 	defer s.file.reading.RUnlock()

@@ -22,7 +22,7 @@ func residentPart(t *testing.T, path string) string {
 
 // It also fails if a new version of raft-boltdb keeps its database in another field.
 func TestReleasedPagesAreMappedAgain(t *testing.T) {
-	f := newUsedFolder(t)
+	f := newUsedDirectory(t)
 	s := f.mustOpen()
 	for range 2 {
 		var entry raft.Log

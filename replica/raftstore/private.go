@@ -10,19 +10,19 @@ import (
 // notForOthers are the permissions of the group and of all other users.
 const notForOthers = 0o077
 
-// MakePrivate removes all permissions of the group and of other users from the folder and
-// everything in it. A folder that was made by mkdir or a container engine
-// has some. Symbolic links are not followed, so nothing outside the folder changes. It goes
+// MakePrivate removes all permissions of the group and of other users from the directory and
+// everything in it. A directory that was made by mkdir or a container engine
+// has some. Symbolic links are not followed, so nothing outside the directory changes. It goes
 // on after an error; the returned error names all files that others may still use.
-func MakePrivate(folder string) error {
-	root, err := os.OpenRoot(folder)
+func MakePrivate(directory string) error {
+	root, err := os.OpenRoot(directory)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	err = fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
-			// Deleted meanwhile, or a folder of another user, such as lost+found, which has no
+			// Deleted meanwhile, or a directory of another user, such as lost+found, which has no
 			// files of kvorum.
 			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 				return nil

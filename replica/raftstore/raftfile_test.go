@@ -148,7 +148,7 @@ func TestFailedShrinkChangesNothing(t *testing.T) {
 func TestNothingIsWrittenBeforeNewNameIsDurable(t *testing.T) {
 	f := openTestFile(t)
 	must(t, f.StoreLog(&raft.Log{Index: 1, Term: 1}))
-	failure := errors.New("the folder could not be synced")
+	failure := errors.New("the directory could not be synced")
 	if err := f.shrink(t.Context(), func(func() error) error { return failure }); !errors.Is(err, failure) {
 		t.Fatal(err)
 	}

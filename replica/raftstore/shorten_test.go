@@ -84,7 +84,7 @@ func TestEntriesBeforeAGapAreDeletedInPieces(t *testing.T) {
 
 func TestPiecesOfADeletionAreOnDisk(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedFolderWith(t, logStore)
+		f := newUsedDirectoryWith(t, logStore)
 		s := f.mustOpen()
 		const snapshot = 3*leastPieceEntries + 50
 		var entries []*raft.Log

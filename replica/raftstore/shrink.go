@@ -74,7 +74,7 @@ func (f *raftFile) finish(ctx context.Context, to *raftboltdb.BoltStore, next ui
 	if err := os.Rename(f.path+copySuffix, f.path); err != nil {
 		return nil, err
 	}
-	if err = retry(func() error { return syncFolder(filepath.Dir(f.path)) }); err != nil {
+	if err = retry(func() error { return syncDirectory(filepath.Dir(f.path)) }); err != nil {
 		// after a power cut the old file may have the name again, so nothing may be written to the
 		// new one
 		err = errors.Join(err, to.Close())

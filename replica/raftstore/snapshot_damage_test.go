@@ -20,11 +20,11 @@ import (
 // membership, at start or later. (Found by the simulator, seed 1520: "Term" became another word, so
 // that the term was 0.)
 func TestFlippedBitInSnapshotDescriptionIsFound(t *testing.T) {
-	folder := memdir.New(t)
-	inner, err := raft.NewFileSnapshotStore(folder, 2, io.Discard)
+	directory := memdir.New(t)
+	inner, err := raft.NewFileSnapshotStore(directory, 2, io.Discard)
 	must(t, err)
-	snapshots := filepath.Join(folder, "snapshots")
-	store := &Snapshots{FileSnapshotStore: inner, folder: snapshots}
+	snapshots := filepath.Join(directory, "snapshots")
+	store := &Snapshots{FileSnapshotStore: inner, directory: snapshots}
 	_, transport := raft.NewInmemTransport("a")
 	sink, err := store.Create(1, 842, 3, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}, 1, transport)
 	must(t, err)
@@ -76,14 +76,14 @@ func TestFlippedBitInSnapshotDescriptionIsFound(t *testing.T) {
 
 // TestSnapshotWithoutChecksumIsAccepted: raft removes the files of an old snapshot in any order.
 func TestSnapshotWithoutChecksumIsAccepted(t *testing.T) {
-	folder := memdir.New(t)
-	store, err := raft.NewFileSnapshotStore(folder, 2, io.Discard)
+	directory := memdir.New(t)
+	store, err := raft.NewFileSnapshotStore(directory, 2, io.Discard)
 	must(t, err)
 	_, transport := raft.NewInmemTransport("a")
 	sink, err := store.Create(1, 842, 3, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}}, 1, transport)
 	must(t, err)
 	must(t, sink.Close())
-	if index, term, err := newestSnapshot(filepath.Join(folder, "snapshots")); index != 842 || term != 3 || err != nil {
+	if index, term, err := newestSnapshot(filepath.Join(directory, "snapshots")); index != 842 || term != 3 || err != nil {
 		t.Errorf("index %d, term %d, %v", index, term, err)
 	}
 }
@@ -95,23 +95,23 @@ func TestRestOfARemovedSnapshotGoesAtTheStart(t *testing.T) {
 	store, err := openSnapshots(parent, 3, nil, hclog.NewNullLogger())
 	must(t, err)
 	_, transport := raft.NewInmemTransport("a")
-	var folders []string
+	var directories []string
 	for _, index := range []uint64{10, 20, 30} {
 		sink, err := store.Create(1, index, 3, raft.Configuration{}, 1, transport)
 		must(t, err)
 		must(t, sink.Close())
-		folders = append(folders, filepath.Join(store.folder, sink.ID()))
+		directories = append(directories, filepath.Join(store.directory, sink.ID()))
 	}
-	must(t, errors.Join(os.Remove(filepath.Join(folders[0], "meta.json")), os.Remove(filepath.Join(folders[2], "meta.json"))))
+	must(t, errors.Join(os.Remove(filepath.Join(directories[0], "meta.json")), os.Remove(filepath.Join(directories[2], "meta.json"))))
 	_, err = openSnapshots(parent, 3, nil, hclog.NewNullLogger())
 	must(t, err)
-	if left, _ := filepath.Glob(filepath.Join(store.folder, "*")); !slices.Equal(left, folders[1:]) {
-		t.Errorf("%v are left, want %v", left, folders[1:])
+	if left, _ := filepath.Glob(filepath.Join(store.directory, "*")); !slices.Equal(left, directories[1:]) {
+		t.Errorf("%v are left, want %v", left, directories[1:])
 	}
 }
 
 // The parent of a split keeps its part until the new shard has a durable snapshot.
-func TestSnapshotIsDurableOnlyAfterItsFolderIsSynced(t *testing.T) {
+func TestSnapshotIsDurableOnlyAfterItsDirectoryIsSynced(t *testing.T) {
 	store, err := openSnapshots(memdir.New(t), 2, nil, hclog.NewNullLogger())
 	must(t, err)
 	if store.Durable() {
@@ -122,12 +122,12 @@ func TestSnapshotIsDurableOnlyAfterItsFolderIsSynced(t *testing.T) {
 	must(t, err)
 	must(t, sink.Close())
 
-	folder := store.folder
-	store.folder = filepath.Join(folder, "missing") // the sync fails; raft still lists the snapshot
+	directory := store.directory
+	store.directory = filepath.Join(directory, "missing") // the sync fails; raft still lists the snapshot
 	if !store.OnDisk() || store.Durable() {
 		t.Errorf("after a failed sync: on disk %t, durable %t", store.OnDisk(), store.Durable())
 	}
-	store.folder = folder
+	store.directory = directory
 	if !store.Durable() {
 		t.Error("not durable after the sync")
 	}

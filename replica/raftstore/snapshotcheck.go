@@ -24,16 +24,16 @@ type storedSnapshot struct {
 	CRC []byte // CRC-64 (ECMA) of the whole state.bin
 }
 
-// newestSnapshot checks the newest snapshot in folder and returns its last index and that entry's
-// term, or 0 if there is none. It picks the same snapshot as raft's own store. That store can't be
-// used here: it writes to the folder when it is opened.
-func newestSnapshot(folder string) (index, term uint64, err error) {
-	list, err := listSnapshots(folder)
+// newestSnapshot checks the newest snapshot in directory and returns its last index and that
+// entry's term, or 0 if there is none. It picks the same snapshot as raft's own store. That store
+// can't be used here: it writes to the directory when it is opened.
+func newestSnapshot(directory string) (index, term uint64, err error) {
+	list, err := listSnapshots(directory)
 	if err != nil || len(list) == 0 {
 		return 0, 0, err
 	}
 	newest := slices.MaxFunc(list, compareSnapshots)
-	f, err := os.Open(filepath.Join(folder, newest.ID, "state.bin"))
+	f, err := os.Open(filepath.Join(directory, newest.ID, "state.bin"))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -45,7 +45,7 @@ func newestSnapshot(folder string) (index, term uint64, err error) {
 	if !bytes.Equal(sum.Sum(nil), newest.CRC) {
 		return 0, 0, fmt.Errorf("snapshot %s: its checksum is wrong", newest.ID)
 	}
-	if err := checkSize(filepath.Join(folder, newest.ID), &newest.SnapshotMeta); err != nil {
+	if err := checkSize(filepath.Join(directory, newest.ID), &newest.SnapshotMeta); err != nil {
 		return 0, 0, fmt.Errorf("snapshot %s: %w", newest.ID, err)
 	}
 	return newest.Index, newest.Term, nil
@@ -56,22 +56,22 @@ func compareSnapshots(a, b storedSnapshot) int {
 	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), cmp.Compare(a.ID, b.ID))
 }
 
-// OpenNewestState opens the state of the newest snapshot in a replica's data folder, without a
+// OpenNewestState opens the state of the newest snapshot in a replica's data directory, without a
 // check of its content. It returns fs.ErrNotExist if there is no snapshot.
-func OpenNewestState(folder string) (*os.File, error) {
-	folder = filepath.Join(folder, snapshotFolder)
-	list, err := listSnapshots(folder)
+func OpenNewestState(directory string) (*os.File, error) {
+	directory = filepath.Join(directory, snapshotDirectory)
+	list, err := listSnapshots(directory)
 	if err != nil || len(list) == 0 {
 		return nil, cmp.Or(err, fs.ErrNotExist)
 	}
-	return os.Open(filepath.Join(folder, slices.MaxFunc(list, compareSnapshots).ID, "state.bin"))
+	return os.Open(filepath.Join(directory, slices.MaxFunc(list, compareSnapshots).ID, "state.bin"))
 }
 
 // listSnapshots returns the finished snapshots. It leaves out those whose meta.json can not be
 // decoded, as raft does; if one of them was the newest, the log does not reach back to the one
 // before. A meta.json that decodes to something wrong is an error.
-func listSnapshots(folder string) ([]storedSnapshot, error) {
-	entries, err := os.ReadDir(folder)
+func listSnapshots(directory string) ([]storedSnapshot, error) {
+	entries, err := os.ReadDir(directory)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -83,7 +83,7 @@ func listSnapshots(folder string) ([]storedSnapshot, error) {
 		if !e.IsDir() || strings.HasSuffix(e.Name(), ".tmp") {
 			continue
 		}
-		raw, err := os.ReadFile(filepath.Join(folder, e.Name(), "meta.json"))
+		raw, err := os.ReadFile(filepath.Join(directory, e.Name(), "meta.json"))
 		if err != nil {
 			continue
 		}
@@ -93,7 +93,7 @@ func listSnapshots(folder string) ([]storedSnapshot, error) {
 		}
 		err = s.contradicts(e.Name(), raw)
 		if err == nil {
-			err = checkMetaSum(filepath.Join(folder, e.Name()), &s.SnapshotMeta)
+			err = checkMetaSum(filepath.Join(directory, e.Name()), &s.SnapshotMeta)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("snapshot %s: its meta.json is damaged: %w", e.Name(), err)
@@ -105,20 +105,20 @@ func listSnapshots(folder string) ([]storedSnapshot, error) {
 
 // contradicts finds damage in a meta.json that can still be decoded, also without a checksum beside
 // it. raft would believe it: with one wrong bit in the name "Term" the snapshot has term 0, so the
-// whole log seems to contradict it and is dropped, with acknowledged entries. The folder is named
-// term-index-milliseconds by raft.
-func (s *storedSnapshot) contradicts(folder string, raw []byte) error {
+// whole log seems to contradict it and is dropped, with acknowledged entries. The directory is
+// named term-index-milliseconds by raft.
+func (s *storedSnapshot) contradicts(directory string, raw []byte) error {
 	strict := json.NewDecoder(bytes.NewReader(raw))
 	strict.DisallowUnknownFields()
 	if err := strict.Decode(new(storedSnapshot)); err != nil {
 		return err
 	}
-	return misnamed(folder, &s.SnapshotMeta)
+	return misnamed(directory, &s.SnapshotMeta)
 }
 
-// misnamed compares a description with the name of its folder.
-func misnamed(folder string, m *raft.SnapshotMeta) error {
-	if m.ID != folder || !strings.HasPrefix(folder, fmt.Sprintf("%d-%d-", m.Term, m.Index)) {
+// misnamed compares a description with the name of its directory.
+func misnamed(directory string, m *raft.SnapshotMeta) error {
+	if m.ID != directory || !strings.HasPrefix(directory, fmt.Sprintf("%d-%d-", m.Term, m.Index)) {
 		return fmt.Errorf("it says snapshot %s, term %d, index %d", m.ID, m.Term, m.Index)
 	}
 	return nil
@@ -141,8 +141,8 @@ func metaSum(m *raft.SnapshotMeta) []byte {
 
 // checkMetaSum compares a description with its checksum. A snapshot that is being removed may
 // have none any more.
-func checkMetaSum(folder string, m *raft.SnapshotMeta) error {
-	stored, err := os.ReadFile(filepath.Join(folder, metaSumFile))
+func checkMetaSum(directory string, m *raft.SnapshotMeta) error {
+	stored, err := os.ReadFile(filepath.Join(directory, metaSumFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -157,8 +157,8 @@ func checkMetaSum(folder string, m *raft.SnapshotMeta) error {
 
 // checkSize compares the size in a description with that of the state: a leader tells it to the
 // follower that gets the snapshot.
-func checkSize(folder string, m *raft.SnapshotMeta) error {
-	state, err := os.Stat(filepath.Join(folder, "state.bin"))
+func checkSize(directory string, m *raft.SnapshotMeta) error {
+	state, err := os.Stat(filepath.Join(directory, "state.bin"))
 	if err != nil {
 		return err
 	}

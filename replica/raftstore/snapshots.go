@@ -16,12 +16,12 @@ import (
 )
 
 // Snapshots is raft's own snapshot store with guard G13: raft syncs a snapshot's files and the
-// folder above, but not the snapshot's own folder. After a power cut the state file could be
+// directory above, but not the snapshot's own directory. After a power cut the state file could be
 // missing, when the log entries that it replaces are already deleted. Found by the simulator:
 // sim/testdata/regressions/snapshot-without-state.json.
 type Snapshots struct {
 	*raft.FileSnapshotStore
-	folder string
+	directory string
 	// listed while there is no snapshot; nil: none, or it was dropped for the sake of its memory
 	first atomic.Pointer[FirstState]
 	// the highest last index of a snapshot that was begun since the start
@@ -33,7 +33,7 @@ type Snapshots struct {
 }
 
 // Create implements raft.SnapshotStore. The inner Create makes both files of the snapshot, so
-// syncing the folder right after it makes their names durable. It also writes a checksum of the
+// syncing the directory right after it makes their names durable. It also writes a checksum of the
 // description.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.checkOrder(index, term); err != nil {
@@ -45,32 +45,32 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 		return nil, err
 	}
 	s.newest.Store(max(s.newest.Load(), index)) // raft makes one at a time
-	folder := filepath.Join(s.folder, sink.ID()+".tmp")
-	sink = &syncingSink{SnapshotSink: sink, path: filepath.Join(folder, "state.bin"), onFinish: func() {
+	directory := filepath.Join(s.directory, sink.ID()+".tmp")
+	sink = &syncingSink{SnapshotSink: sink, path: filepath.Join(directory, "state.bin"), onFinish: func() {
 		s.finished.Store(max(s.finished.Load(), index))
 	}}
 	described := raft.SnapshotMeta{
 		Version: version, ID: sink.ID(), Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}
-	// Raft makes a folder that everybody may read; it has no data yet. If this fails, the node has
-	// warned of it at its start.
-	_ = MakePrivate(folder)
-	if err := writeSynced(filepath.Join(folder, metaSumFile), metaSum(&described)); err != nil {
+	// Raft makes a directory that everybody may read; it has no data yet. If this fails, the node
+	// has warned of it at its start.
+	_ = MakePrivate(directory)
+	if err := writeSynced(filepath.Join(directory, metaSumFile), metaSum(&described)); err != nil {
 		return nil, errors.Join(fmt.Errorf("write the checksum of the snapshot's description: %w", err), sink.Cancel())
 	}
-	if err := syncFolder(folder); err != nil {
+	if err := syncDirectory(directory); err != nil {
 		return nil, errors.Join(fmt.Errorf("make the snapshot's files durable: %w", err), sink.Cancel())
 	}
 	return sink, nil
 }
 
-// removeBegun removes what is left when raft could not create a snapshot. The name of its folder
+// removeBegun removes what is left when raft could not create a snapshot. The name of its directory
 // ends with a time, which only raft knows.
 func (s *Snapshots) removeBegun(index, term uint64) {
-	entries, _ := os.ReadDir(s.folder) // see removeUnfinished
+	entries, _ := os.ReadDir(s.directory) // see removeUnfinished
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), fmt.Sprintf("%d-%d-", term, index)) && strings.HasSuffix(e.Name(), ".tmp") {
-			removeUnfinished(filepath.Join(s.folder, e.Name()))
+			removeUnfinished(filepath.Join(s.directory, e.Name()))
 		}
 	}
 }
@@ -97,8 +97,8 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	folder := filepath.Join(s.folder, id)
-	if err := errors.Join(checkMetaSum(folder, meta), checkSize(folder, meta)); err != nil {
+	directory := filepath.Join(s.directory, id)
+	if err := errors.Join(checkMetaSum(directory, meta), checkSize(directory, meta)); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("snapshot %s is damaged: %w", id, err), state.Close())
 	}
 	return meta, state, nil
@@ -115,7 +115,7 @@ func (s *Snapshots) OpenForRestore(id string) (*raft.SnapshotMeta, io.ReadCloser
 	if i < 0 || id == firstStateID {
 		return s.Open(id)
 	}
-	state, err := os.Open(filepath.Join(s.folder, id, "state.bin"))
+	state, err := os.Open(filepath.Join(s.directory, id, "state.bin"))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -131,10 +131,10 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 	for _, m := range list {
-		folder := filepath.Join(s.folder, m.ID)
-		// raft does not say which folder it read this from: it must be the one that the id names
-		_, err := os.Stat(folder)
-		if err := errors.Join(err, misnamed(m.ID, m), checkMetaSum(folder, m)); err != nil {
+		directory := filepath.Join(s.directory, m.ID)
+		// raft does not say which directory it read this from: it must be the one that the id names
+		_, err := os.Stat(directory)
+		if err := errors.Join(err, misnamed(m.ID, m), checkMetaSum(directory, m)); err != nil {
 			return nil, fmt.Errorf("snapshot %s is damaged: %w", m.ID, err)
 		}
 	}
@@ -153,35 +153,35 @@ func (s *Snapshots) OnDisk() bool {
 }
 
 // Durable reports whether there is a snapshot that survives a power loss. OnDisk is true earlier:
-// raft renames a snapshot before it syncs the folder, and leaves it there if that fails.
+// raft renames a snapshot before it syncs the directory, and leaves it there if that fails.
 func (s *Snapshots) Durable() bool {
-	if !s.durable.Load() && s.OnDisk() && syncFolder(s.folder) == nil {
+	if !s.durable.Load() && s.OnDisk() && syncDirectory(s.directory) == nil {
 		s.durable.Store(true)
 	}
 	return s.durable.Load()
 }
 
 // openSnapshots opens the snapshot store, and removes unfinished and half removed snapshots. It
-// writes to the folder, so all checks must be done.
+// writes to the directory, so all checks must be done.
 func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Logger) (*Snapshots, error) {
-	folder := filepath.Join(parent, snapshotFolder)
-	entries, err := os.ReadDir(folder)
+	directory := filepath.Join(parent, snapshotDirectory)
+	entries, err := os.ReadDir(directory)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s cannot be read: %w", folder, err)
+		return nil, fmt.Errorf("%s cannot be read: %w", directory, err)
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), ".tmp") || isHalfRemoved(folder, e.Name()) {
-			if err := os.RemoveAll(filepath.Join(folder, e.Name())); err != nil {
+		if strings.HasSuffix(e.Name(), ".tmp") || isHalfRemoved(directory, e.Name()) {
+			if err := os.RemoveAll(filepath.Join(directory, e.Name())); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if err := os.Mkdir(folder, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(directory, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		// otherwise raft makes one that everybody may read
 		return nil, err
 	}
 	if len(entries) > 0 { // the last process may have ended before it could sync a snapshot's name
-		if err := syncFolder(folder); err != nil {
+		if err := syncDirectory(directory); err != nil {
 			return nil, err
 		}
 	}
@@ -189,22 +189,22 @@ func openSnapshots(parent string, retain int, first *FirstState, logger hclog.Lo
 	if err != nil {
 		return nil, err
 	}
-	snapshots := &Snapshots{FileSnapshotStore: inner, folder: folder}
+	snapshots := &Snapshots{FileSnapshotStore: inner, directory: directory}
 	snapshots.first.Store(first)
 	return snapshots, nil
 }
 
 // isHalfRemoved reports whether an old snapshot has lost its description. That happens if the node
 // ends while raft removes it. Raft would keep the rest for ever, and warn of it again and again.
-func isHalfRemoved(folder, name string) bool {
-	if _, err := os.Stat(filepath.Join(folder, name, "meta.json")); !errors.Is(err, fs.ErrNotExist) {
+func isHalfRemoved(directory, name string) bool {
+	if _, err := os.Stat(filepath.Join(directory, name, "meta.json")); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	var term, index, milliseconds uint64
 	if _, err := fmt.Sscanf(name, "%d-%d-%d", &term, &index, &milliseconds); err != nil {
 		return false
 	}
-	newest, _, err := newestSnapshot(folder)
+	newest, _, err := newestSnapshot(directory)
 	return err == nil && index <= newest
 }
 
@@ -221,14 +221,14 @@ func (s *Snapshots) RemoveLarge(spare int64) error {
 		if m.Size <= 2*list[0].Size+spare {
 			continue
 		}
-		folder := filepath.Join(s.folder, m.ID)
-		err := syncFolder(s.folder) // the name of the newest snapshot may not be durable yet
+		directory := filepath.Join(s.directory, m.ID)
+		err := syncDirectory(s.directory) // the name of the newest snapshot may not be durable yet
 		if err == nil {
 			// a rename is atomic: a snapshot with half of its files would count as damaged
-			err = os.Rename(folder, folder+".tmp")
+			err = os.Rename(directory, directory+".tmp")
 		}
 		if err == nil {
-			err = os.RemoveAll(folder + ".tmp")
+			err = os.RemoveAll(directory + ".tmp")
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("snapshot %s: %w", m.ID, err))
@@ -308,9 +308,9 @@ func (s *syncingSink) removeAfter(err error) error {
 	return err
 }
 
-// removeUnfinished removes the temporary folder of a snapshot, if it is still there. If that fails,
-// the next start removes it.
-func removeUnfinished(folder string) {
-	_ = os.Truncate(filepath.Join(folder, "state.bin"), 0) // raft may have left it open
-	_ = os.RemoveAll(folder)
+// removeUnfinished removes the temporary directory of a snapshot, if it is still there. If that
+// fails, the next start removes it.
+func removeUnfinished(directory string) {
+	_ = os.Truncate(filepath.Join(directory, "state.bin"), 0) // raft may have left it open
+	_ = os.RemoveAll(directory)
 }

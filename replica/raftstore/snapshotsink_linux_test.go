@@ -42,8 +42,8 @@ func TestSnapshotThatDoesNotFitLeavesNothing(t *testing.T) {
 				_ = sink.Cancel()
 			}
 		})
-		if left, _ := os.ReadDir(snapshots.folder); err == nil || len(left) > 0 {
-			t.Errorf("no room for %s: the error is %v, and %v is left", name, err, left)
+		if left, _ := os.ReadDir(snapshots.directory); err == nil || len(left) > 0 {
+			t.Errorf("no space for %s: the error is %v, and %v is left", name, err, left)
 		}
 	}
 }

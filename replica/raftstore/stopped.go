@@ -18,8 +18,8 @@ type Stopped struct {
 	// OpenNewestState opens; 0: there is no snapshot.
 	SnapshotIndex, SnapshotTerm uint64
 
-	folder *Folder
-	wal    *walLog
+	directory *Directory
+	wal       *walLog
 }
 
 // CheckStopped checks the directory of a replica for damage, as Open does. first is as in Options;
@@ -33,18 +33,18 @@ func CheckStopped(path string, first *FirstState) (*Stopped, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s is corrupt or of another version", IdentityFile)
 	}
-	s := &Stopped{Identity: identity, folder: &Folder{path: path}}
-	s.folder.mu.identity = identity
+	s := &Stopped{Identity: identity, directory: &Directory{path: path}}
+	s.directory.mu.identity = identity
 	if !identity.Formed {
 		return s, nil
 	}
 	if err := checkLogFile(filepath.Join(path, logFile), true); err != nil {
 		return nil, err
 	}
-	if s.wal, err = checkWAL(s.folder); err != nil {
+	if s.wal, err = checkWAL(s.directory); err != nil {
 		return nil, err
 	}
-	checked, err := checkLog(s.folder, s.wal, first, &LogSize{step: 1 << 30})
+	checked, err := checkLog(s.directory, s.wal, first, &LogSize{step: 1 << 30})
 	if checked.snapshotTerm > 0 {
 		s.SnapshotIndex, s.SnapshotTerm = checked.snapshot, checked.snapshotTerm
 	}
@@ -56,7 +56,7 @@ func (s *Stopped) Entries(each func(*raft.Log) bool) error {
 	if !s.Identity.Formed {
 		return nil
 	}
-	path := filepath.Join(s.folder.path, logFile)
+	path := filepath.Join(s.directory.path, logFile)
 	file, err := openBoltToRead(path)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -87,7 +87,7 @@ func (s *Stopped) Entries(each func(*raft.Log) bool) error {
 // CheckNothingAfter returns an error if the name of a snapshot has a higher index. Its description
 // cannot be read then, and the replica had more than it seems to have.
 func (s *Stopped) CheckNothingAfter(index uint64) error {
-	snapshots, _ := os.ReadDir(filepath.Join(s.folder.path, snapshotFolder)) // CheckStopped has read it, if it exists
+	snapshots, _ := os.ReadDir(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has read it, if it exists
 	for _, snapshot := range snapshots {
 		var term, last uint64
 		_, err := fmt.Sscanf(snapshot.Name(), "%d-%d-", &term, &last)
@@ -100,7 +100,7 @@ func (s *Stopped) CheckNothingAfter(index uint64) error {
 
 // SnapshotTime is when the newest snapshot was stored, by its name; zero if there is none.
 func (s *Stopped) SnapshotTime() time.Time {
-	list, _ := listSnapshots(filepath.Join(s.folder.path, snapshotFolder)) // CheckStopped has read it
+	list, _ := listSnapshots(filepath.Join(s.directory.path, snapshotDirectory)) // CheckStopped has read it
 	if len(list) == 0 {
 		return time.Time{}
 	}

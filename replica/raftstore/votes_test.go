@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
-// usedHardState is what newUsedFolder has stored.
+// usedHardState is what newUsedDirectory has stored.
 var usedHardState = hardState{term: 2, voteTerm: 2, candidate: []byte("n0")}
 
 // TestHardStateRoundTrip: a record is read as what was written, and with any single bit of it
@@ -59,7 +59,7 @@ func FuzzDecodeHardState(f *testing.F) {
 // term or a vote that never was.
 func TestFlippedBitInTermOrVoteIsRefused(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedFolderWith(t, logStore)
+		f := newUsedDirectoryWith(t, logStore)
 		file, h := f.file(logFile), usedHardState
 		whole, err := os.ReadFile(file)
 		must(t, err)
@@ -91,7 +91,7 @@ func TestTermOlderThanLogIsRefused(t *testing.T) {
 			"older than the vote": {hardState{term: 50, voteTerm: 51, candidate: []byte("n0")}, "a vote of term 51"},
 		} {
 			t.Run(name, func(t *testing.T) {
-				f := newUsedFolderWith(t, logStore)
+				f := newUsedDirectoryWith(t, logStore)
 				b, err := raftboltdb.New(raftboltdb.Options{Path: f.file(logFile)})
 				must(t, err)
 				must(t, b.Set(keyHardState, h.state.encode()))
@@ -102,11 +102,11 @@ func TestTermOlderThanLogIsRefused(t *testing.T) {
 	})
 }
 
-// withVotes opens the term and vote in folder, calls f, and closes them. If f writes only a part,
-// that is what a crash leaves.
-func withVotes(t *testing.T, folder string, f func(votes raft.StableStore)) {
+// withVotes opens the term and vote in directory, calls f, and closes them. If f writes only a
+// part, that is what a crash leaves.
+func withVotes(t *testing.T, directory string, f func(votes raft.StableStore)) {
 	t.Helper()
-	b, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(folder, logFile)})
+	b, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(directory, logFile)})
 	must(t, err)
 	v, err := openVotes(b, func(write func() error) error { return write() })
 	must(t, err)
@@ -117,8 +117,8 @@ func withVotes(t *testing.T, folder string, f func(votes raft.StableStore)) {
 // TestG3TornVoteIsNoVote: after a crash between the two writes of a vote, the vote before it is
 // still there.
 func TestG3TornVoteIsNoVote(t *testing.T) {
-	folder := memdir.New(t)
-	withVotes(t, folder, func(v raft.StableStore) {
+	directory := memdir.New(t)
+	withVotes(t, directory, func(v raft.StableStore) {
 		if term, err := v.GetUint64(keyVoteTerm); term != 0 || err == nil || err.Error() != "not found" {
 			t.Fatalf("vote in an empty store: %d, %v; raft compares the text with %q", term, err, "not found")
 		}
@@ -127,7 +127,7 @@ func TestG3TornVoteIsNoVote(t *testing.T) {
 		must(t, v.SetUint64(keyTerm, 7))
 		must(t, v.SetUint64(keyVoteTerm, 7)) // crash here
 	})
-	withVotes(t, folder, func(v raft.StableStore) {
+	withVotes(t, directory, func(v raft.StableStore) {
 		term, err := v.GetUint64(keyVoteTerm)
 		must(t, err)
 		candidate, err := v.Get(keyVoteCandidate)
@@ -141,7 +141,7 @@ func TestG3TornVoteIsNoVote(t *testing.T) {
 		must(t, v.SetUint64(keyVoteTerm, 8))
 		must(t, v.Set(keyVoteCandidate, []byte("B")))
 	})
-	withVotes(t, folder, func(v raft.StableStore) {
+	withVotes(t, directory, func(v raft.StableStore) {
 		term, _ := v.GetUint64(keyVoteTerm)
 		if candidate, err := v.Get(keyVoteCandidate); err != nil || term != 8 || string(candidate) != "B" {
 			t.Fatalf("vote is (%d, %s), %v, want (8, B)", term, candidate, err)

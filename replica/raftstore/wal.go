@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	walFolder = "wal"
+	walDirectory = "wal"
 	// A segment of this size takes no more entries. Disk space is freed in whole segments.
 	walSegmentBytes = 4 << 20
 )
@@ -40,7 +40,7 @@ type walLog struct {
 	list walList    // changed under writing and mu
 }
 
-// readWAL finds the entries in the folder at path. It only reads, and leaves no file open. Call
+// readWAL finds the entries in the directory at path. It only reads, and leaves no file open. Call
 // start before the first write.
 func readWAL(path string, mustExist bool) (*walLog, error) {
 	list, err := readWALList(path)
@@ -65,7 +65,7 @@ func readWAL(path string, mustExist bool) (*walLog, error) {
 // new log needs disk space for that.
 func (w *walLog) start() error {
 	if w.list.NextID == 0 {
-		if err := MakeFolder(w.path); err != nil {
+		if err := MakeDirectory(w.path); err != nil {
 			return err
 		}
 		w.list.NextID = 1
@@ -76,7 +76,7 @@ func (w *walLog) start() error {
 			return err
 		}
 	}
-	if err := syncFolder(w.path); err != nil {
+	if err := syncDirectory(w.path); err != nil {
 		return err
 	}
 	w.removeUnlisted()

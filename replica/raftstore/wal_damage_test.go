@@ -11,17 +11,17 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
-// newWALFolder has the entries 1 and 2 in one segment, and 3 and 4 in another, each of its own
+// newWALDirectory has the entries 1 and 2 in one segment, and 3 and 4 in another, each of its own
 // write. It returns the paths of the segments.
-func newWALFolder(t *testing.T) (f *testFolder, segments []string) {
-	f = newEmptyFolder(t)
+func newWALDirectory(t *testing.T) (f *testDirectory, segments []string) {
+	f = newEmptyDirectory(t)
 	f.identity.LogStore = LogStoreWAL
-	folder, err := OpenFolder(f.path, f.identity)
+	directory, err := OpenDirectory(f.path, f.identity)
 	must(t, err)
 	for _, first := range []uint64{1, 3} {
-		s, err := f.openStore(folder)
+		s, err := f.openStore(directory)
 		must(t, err)
-		must(t, folder.SetFormed())
+		must(t, directory.SetFormed())
 		must(t, s.Votes.SetUint64(keyTerm, 2))
 		for i := range uint64(2) {
 			must(t, s.Log.StoreLog(&raft.Log{Index: first + i, Term: 2, Data: []byte("value")}))
@@ -34,7 +34,7 @@ func newWALFolder(t *testing.T) (f *testFolder, segments []string) {
 	return f, segments
 }
 
-// mustHave wants a log with the entries 1 to last, as newWALFolder writes them.
+// mustHave wants a log with the entries 1 to last, as newWALDirectory writes them.
 func mustHave(t *testing.T, s *Store, last uint64) {
 	t.Helper()
 	if got := s.Log.Stored(); got != last {
@@ -48,10 +48,10 @@ func mustHave(t *testing.T, s *Store, last uint64) {
 	}
 }
 
-// TestFlippedBitInWALLosesNothing: the folder is refused, or the bit did not matter.
+// TestFlippedBitInWALLosesNothing: the directory is refused, or the bit did not matter.
 func TestFlippedBitInWALLosesNothing(t *testing.T) {
-	f, segments := newWALFolder(t)
-	for _, path := range append(segments, filepath.Join(f.path, walFolder, walListFile)) {
+	f, segments := newWALDirectory(t)
+	for _, path := range append(segments, filepath.Join(f.path, walDirectory, walListFile)) {
 		whole, err := os.ReadFile(path)
 		must(t, err)
 		for at := range whole {
@@ -73,8 +73,8 @@ func TestFlippedBitInWALLosesNothing(t *testing.T) {
 }
 
 func TestMissingOrShortWALFileIsRefused(t *testing.T) {
-	f, segments := newWALFolder(t)
-	for _, path := range append(segments, filepath.Join(f.path, walFolder, walListFile)) {
+	f, segments := newWALDirectory(t)
+	for _, path := range append(segments, filepath.Join(f.path, walDirectory, walListFile)) {
 		whole, err := os.ReadFile(path)
 		must(t, err)
 		for _, broken := range [][]byte{nil, whole[:len(whole)/2], whole[:len(whole)-1], make([]byte, len(whole))} {
@@ -85,7 +85,7 @@ func TestMissingOrShortWALFileIsRefused(t *testing.T) {
 		f.mustRefuse(path, DamageAdvice)
 		must(t, os.WriteFile(path, whole, 0o600))
 	}
-	must(t, os.RemoveAll(f.file(walFolder)))
+	must(t, os.RemoveAll(f.file(walDirectory)))
 	f.mustRefuse(walListFile, DamageAdvice)
 }
 
@@ -126,29 +126,29 @@ func TestPowerCutDuringWALWrite(t *testing.T) {
 	}
 }
 
-func TestFolderKeepsItsLogStore(t *testing.T) {
-	f, _ := newWALFolder(t)
+func TestDirectoryKeepsItsLogStore(t *testing.T) {
+	f, _ := newWALDirectory(t)
 	f.identity.LogStore = ""
 	mustHave(t, f.mustOpen(), 4)
 
-	f = newUsedFolder(t)
+	f = newUsedDirectory(t)
 	f.identity.LogStore = LogStoreWAL
 	if s := f.mustOpen(); s.wal != nil || s.Log.Stored() != 30 {
 		t.Errorf("the log in %s is not used", logFile)
 	}
 }
 
-// TestUnknownLogStoreIsRefused: no kvorum takes the raft.db of such a folder for an empty log.
+// TestUnknownLogStoreIsRefused: no kvorum takes the raft.db of such a directory for an empty log.
 func TestUnknownLogStoreIsRefused(t *testing.T) {
-	f, _ := newWALFolder(t)
+	f, _ := newWALDirectory(t)
 	raw, err := os.ReadFile(f.file(IdentityFile))
 	must(t, err)
 	if _, ok := decodeIdentity(bytes.Replace(raw, []byte("log_store"), []byte("unknown"), 1)); ok {
-		t.Error("a kvorum that does not know the field accepts the folder")
+		t.Error("a kvorum that does not know the field accepts the directory")
 	}
-	later := newEmptyFolder(t)
+	later := newEmptyDirectory(t)
 	later.identity.LogStore = "later"
-	_, err = OpenFolder(later.path, later.identity)
+	_, err = OpenDirectory(later.path, later.identity)
 	must(t, err)
 	later.mustRefuse("of another version")
 }

@@ -32,8 +32,8 @@ type walSpan struct {
 
 func (s walSpan) isEmpty() bool { return s.Last < s.First }
 
-func readWALList(folder string) (list walList, err error) {
-	path := filepath.Join(folder, walListFile)
+func readWALList(directory string) (list walList, err error) {
+	path := filepath.Join(directory, walListFile)
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		return list, err
@@ -47,12 +47,12 @@ func readWALList(folder string) (list walList, err error) {
 }
 
 // write is atomic and durable.
-func (l *walList) write(folder string) error {
+func (l *walList) write(directory string) error {
 	line, err := json.Marshal(l)
 	if err != nil {
 		return err
 	}
-	return ReplaceFile(filepath.Join(folder, walListFile), withChecksumLine(line))
+	return ReplaceFile(filepath.Join(directory, walListFile), withChecksumLine(line))
 }
 
 func withChecksumLine(line []byte) []byte {

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// MaxWALEntryBytes is the size of the largest log entry that a folder with LogStoreWAL takes.
+// MaxWALEntryBytes is the size of the largest log entry that a directory with LogStoreWAL takes.
 const MaxWALEntryBytes = segment.MaxEntrySize
 
 // walSegment is an open segment. hashicorp/raft-wal writes and reads its entries, and finds the
@@ -44,19 +44,19 @@ func (o openedFile) Create(_, _ string, _ uint64) (types.WritableFile, error) { 
 func (o openedFile) OpenWriter(_, _ string) (types.WritableFile, error) { return o.file, nil }
 
 // createSegment makes an empty segment, durably. It replaces what an earlier attempt has left.
-func createSegment(folder string, span walSpan) (*walSegment, error) {
-	path := filepath.Join(folder, span.fileName())
+func createSegment(directory string, span walSpan) (*walSegment, error) {
+	path := filepath.Join(directory, span.fileName())
 	if err := writeSynced(path, bytes.Repeat(encodeMark(0), 2)); err != nil {
 		return nil, err
 	}
-	if err := syncFolder(folder); err != nil {
+	if err := syncDirectory(directory); err != nil {
 		return nil, err
 	}
 	file, err := openWALFile(path, os.O_RDWR)
 	if err != nil {
 		return nil, err
 	}
-	writer, err := segment.NewFiler(folder, openedFile{file: file}).Create(span.info())
+	writer, err := segment.NewFiler(directory, openedFile{file: file}).Create(span.info())
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
@@ -65,8 +65,8 @@ func createSegment(folder string, span walSpan) (*walSegment, error) {
 
 // openSegment opens a segment for reading. raft-wal takes any damage for a torn write, and drops
 // all entries from there on. It is an error if the mark or the list says that these were stored.
-func openSegment(folder string, span walSpan) (s *walSegment, err error) {
-	path := filepath.Join(folder, span.fileName())
+func openSegment(directory string, span walSpan) (s *walSegment, err error) {
+	path := filepath.Join(directory, span.fileName())
 	file, err := openWALFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func openSegment(folder string, span walSpan) (s *walSegment, err error) {
 	if err != nil {
 		return nil, err
 	}
-	writer, err := segment.NewFiler(folder, openedFile{file: file}).RecoverTail(span.info())
+	writer, err := segment.NewFiler(directory, openedFile{file: file}).RecoverTail(span.info())
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +92,8 @@ func openSegment(folder string, span walSpan) (s *walSegment, err error) {
 }
 
 // confirmSegment syncs a segment of an earlier process, and marks its entries as stored.
-func confirmSegment(folder string, span walSpan) error {
-	file, err := openWALFile(filepath.Join(folder, span.fileName()), os.O_RDWR)
+func confirmSegment(directory string, span walSpan) error {
+	file, err := openWALFile(filepath.Join(directory, span.fileName()), os.O_RDWR)
 	if err != nil {
 		return err
 	}

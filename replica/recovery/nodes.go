@@ -16,7 +16,7 @@ type stoppedNode struct {
 }
 
 func (n *stoppedNode) replicaDirectory(shard uint32) string {
-	return filepath.Join(n.directory, fmt.Sprint(membership.ReplicaFolderPrefix, shard))
+	return filepath.Join(n.directory, fmt.Sprint(membership.ReplicaDirectoryPrefix, shard))
 }
 
 // lockNodes locks data directories of different nodes of one cluster. The caller must unlock the
@@ -37,7 +37,7 @@ func lockNodes(directories []string) (nodes []*stoppedNode, err error) {
 			}
 		}
 		node := &stoppedNode{directory: directory}
-		if node.unlock, err = raftstore.LockFolder(directory); err != nil {
+		if node.unlock, err = raftstore.LockDirectory(directory); err != nil {
 			return nodes, fmt.Errorf("%s cannot be locked: stop the node that uses it", directory)
 		}
 		nodes = append(nodes, node)

@@ -77,11 +77,11 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, logStore string) {
 		made.Parent, options.First = new(uint32(1)), &raftstore.FirstState{Index: 1, Term: 1}
 	}
 	node.Replicas = append(node.Replicas, made)
-	folder, err := raftstore.OpenFolder(path, raftstore.Identity{Cluster: "test", Shard: r.shard, Node: r.node, Disk: node.Disk, LogStore: logStore})
+	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{Cluster: "test", Shard: r.shard, Node: r.node, Disk: node.Disk, LogStore: logStore})
 	must(t, err)
-	files, err := raftstore.Open(folder, options)
+	files, err := raftstore.Open(directory, options)
 	must(t, err)
-	must(t, errors.Join(folder.SetFormed(), files.Votes.SetUint64([]byte("CurrentTerm"), 9)))
+	must(t, errors.Join(directory.SetFormed(), files.Votes.SetUint64([]byte("CurrentTerm"), 9)))
 	if len(r.log) > 0 {
 		must(t, files.Log.StoreLogs(r.log))
 	}

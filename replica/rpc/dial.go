@@ -125,7 +125,6 @@ func (d *dialer) explain(err error) error {
 	return err
 }
 
-
 const (
 	maxHandshakes = 4 // with one node at a time
 	// handshakeWait leaves a handshake half of dialTimeout: one that is given up is wasted work.
@@ -136,7 +135,7 @@ var errHandshakes = errors.New("earlier connections to it are still being opened
 
 // handshakes bounds the TLS handshakes with each node. After an election all waiting requests want
 // a connection at once. On a busy machine their handshakes would all time out and begin again, and
-// leave no processor time for Raft. A request that waits takes any connection that becomes free.
+// leave no CPU time for Raft. A request that waits takes any connection that becomes free.
 type handshakes struct {
 	running sync.Map // by address: a channel with one token for each handshake
 }

@@ -23,7 +23,7 @@ import (
 )
 
 type campaignCmd struct {
-	Out string `placeholder:"DIR" help:"Folder for the schedules of all seeds that are not good, the trace viewer pages of those that fail, and the coverage profile (default: they are not written). A folder that kvsim wrote before is replaced."`
+	Out string `placeholder:"DIR" help:"Directory for the schedules of all seeds that are not good, the trace viewer pages of those that fail, and the coverage profile (default: they are not written). A directory that kvsim wrote before is replaced."`
 	patched
 	recorded
 	many `embed:""`
@@ -71,8 +71,8 @@ func (c *campaignCmd) Run(p *program) error {
 	return p.finish(summary)
 }
 
-// prepare builds the programs and then creates the output folder, in place of an earlier one. So a
-// failed build deletes nothing.
+// prepare builds the programs and then creates the output directory, in place of an earlier one. So
+// a failed build deletes nothing.
 func (c *campaignCmd) prepare(p *program) (*lab.Lab, *lab.Patch, error) {
 	if c.Out == "" {
 		return c.lab(p)

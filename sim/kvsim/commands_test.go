@@ -75,14 +75,14 @@ func witness(directory string) string {
 // TestMutantIsKilledShrunkAndReplayed shows the main use of the simulator. In each command, the
 // patch must also apply to the product and the dependencies inside the simulator.
 func TestMutantIsKilledShrunkAndReplayed(t *testing.T) {
-	c, folder := shell{t}, t.TempDir()
-	at := func(name string) string { return filepath.Join(folder, name) }
-	bug, err := os.ReadFile(planted)
+	c, directory := shell{t}, t.TempDir()
+	at := func(name string) string { return filepath.Join(directory, name) }
+	bug, err := os.ReadFile(mutantPatch)
 	if err != nil {
 		t.Fatal(err)
 	}
-	patch := file(t, folder, "bug.patch", string(bug)+witness("store")+witness("go.etcd.io/bbolt"))
-	t.Setenv("WITNESSES", folder)
+	patch := file(t, directory, "bug.patch", string(bug)+witness("store")+witness("go.etcd.io/bbolt"))
+	t.Setenv("WITNESSES", directory)
 	kvsim := func(want int, args ...string) map[string]any {
 		last, _ := c.kvsim(want, append(args, "--patch", patch)...)
 		if err := errors.Join(os.Remove(at("store")), os.Remove(at("bbolt"))); err != nil {
@@ -165,14 +165,14 @@ func (c shell) schedule(name string) *schedule.Schedule {
 // was not found.
 func TestInvalidPatchesAreRefused(t *testing.T) {
 	t.Parallel()
-	c, folder := shell{t}, t.TempDir()
+	c, directory := shell{t}, t.TempDir()
 	head := "--- a/store/table.go\n+++ b/store/table.go\n@@ -1 +1 @@\n"
 	for name, want := range map[string]struct{ text, said string }{
 		"elsewhere.patch": {head + "-package elsewhere\n+package store\n", "does not apply"},
 		"broken.patch":    {head + "-package store\n+package store; var x int = \"\"\n", "does not build"},
 		"nothing.patch":   {"--- a/CHANGELOG.md\n+++ b/CHANGELOG.md\n@@ -1 +1 @@\n-# Changelog\n+# Changes\n", "changes nothing that the machines run"},
 	} {
-		patch := file(t, folder, name, want.text)
+		patch := file(t, directory, name, want.text)
 		if last, said := c.kvsim(exitUsage, "hunt", "--patch", patch, "--seeds", "1"); last != nil || !strings.Contains(said, patch+" "+want.said) {
 			t.Errorf("%s: %v, %q is not in\n%s", name, last, want.said, said)
 		}

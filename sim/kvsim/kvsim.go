@@ -36,9 +36,9 @@ const (
 const description = `Runs a kvorum cluster in simulated time, with faults that come from a seed, and checks everything that it does.
 The same seed gives the same run.
 
-    %[1]s run --seed 42                 # one seed; writes a folder with a report
+    %[1]s run --seed 42                 # one seed; writes a directory with a report
     %[1]s campaign --seeds 1-200        # many seeds, and a summary
-    %[1]s replay DIR                    # the run of a folder, or a schedule file, again
+    %[1]s replay DIR                    # the run of a directory, or a schedule file, again
     %[1]s shrink DIR                    # look for a shorter schedule that still fails
 
 Most commands end with one line of JSON on standard output; sim/README.md describes it.
@@ -54,7 +54,7 @@ Exit codes:
 type commands struct {
 	Run      runCmd      `cmd:"" help:"Run one seed."`
 	Campaign campaignCmd `cmd:"" help:"Run many seeds and print a summary."`
-	Replay   replayCmd   `cmd:"" help:"Run the schedule of a folder or file again."`
+	Replay   replayCmd   `cmd:"" help:"Run the schedule of a directory or file again."`
 	Twice    twiceCmd    `cmd:"" help:"Run seeds twice and check that both runs are the same."`
 	Shrink   shrinkCmd   `cmd:"" help:"Make a failing schedule shorter."`
 	Hunt     huntCmd     `cmd:"" help:"Look for a seed that kills a mutant: a patch with a bug."`
@@ -89,13 +89,13 @@ func Main(engine lab.NewEngine) {
 	os.Exit(p.run(os.Args[1:]))
 }
 
-// runFolder matches the folders in which "go run" starts programs: a temporary folder, or one of
-// the build cache.
-var runFolder = regexp.MustCompile(`/go-build|/[0-9a-f]{64}-d/`)
+// runDirectory matches the directories in which "go run" starts programs: a temporary directory, or
+// one of the build cache.
+var runDirectory = regexp.MustCompile(`/go-build|/[0-9a-f]{64}-d/`)
 
 // startedAs is what a user types to start the program again.
 func startedAs(path string) string {
-	if runFolder.MatchString(filepath.ToSlash(path)) {
+	if runDirectory.MatchString(filepath.ToSlash(path)) {
 		return "go run ./cmd/kvsim"
 	}
 	return path

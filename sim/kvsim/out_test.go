@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	planted  = "../mutants/store-cas-ignores-revision.patch"
-	harmless = "../mutants/harmless/renames-and-comments.patch"
+	mutantPatch = "../mutants/store-cas-ignores-revision.patch"
+	harmless    = "../mutants/harmless/renames-and-comments.patch"
 )
 
 // file writes one and gives its path.
-func file(t *testing.T, folder, name, text string) string {
+func file(t *testing.T, directory, name, text string) string {
 	t.Helper()
-	name = filepath.Join(folder, name)
+	name = filepath.Join(directory, name)
 	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	return name
 }
 
-// folderOf makes the folder of a run of seed 1, without running it.
-func folderOf(t *testing.T, patch *lab.Patch) string {
+// directoryOf makes the directory of a run of seed 1, without running it.
+func directoryOf(t *testing.T, patch *lab.Patch) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "run")
 	if err := lab.OfRun().Make(path); err != nil {
@@ -53,13 +53,13 @@ func folderOf(t *testing.T, patch *lab.Patch) string {
 // TestForeignFilesAreNotOverwritten: no command overwrites a file that kvsim did not write, and it
 // reports this before it builds anything.
 func TestForeignFilesAreNotOverwritten(t *testing.T) {
-	folder, run := t.TempDir(), folderOf(t, nil)
-	precious := file(t, folder, "seed-3.json", "precious")
+	directory, run := t.TempDir(), directoryOf(t, nil)
+	precious := file(t, directory, "seed-3.json", "precious")
 	for _, args := range [][]string{
-		{"run", "--seed", "3", "--out", folder},
-		{"campaign", "--seeds", "3", "--out", folder},
-		{"replay", run, "--out", folder},
-		{"hunt", "--patch", planted, "--seeds", "3", "--out", precious},
+		{"run", "--seed", "3", "--out", directory},
+		{"campaign", "--seeds", "3", "--out", directory},
+		{"replay", run, "--out", directory},
+		{"hunt", "--patch", mutantPatch, "--seeds", "3", "--out", precious},
 		{"shrink", run, "--out", precious},
 	} {
 		code, _, err := resultOf(t, "kvsim", args)
@@ -72,10 +72,10 @@ func TestForeignFilesAreNotOverwritten(t *testing.T) {
 	}
 }
 
-// TestShrunkRunIsReplaced: a run's folder can be replaced if it has a shortened schedule, but not
-// if it has files of a user. A schedule that was edited is kept beside the folder.
+// TestShrunkRunIsReplaced: a run's directory can be replaced if it has a shortened schedule, but
+// not if it has files of a user. A schedule that was edited is kept beside the directory.
 func TestShrunkRunIsReplaced(t *testing.T) {
-	run := folderOf(t, nil)
+	run := directoryOf(t, nil)
 	file(t, run, lab.ShrunkFile, "small")
 	if err := lab.OfRun().MayMake(run); err != nil {
 		t.Error(err)
@@ -105,7 +105,7 @@ func TestShrunkRunIsReplaced(t *testing.T) {
 // TestEarlierRunStaysUntilTheNextCanBegin: if the patch is missing or invalid, the files of the
 // earlier run stay.
 func TestEarlierRunStaysUntilTheNextCanBegin(t *testing.T) {
-	run := folderOf(t, nil)
+	run := directoryOf(t, nil)
 	for _, patch := range []string{"no-such.patch", file(t, t.TempDir(), "empty.patch", "")} {
 		if code, _, err := resultOf(t, "kvsim", []string{"run", "--seed", "1", "--out", run, "--patch", patch}); code != exitUsage {
 			t.Errorf("code %d\n%s", code, err)
@@ -123,35 +123,35 @@ func TestEarlierRunStaysUntilTheNextCanBegin(t *testing.T) {
 // TestRunOfAPatchIsToldFromOthers: the printed commands include the patch, and replaying a run
 // without its patch is refused.
 func TestRunOfAPatchIsToldFromOthers(t *testing.T) {
-	text, err := os.ReadFile(planted)
+	text, err := os.ReadFile(mutantPatch)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
 	p := &program{t.Context(), "kvsim", nil, &out, &out}
-	p.printResult(lab.NewRecord(&sim.Result{Verdict: sim.Failed}, lab.PatchOf(planted, text)), "a-run")
-	for _, want := range []string{"kvsim replay a-run --patch " + planted + "\n", "kvsim shrink a-run --patch " + planted + "\n"} {
+	p.printResult(lab.NewRecord(&sim.Result{Verdict: sim.Failed}, lab.PatchOf(mutantPatch, text)), "a-run")
+	for _, want := range []string{"kvsim replay a-run --patch " + mutantPatch + "\n", "kvsim shrink a-run --patch " + mutantPatch + "\n"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in\n%s", want, out.String())
 		}
 	}
-	run := folderOf(t, lab.PatchOf(planted, text))
+	run := directoryOf(t, lab.PatchOf(mutantPatch, text))
 	for _, command := range []string{"replay", "shrink"} {
-		if code, _, err := resultOf(t, "kvsim", []string{command, run}); code != exitUsage || !strings.Contains(err, "--patch "+planted) || strings.Contains(err, "building") {
+		if code, _, err := resultOf(t, "kvsim", []string{command, run}); code != exitUsage || !strings.Contains(err, "--patch "+mutantPatch) || strings.Contains(err, "building") {
 			t.Errorf("%s without the patch: code %d\n%s", command, code, err)
 		}
 	}
 	for name, c := range map[string]struct{ made, given, want string }{
-		"the same":  {planted, planted, ""},
-		"another":   {planted, harmless, "another patch"},
-		"none then": {"", planted, "without a patch"},
+		"the same":  {mutantPatch, mutantPatch, ""},
+		"another":   {mutantPatch, harmless, "another patch"},
+		"none then": {"", mutantPatch, "without a patch"},
 	} {
 		var of *lab.Patch
 		if c.made != "" {
 			of = lab.PatchOf(c.made, text)
 		}
 		out.Reset()
-		if _, err := (patched{c.given}).madeWith(p, folderOf(t, of), &schedule.Schedule{}); err != nil || !strings.Contains(out.String(), c.want) || (c.want == "") != (out.Len() == 0) {
+		if _, err := (patched{c.given}).madeWith(p, directoryOf(t, of), &schedule.Schedule{}); err != nil || !strings.Contains(out.String(), c.want) || (c.want == "") != (out.Len() == 0) {
 			t.Errorf("%s: %v, %q", name, err, out.String())
 		}
 	}
@@ -162,18 +162,18 @@ func TestRunOfAPatchIsToldFromOthers(t *testing.T) {
 func TestScheduleOfAPatchIsToldFromOthers(t *testing.T) {
 	kill := filepath.Join(t.TempDir(), "kill.json")
 	s := lab.Draw(1, schedule.Defaults{})
-	s.Patch = lab.PatchOf(planted, []byte("as it was then"))
+	s.Patch = lab.PatchOf(mutantPatch, []byte("as it was then"))
 	if err := lab.WriteSchedule(kill, s); err != nil {
 		t.Fatal(err)
 	}
 	for _, command := range []string{"replay", "shrink"} {
-		if code, _, err := resultOf(t, "kvsim", []string{command, kill}); code != exitUsage || !strings.Contains(err, "--patch "+planted) || strings.Contains(err, "building") {
+		if code, _, err := resultOf(t, "kvsim", []string{command, kill}); code != exitUsage || !strings.Contains(err, "--patch "+mutantPatch) || strings.Contains(err, "building") {
 			t.Errorf("%s without the patch: code %d\n%s", command, code, err)
 		}
 	}
 	var out bytes.Buffer
 	p := &program{t.Context(), "kvsim", nil, &out, &out}
-	if _, err := (patched{planted}).madeWith(p, kill, s); err != nil || !strings.Contains(out.String(), "another patch") {
+	if _, err := (patched{mutantPatch}).madeWith(p, kill, s); err != nil || !strings.Contains(out.String(), "another patch") {
 		t.Errorf("with a patch that was changed since: %v, %q", err, out.String())
 	}
 }
@@ -182,7 +182,7 @@ func TestScheduleOfAPatchIsToldFromOthers(t *testing.T) {
 // anything is built.
 func TestInvalidScheduleIsRefusedWithItsPlace(t *testing.T) {
 	const head = `{"version":3,"seed":1,"nodes":3,"shards":1,"duration":"9s","workload":{"clients":1,"keys":1,"value_bytes":9},"faults":[` + "\n"
-	folder := t.TempDir()
+	directory := t.TempDir()
 	for want, text := range map[string]string{
 		`"leder:0"`:           head + `{"id":"kill","at":"1s","for":"1s","nodes":["leder:0"]}]}`,
 		`line 2: json: unkno`: head + `{"id":"kill","at":"1s","fro":"1s"}]}`,
@@ -192,7 +192,7 @@ func TestInvalidScheduleIsRefusedWithItsPlace(t *testing.T) {
 		`line 1: json: unkno`: strings.Replace(head, `"keys":1`, `"key":1`, 1) + "\n]}\n",
 		`line 1: json: canno`: strings.Replace(head, `"keys":1`, `"keys":"a"`, 1) + `]}`,
 	} {
-		name := file(t, folder, "s.json", text)
+		name := file(t, directory, "s.json", text)
 		if code, _, err := resultOf(t, "kvsim", []string{"replay", name}); code != exitUsage || !strings.Contains(err, want) || !strings.Contains(err, name) || strings.Contains(err, "building") {
 			t.Errorf("want %s: code %d\n%s", want, code, err)
 		}

@@ -39,10 +39,10 @@ func (c patched) lab(p *program) (*lab.Lab, *lab.Patch, error) {
 	return l, lab.PatchOf(c.Patch, text), err
 }
 
-// madeWith reads the result in the folder of an earlier run, or returns nil for a schedule file. If
-// the run or the schedule was made with a patch, the patch must be given again, because without it
-// the program is another one. Naming the file schedule.json in a run's folder avoids this: then the
-// program is not compared.
+// madeWith reads the result in the directory of an earlier run, or returns nil for a schedule file.
+// If the run or the schedule was made with a patch, the patch must be given again, because without
+// it the program is another one. Naming the file schedule.json in a run's directory avoids this:
+// then the program is not compared.
 func (c patched) madeWith(p *program, path string, s *schedule.Schedule) (*lab.Record, error) {
 	before, err := lab.ReadResult(path)
 	switch {
@@ -59,7 +59,7 @@ func (c patched) madeWith(p *program, path string, s *schedule.Schedule) (*lab.R
 	return before, err
 }
 
-// sameAs compares the given patch with the one with which the file or folder was made. otherwise
+// sameAs compares the given patch with the one with which the file or directory was made. otherwise
 // tells the user what else to do.
 func (c patched) sameAs(p *program, path string, made *lab.Patch, otherwise string) error {
 	switch {

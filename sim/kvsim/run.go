@@ -22,7 +22,7 @@ import (
 
 type runCmd struct {
 	Seed uint64 `required:"" help:"Seed of the run."`
-	Out  string `placeholder:"DIR" help:"Folder for the trace viewer, the report, the log, the history and the schedule (default kvsim-SEED). A folder that kvsim wrote before is replaced."`
+	Out  string `placeholder:"DIR" help:"Directory for the trace viewer, the report, the log, the history and the schedule (default kvsim-SEED). A directory that kvsim wrote before is replaced."`
 	patched
 	runFlags `embed:""`
 }
@@ -43,8 +43,8 @@ func (c *runCmd) Run(p *program) error {
 	return p.finish(r)
 }
 
-// one runs a schedule and writes a folder about it. It creates the folder only after the build has
-// succeeded, because an earlier one is replaced.
+// one runs a schedule and writes a directory about it. It creates the directory only after the
+// build has succeeded, because an earlier one is replaced.
 func (p *program) one(s *schedule.Schedule, out string, c patched) (*lab.Record, error) {
 	if err := lab.OfRun().MayMake(out); err != nil {
 		return nil, cli.UsageError{Err: err}
@@ -59,7 +59,7 @@ func (p *program) one(s *schedule.Schedule, out string, c patched) (*lab.Record,
 		return nil, err
 	}
 	progress, stop := p.progress(0, "simulated seconds")
-	outcome, err := l.Do(p.ctx, lab.Task{Schedule: s, Folder: out, Patch: patch, Progress: func(now time.Duration) { progress.Store(int64(now.Seconds())) }})
+	outcome, err := l.Do(p.ctx, lab.Task{Schedule: s, Directory: out, Patch: patch, Progress: func(now time.Duration) { progress.Store(int64(now.Seconds())) }})
 	stop()
 	if err != nil {
 		return nil, err
@@ -88,22 +88,22 @@ func withoutEffect(s *schedule.Schedule, fired map[string]int) (classes []string
 	return classes
 }
 
-// keepEdited saves files from a folder that is about to be replaced, if kvsim could not write them
-// again at once: a shortened schedule, which may have taken 15 minutes, and a schedule that
+// keepEdited saves files from a directory that is about to be replaced, if kvsim could not write
+// them again at once: a shortened schedule, which may have taken 15 minutes, and a schedule that
 // somebody has edited.
-func (p *program) keepEdited(folder string) error {
+func (p *program) keepEdited(directory string) error {
 	precious := []string{lab.ShrunkFile}
-	if changedSince(folder) {
+	if changedSince(directory) {
 		precious = append(precious, lab.ScheduleFile)
 	}
 	for _, file := range precious {
-		name := filepath.Clean(folder) + "." + file
-		err := os.Rename(filepath.Join(folder, file), name)
+		name := filepath.Clean(directory) + "." + file
+		err := os.Rename(filepath.Join(directory, file), name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
-			return cli.UsageError{Err: fmt.Errorf("keep %s of the run in %s: %w", file, folder, err)}
+			return cli.UsageError{Err: fmt.Errorf("keep %s of the run in %s: %w", file, directory, err)}
 		}
 		p.say("%s of the run that was there is now %s", file, name)
 	}
@@ -112,9 +112,9 @@ func (p *program) keepEdited(folder string) error {
 
 // changedSince reports whether a run's schedule was changed after the run. A run writes its result
 // last.
-func changedSince(folder string) bool {
-	written, err := os.Stat(filepath.Join(folder, lab.ScheduleFile))
-	ended, none := os.Stat(filepath.Join(folder, lab.ResultFile))
+func changedSince(directory string) bool {
+	written, err := os.Stat(filepath.Join(directory, lab.ScheduleFile))
+	ended, none := os.Stat(filepath.Join(directory, lab.ResultFile))
 	return err == nil && none == nil && written.ModTime().After(ended.ModTime())
 }
 
@@ -139,7 +139,7 @@ func (p *program) printResult(r *lab.Record, out string) {
 	p.say("written to %s", out)
 	p.say("trace viewer:    %s", filepath.Join(out, traceviewer.File))
 	if r.Verdict != sim.Good {
-		p.say("look at:         %s", filepath.Join(out, lab.ReportFolder, "index.html"))
+		p.say("look at:         %s", filepath.Join(out, lab.ReportDirectory, "index.html"))
 		p.say("run it again:    %s replay %s%s", p.name, out, option(r.Patch))
 	}
 	if r.Verdict == sim.Failed {
@@ -221,8 +221,8 @@ func (p *program) writeViewer(l *lab.Lab, t lab.Task, scheduleFile string, run *
 }
 
 type replayCmd struct {
-	Path string `arg:"" help:"Folder of a run, or a schedule file."`
-	Out  string `placeholder:"DIR" help:"Folder for the new run. Default: PATH-replay beside the folder of a run; for another schedule file, kvsim-NAME-replay in the current folder."`
+	Path string `arg:"" help:"Directory of a run, or a schedule file."`
+	Out  string `placeholder:"DIR" help:"Directory for the new run. Default: PATH-replay beside the directory of a run; for another schedule file, kvsim-NAME-replay in the current directory."`
 	patched
 }
 
@@ -233,7 +233,7 @@ func (c *replayCmd) Run(p *program) error {
 		return cli.UsageError{Err: err}
 	}
 	if c.Out == "" {
-		c.Out = replayFolder(c.Path)
+		c.Out = replayDirectory(c.Path)
 	}
 	before, err := c.madeWith(p, c.Path, s)
 	if err != nil {
@@ -259,10 +259,10 @@ func (c *replayCmd) Run(p *program) error {
 	return p.finish(after)
 }
 
-// replayFolder is the default folder for a replay: beside the folder of the run, or in the current
-// folder for a schedule file that is kept elsewhere.
-func replayFolder(path string) string {
-	if filepath.Base(path) == lab.ScheduleFile { // in a run's folder
+// replayDirectory is the default directory for a replay: beside the directory of the run, or in the
+// current directory for a schedule file that is kept elsewhere.
+func replayDirectory(path string) string {
+	if filepath.Base(path) == lab.ScheduleFile { // in a run's directory
 		path = filepath.Dir(path)
 	}
 	if info, err := os.Stat(path); err == nil && !info.IsDir() {

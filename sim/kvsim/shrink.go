@@ -13,11 +13,11 @@ import (
 )
 
 type shrinkCmd struct {
-	Path   string        `arg:"" help:"Folder of a failing run, or a schedule file."`
+	Path   string        `arg:"" help:"Directory of a failing run, or a schedule file."`
 	Oracle string        `help:"The check that must still fail (default: the first one that failed in the run)."`
 	For    time.Duration `default:"15m" help:"How long to try (default ${default})."`
 	Runs   int           `placeholder:"N" help:"Maximum number of runs (default: no limit but the time). With a limit that is reached in time, the result is the same on every host."`
-	Out    string        `placeholder:"FILE" help:"File for the shorter schedule. Its trace viewer is written beside it. An existing schedule is replaced (default: shrunk.json in the folder of the run, or PATH.shrunk.json for a schedule file)."`
+	Out    string        `placeholder:"FILE" help:"File for the shorter schedule. Its trace viewer is written beside it. An existing schedule is replaced (default: shrunk.json in the directory of the run, or PATH.shrunk.json for a schedule file)."`
 	patched
 }
 

@@ -31,8 +31,8 @@ const empty = "\x00asm\x01\x00\x00\x00"
 
 // TestCompiledCodeIsCached: compiled code is saved and used again, and a damaged file is replaced.
 func TestCompiledCodeIsCached(t *testing.T) {
-	folder := t.TempDir()
-	e, err := New(t.Context(), vm.Options{Cache: folder})
+	directory := t.TempDir()
+	e, err := New(t.Context(), vm.Options{Cache: directory})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestCompiledCodeIsCached(t *testing.T) {
 		if err := p.Run(t.Context(), nil); err == nil || errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "_start") {
 			t.Fatalf("a program without a start ended with %v", err)
 		}
-		kept, err := filepath.Glob(filepath.Join(folder, version, "*"))
+		kept, err := filepath.Glob(filepath.Join(directory, version, "*"))
 		if err != nil || len(kept) != 1 {
 			t.Fatalf("kept: %v %v", kept, err)
 		}

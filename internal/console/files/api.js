@@ -7,7 +7,7 @@ const signInPath = '/console/api/sign-in'
 const requestTimeout = 30_000 // ms; above that of nodes and HAProxy, whose errors say more
 const reconnectPause = 1000 // ms
 
-// user has the name and rights of the token. expired: the sign-in has ended without a sign-out.
+// user has the name and permissions of the token. expired: the sign-in has ended without a sign-out.
 export const user = { known: false, name: '', rights: {}, expired: false }
 // The event "change" says that the user has changed.
 export const userEvents = new EventTarget()

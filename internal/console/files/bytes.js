@@ -42,7 +42,7 @@ export function printable(bytes) {
   return `"${bytes.replace(/[^ -~]|["\\]/g, byte => '\\x' + hex(byte))}"`
 }
 
-// abridged is printable for lists, in which one long key must not take the room of all others.
+// abridged is printable for lists, in which one long key must not take the space of all others.
 export function abridged(bytes) {
   const characters = [...printable(bytes)]
   return (characters.length > 100 ? [...characters.slice(0, 60), '…', ...characters.slice(-30)] : characters).join('')

@@ -7,7 +7,7 @@ import { overview, slotsOf, total } from './overview.js'
 import { table } from './widgets.js'
 
 const shardsForANode = 3 // more do not make a cluster faster
-const planPatience = 30_000 // ms; HAProxy finds another node, or a node restarts, in less
+const planTimeout = 30_000 // ms; HAProxy finds another node, or a node restarts, in less
 const nodePath = node => '/v1/cluster/nodes/' + encodeURIComponent(node)
 
 export const split = shard => ({
@@ -78,7 +78,7 @@ export const remove = node => ({
   command: ['cluster', 'remove', node],
   confirm: 'Remove the node',
   dangerous: true,
-  plan: async () => [await drain(node).plan(), h('p', `Then node ${node} leaves the cluster. It can join again only with an empty data folder.`)],
+  plan: async () => [await drain(node).plan(), h('p', `Then node ${node} leaves the cluster. It can join again only with an empty data directory.`)],
   async run(showProgress) {
     await drain(node).run()
     try {
@@ -108,7 +108,7 @@ async function untilEmpty(node, showProgress) {
 const pause = () => new Promise(resolve => setTimeout(resolve, 500))
 
 async function askForPlan() {
-  for (const end = Date.now() + planPatience; ; await pause()) {
+  for (const end = Date.now() + planTimeout; ; await pause()) {
     try {
       return await call('GET', '/v1/cluster/plan')
     } catch (error) {

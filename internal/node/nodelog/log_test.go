@@ -12,7 +12,7 @@ import (
 // A client whose requests are refused, again and again, must not fill the disk below the log.
 func TestRepeatedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		out := &output{room: -1}
+		out := &output{space: -1}
 		l := New(out, nil)
 		lines := func() []string { return strings.Split(strings.TrimSuffix(out.take(), "\n"), "\n") }
 		log := l.Logger()
@@ -56,7 +56,7 @@ func TestRepeatedMessages(t *testing.T) {
 }
 
 func TestLastCountsAreWritten(t *testing.T) {
-	out := &output{room: -1}
+	out := &output{space: -1}
 	l := New(out, nil)
 	for range 10 {
 		l.Logger().Info("again")
@@ -68,7 +68,7 @@ func TestLastCountsAreWritten(t *testing.T) {
 }
 
 func TestLevelAndFormatChange(t *testing.T) {
-	out := &output{room: -1}
+	out := &output{space: -1}
 	l := New(out, nil)
 	log := l.Logger().With("part", "raft").WithGroup("g")
 	log.Debug("1")
@@ -95,7 +95,7 @@ func TestLevelAndFormatChange(t *testing.T) {
 
 // What is said of dropped lines has the format that the log has then.
 func TestDroppedLinesAreReported(t *testing.T) {
-	l := New(&output{room: -1}, nil)
+	l := New(&output{space: -1}, nil)
 	defer l.Close(time.Minute)
 	if text := string(l.droppedLines(7)); !strings.Contains(text, "level=WARN") || !strings.HasSuffix(text, "lines=7\n") {
 		t.Error(text)

@@ -14,30 +14,30 @@ import (
 
 // output is a pipe that may be full and a disk that may fail.
 type output struct {
-	mu   sync.Mutex // held while the pipe is full
-	text bytes.Buffer
-	room int // bytes until the disk is full; below 0: no bound
+	mu    sync.Mutex // held while the pipe is full
+	text  bytes.Buffer
+	space int // bytes until the disk is full; below 0: no bound
 }
 
 func (o *output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.room >= 0 && len(p) > o.room {
-		n := o.room
+	if o.space >= 0 && len(p) > o.space {
+		n := o.space
 		o.text.Write(p[:n])
-		o.room = 0
+		o.space = 0
 		return n, syscall.ENOSPC
 	}
-	if o.room >= 0 {
-		o.room -= len(p)
+	if o.space >= 0 {
+		o.space -= len(p)
 	}
 	return o.text.Write(p)
 }
 
-func (o *output) grow(room int) {
+func (o *output) grow(space int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.room = room
+	o.space = space
 }
 
 // take empties the output and gives what it held.
@@ -58,7 +58,7 @@ func notice(lines uint64) []byte { return fmt.Appendf(nil, "%d dropped\n", lines
 
 func TestTextIsOutWhenWriteReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		out := &output{room: -1}
+		out := &output{space: -1}
 		w := NewWriter(out, notice, nil)
 		defer w.Close(time.Minute)
 		for i := range 100 {
@@ -101,10 +101,10 @@ func TestStuckOutputDropsLines(t *testing.T) {
 	})
 }
 
-// A full disk cuts a line short. What is missing follows when there is room.
+// A full disk cuts a line short. What is missing follows when there is space.
 func TestFailingOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		out := &output{room: 8}
+		out := &output{space: 8}
 		w := NewWriter(out, notice, nil)
 		fmt.Fprintln(w, "one")
 		fmt.Fprintln(w, "two and three")
@@ -136,7 +136,7 @@ func TestCloseWaitsOnlyForWorkingOutput(t *testing.T) {
 		_ = pipe.Close()
 
 		w = NewWriter(&output{}, notice, nil)
-		fmt.Fprintln(w, "no room")
+		fmt.Fprintln(w, "no space")
 		started = time.Now()
 		w.Close(time.Minute)
 		if took := time.Since(started); took > 0 {

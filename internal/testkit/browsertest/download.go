@@ -16,16 +16,16 @@ import (
 // Download calls start, waits until the browser has downloaded one file, and returns its content.
 func (b *Browser) Download(start func()) []byte {
 	b.t.Helper()
-	folder := b.t.TempDir()
+	directory := b.t.TempDir()
 	run(b, "allow downloads", chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
-		_, err := chromedp.Call(ctx, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: folder})
+		_, err := chromedp.Call(ctx, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: directory})
 		return err
 	}))
 	start()
 	tick := time.Tick(25 * time.Millisecond)
 	for deadline := time.Now().Add(b.Timeout); time.Now().Before(deadline); <-tick {
 		// A file gets its name when it is complete.
-		names, _ := filepath.Glob(filepath.Join(folder, "[^.]*"))
+		names, _ := filepath.Glob(filepath.Join(directory, "[^.]*"))
 		if len(names) != 1 || strings.HasSuffix(names[0], ".crdownload") {
 			continue
 		}

@@ -43,12 +43,12 @@ func (b *Browser) Screenshot(name string) {
 	if err != nil {
 		b.t.Fatalf("find the repository: %v", err)
 	}
-	folder := filepath.Join(filepath.Dir(strings.TrimSpace(string(goMod))), "docs", "images")
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	directory := filepath.Join(filepath.Dir(strings.TrimSpace(string(goMod))), "docs", "images")
+	if err := os.MkdirAll(directory, 0o755); err != nil {
 		b.t.Fatal(err)
 	}
 	image := run(b, "take a screenshot", chromedp.CaptureScreenshot())
-	if err := os.WriteFile(filepath.Join(folder, name+".png"), image, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(directory, name+".png"), image, 0o644); err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// log makes entries of one command each, after the one that gives the machine its identity.
+// log makes entries of one command each, after the one that gives the state machine its identity.
 func log(commands ...store.Command) []Entry {
 	init := store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", ShardCount: 1, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}}
 	list := []Entry{{Index: 2, Term: 1, Type: 1, Data: []byte("raft's own")}}

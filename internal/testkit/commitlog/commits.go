@@ -53,8 +53,8 @@ func kind(c *store.Command) lin.Kind {
 	return lin.Put
 }
 
-// output says what the machine answered. A refusal for want of ownership, of capacity, or of the
-// same request under the idempotency key says nothing of the key.
+// output says what the state machine answered. A refusal for want of ownership, of capacity, or of
+// the same request under the idempotency key says nothing of the key.
 func output(c *store.Command, r store.Result) lin.Output {
 	o := lin.Output{Revision: uint64(r.Revision)}
 	switch r.Code {

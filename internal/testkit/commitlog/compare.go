@@ -135,9 +135,9 @@ func sortedValues[K cmp.Ordered, V any](all map[K]V) (values []V) {
 	return values
 }
 
-// CompareEntry applies an encoded entry to a machine, and returns the first difference from what
-// the model did at this step: in the results, in the changes that watchers get, or in the counts.
-// want is the model after the step.
+// CompareEntry applies an encoded entry to a state machine, and returns the first difference from
+// what the model did at this step: in the results, in the changes that watchers get, or in the
+// counts. want is the model after the step.
 func CompareEntry(machine *store.StateMachine, encoded []byte, step *Step, want *model.Shard) error {
 	before := machine.View()
 	results, err := machine.Apply(step.Index, step.Term, encoded)

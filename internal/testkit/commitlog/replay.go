@@ -140,8 +140,8 @@ func (r *Replay) compare(e Entry, isLast bool) error {
 	return nil
 }
 
-// compareFuture lets centuries pass for a machine and its model. No view shows whether a row is
-// scheduled for expiry, and most expiries lie beyond the end of a run.
+// compareFuture lets centuries pass for a state machine and its model. No view shows whether a row
+// is scheduled for expiry, and most expiries lie beyond the end of a run.
 func compareFuture(machine *store.StateMachine, want *model.Shard) error {
 	const centuries = 1 << 43 // ms
 	step := Step{Index: want.Index + 1, Term: want.Term + 1}

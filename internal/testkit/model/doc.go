@@ -1,4 +1,4 @@
-// Package model is the reference model of a shard's state machine: the rules of ARCHITECTURE.md and
+// Package model is the reference model of a shard's state machine: the rules of store/README.md and
 // docs/http-api.md, written with plain maps. Package commitlog executes each log with it and with
 // package store, and compares the two.
 //

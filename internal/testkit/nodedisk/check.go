@@ -74,7 +74,7 @@ func Oracles() [][2]string {
 		{"disk-checksum", "each entry has a correct checksum and the correct index"},
 		{"disk-snapshot", "the newest snapshot has a correct checksum, and no newer one was lost"},
 		{"disk-stale-suffix", "after an entry was replaced, the old entries behind it are gone; an entry never changes within its term"},
-		{recordOracle, "node.json never loses the id of its disk or its cluster, and names each replica that was ever made; those that were not removed have a folder"},
+		{recordOracle, "node.json never loses the id of its disk or its cluster, and names each replica that was ever made; those that were not removed have a directory"},
 		{"disk-lost", "raft.db, identity.json and the entries of the current term are not lost"},
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// Names of a node's files, in its data folder.
+// Names of a node's files, in its data directory.
 const (
 	logName      = "raft.db"
 	identityName = "identity.json"
 	snapshotsDir = "snapshots"
 )
 
-// Image is the decoded content of a node's data folder.
+// Image is the decoded content of a node's data directory.
 type Image struct {
 	Identity  *Identity // nil: there is none yet
 	HasLog    bool      // the log file is there and not empty
@@ -63,15 +63,16 @@ type Snapshot struct {
 // Problem is a violation that a check (oracle) found.
 type Problem struct{ Oracle, Detail string }
 
-// Corrupt is the error of Read for a folder that the node must refuse or repair.
+// Corrupt is the error of Read for a directory that the node must refuse or repair.
 type Corrupt struct{ File, Detail string }
 
 func (c *Corrupt) Error() string { return c.File + ": " + c.Detail }
 
-// Read decodes a data folder. The keys of files are paths relative to the folder, such as
-// "raft.db"; Folder selects the files of one folder from a whole disk. The error is a *Corrupt if
-// the log file or the identity can't be read. The returned image then has everything that was read
-// before the error. A damaged snapshot is not an error: it is in Snapshots with Good set to false.
+// Read decodes a data directory. The keys of files are paths relative to the directory, such as
+// "raft.db"; Directory selects the files of one directory from a whole disk. The error is a
+// *Corrupt if the log file or the identity can't be read. The returned image then has everything
+// that was read before the error. A damaged snapshot is not an error: it is in Snapshots with Good
+// set to false.
 func Read(files map[string][]byte) (Image, error) {
 	var image Image
 	if err := image.readIdentity(files[identityName]); err != nil {
@@ -95,11 +96,12 @@ func Read(files map[string][]byte) (Image, error) {
 	return image, nil
 }
 
-// Folder returns the files of one folder from those of a whole disk, as disk.Durable returns them.
-func Folder(files map[string][]byte, folder string) map[string][]byte {
+// Directory returns the files of one directory from those of a whole disk, as disk.Durable returns
+// them.
+func Directory(files map[string][]byte, directory string) map[string][]byte {
 	cut := map[string][]byte{}
 	for name, b := range files {
-		if rest, ok := bytes.CutPrefix([]byte(name), []byte(folder+"/")); ok {
+		if rest, ok := bytes.CutPrefix([]byte(name), []byte(directory+"/")); ok {
 			cut[string(rest)] = b
 		}
 	}

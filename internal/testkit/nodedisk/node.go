@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// recordName is the file with a node's record, in its data folder. The replicas are in folders
-// beside it, see ReplicaFolder.
+// recordName is the file with a node's record, in its data directory. The replicas are in
+// directories beside it, see ReplicaDirectory.
 const recordName = "node.json"
 
 // Node is node.json: which cluster a node belongs to, and which replicas it has made.
 type Node struct {
 	Cluster string `json:"cluster"` // name
 	Name    string `json:"name"`
-	Disk    string `json:"disk"` // random id of the data folder
+	Disk    string `json:"disk"` // random id of the data directory
 	Plan    struct {
 		ID string `json:"id"` // random id of the cluster; "": none yet
 	} `json:"plan"`
@@ -29,8 +29,8 @@ type Replica struct {
 	Removed bool   `json:"removed"`
 }
 
-// IsRemoved reports whether all replicas of a shard that the node has made are removed. Its folder
-// may still have some of their files.
+// IsRemoved reports whether all replicas of a shard that the node has made are removed. Its
+// directory may still have some of their files.
 func (n *Node) IsRemoved(shard uint32) bool {
 	if n == nil {
 		return false
@@ -48,10 +48,11 @@ func (n *Node) IsRemoved(shard uint32) bool {
 	return made > 0
 }
 
-// ReplicaFolder is the name of the folder of a shard's replica in the data folder of its node.
-func ReplicaFolder(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
+// ReplicaDirectory is the name of the directory of a shard's replica in the data directory of its
+// node.
+func ReplicaDirectory(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
 
-// ReadNode decodes the record in the data folder of a node. It returns nil if there is none yet,
+// ReadNode decodes the record in the data directory of a node. It returns nil if there is none yet,
 // and a *Corrupt if it cannot be read.
 func ReadNode(files map[string][]byte) (*Node, error) {
 	text := files[recordName]
@@ -65,8 +66,8 @@ func ReadNode(files map[string][]byte) (*Node, error) {
 	return &n, nil
 }
 
-// CheckNode compares two records of one data folder, the earlier one first, and the later one with
-// the files in the folder. It is not valid if the disk was wiped or replaced.
+// CheckNode compares two records of one data directory, the earlier one first, and the later one
+// with the files in the directory. It is not valid if the disk was wiped or replaced.
 func CheckNode(before, after *Node, files map[string][]byte) (problems []Problem) {
 	problem := func(format string, a ...any) {
 		problems = append(problems, Problem{recordOracle, fmt.Sprintf(format, a...)})
@@ -81,7 +82,7 @@ func CheckNode(before, after *Node, files map[string][]byte) (problems []Problem
 		if r.Removed {
 			continue
 		}
-		if name := ReplicaFolder(r.Shard) + "/" + identityName; files[name] == nil {
+		if name := ReplicaDirectory(r.Shard) + "/" + identityName; files[name] == nil {
 			problem("node.json names a replica of shard %d, and %s is not there", r.Shard, name)
 		}
 	}

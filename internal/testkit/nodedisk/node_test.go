@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// nodeFiles is the data folder of a node with a replica of shard 1, without the replica's log.
+// nodeFiles is the data directory of a node with a replica of shard 1, without the replica's log.
 func nodeFiles(disk, cluster string, created bool) map[string][]byte {
 	record := fmt.Sprintf(`{"version":1,"cluster":"c","name":"n1","disk":%q,"plan":{"id":%q},"created":%t,"replicas":[{"shard":1,"id":"n1"}]}`, disk, cluster, created)
-	return map[string][]byte{recordName: []byte(record), ReplicaFolder(1) + "/" + identityName: []byte("{}")}
+	return map[string][]byte{recordName: []byte(record), ReplicaDirectory(1) + "/" + identityName: []byte("{}")}
 }
 
 func TestChangesOfTheNodeRecord(t *testing.T) {
@@ -33,7 +33,7 @@ func TestChangesOfTheNodeRecord(t *testing.T) {
 			must(t, err)
 			expect(t, CheckNode(before, after, c.after), c.want)
 			if after != nil && c.want != "" && after.Disk != before.Disk {
-				expect(t, CheckNode(nil, after, c.after), "") // a new folder
+				expect(t, CheckNode(nil, after, c.after), "") // a new directory
 			}
 		})
 	}
@@ -41,6 +41,6 @@ func TestChangesOfTheNodeRecord(t *testing.T) {
 		t.Error("a torn node.json was read")
 	}
 	if n, err := ReadNode(nil); n != nil || err != nil {
-		t.Errorf("an empty folder has the record %+v, %v", n, err)
+		t.Errorf("an empty directory has the record %+v, %v", n, err)
 	}
 }

@@ -20,9 +20,9 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
-// folder describes a data folder to create: a log file with the terms of its entries, and
+// directory describes a data directory to create: a log file with the terms of its entries, and
 // snapshots.
-type folder struct {
+type directory struct {
 	term, voteTerm uint64
 	vote           string
 	first          uint64
@@ -46,11 +46,11 @@ type stored struct {
 	AppendedAt  []byte
 }
 
-func good() folder {
-	return folder{term: 3, voteTerm: 3, vote: "b", first: 1, terms: []uint64{1, 2, 2, 3}, formed: true}
+func good() directory {
+	return directory{term: 3, voteTerm: 3, vote: "b", first: 1, terms: []uint64{1, 2, 2, 3}, formed: true}
 }
 
-func (f folder) files(t testing.TB) map[string][]byte {
+func (f directory) files(t testing.TB) map[string][]byte {
 	t.Helper()
 	id, err := json.Marshal(Identity{Cluster: "c", Node: "a", Disk: "d1", Formed: f.formed})
 	must(t, err)
@@ -70,7 +70,7 @@ func (f folder) files(t testing.TB) map[string][]byte {
 	return files
 }
 
-func (f folder) log(t testing.TB) []byte {
+func (f directory) log(t testing.TB) []byte {
 	t.Helper()
 	name := filepath.Join(memdir.New(t), logName)
 	db, err := bolt.Open(name, 0o600, &bolt.Options{NoFreelistSync: true, NoSync: true, PageSize: 4096})
@@ -101,7 +101,7 @@ func (f folder) log(t testing.TB) []byte {
 	return b
 }
 
-func (f folder) hardState() []byte {
+func (f directory) hardState() []byte {
 	terms := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, f.term), f.voteTerm)
 	vote := []byte(f.vote)
 	if f.voteTerm == 0 {
@@ -115,7 +115,7 @@ func (f folder) hardState() []byte {
 	return record[:len(record)-f.cutState]
 }
 
-func (f folder) entry(index, term uint64) []byte {
+func (f directory) entry(index, term uint64) []byte {
 	if index == f.garbage {
 		return []byte{0xc1}
 	}
@@ -140,7 +140,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func read(t *testing.T, f folder) Image {
+func read(t *testing.T, f directory) Image {
 	t.Helper()
 	m, err := Read(f.files(t))
 	must(t, err)
@@ -155,7 +155,7 @@ func oracles(list []Problem) (names []string) {
 	return slices.Compact(names)
 }
 
-func TestHealthyFolderIsRead(t *testing.T) {
+func TestHealthyDirectoryIsRead(t *testing.T) {
 	f := good()
 	f.snapshots = [][2]uint64{{1, 1}, {2, 2}}
 	m := read(t, f)
@@ -174,37 +174,37 @@ func TestHealthyFolderIsRead(t *testing.T) {
 	}
 	for _, files := range []map[string][]byte{{}, {logName: nil}} {
 		if m, err := Read(files); err != nil || m.HasLog {
-			t.Errorf("an empty folder: %+v, %v", m, err)
+			t.Errorf("an empty directory: %+v, %v", m, err)
 		}
 	}
-	if got := Folder(map[string][]byte{"data/raft.db": {1}, "dat": {2}, "data2/x": {3}}, "data"); len(got) != 1 || got["raft.db"] == nil {
-		t.Errorf("Folder gives %v", got)
+	if got := Directory(map[string][]byte{"data/raft.db": {1}, "dat": {2}, "data2/x": {3}}, "data"); len(got) != 1 || got["raft.db"] == nil {
+		t.Errorf("Directory gives %v", got)
 	}
 }
 
 // TestProblemsOfOneImage checks the problems that are found in a single image.
 func TestProblemsOfOneImage(t *testing.T) {
 	for name, c := range map[string]struct {
-		spoil func(f *folder)
+		spoil func(f *directory)
 		want  string
 	}{
-		"good":              {func(*folder) {}, ""},
-		"compacted":         {func(f *folder) { f.first, f.snapshots = 5, [][2]uint64{{4, 1}} }, ""},
-		"only a snapshot":   {func(f *folder) { f.terms, f.snapshots = nil, [][2]uint64{{4, 1}} }, ""},
-		"hole":              {func(f *folder) { f.terms[1] = 0 }, "disk-hole: entries 2 to 2 are missing"},
-		"covered hole":      {func(f *folder) { f.terms[1], f.snapshots = 0, [][2]uint64{{3, 2}} }, ""},
-		"no way down":       {func(f *folder) { f.first, f.snapshots = 6, [][2]uint64{{4, 1}} }, "disk-hole: the log begins at entry 6"},
-		"no snapshot":       {func(f *folder) { f.first = 2 }, "disk-hole: the log begins at entry 2"},
-		"terms back":        {func(f *folder) { f.terms[3] = 1 }, "disk-term: entry 4 of term 1 follows entry 3"},
-		"term to come":      {func(f *folder) { f.terms[3] = 4 }, "disk-term: entry 4 is of term 4"},
-		"vote to come":      {func(f *folder) { f.voteTerm = 4 }, "disk-vote: a vote of term 4"},
-		"bad snapshot":      {func(f *folder) { f.snapshots, f.badSnapshot = [][2]uint64{{1, 1}, {2, 2}}, true }, "disk-snapshot: the newest snapshot"},
-		"data changed":      {func(f *folder) { f.spoil = spoil(func(e *stored) { e.Data[0]++ }) }, "disk-checksum: entry 2 (term 2) fails"},
-		"wrong term":        {func(f *folder) { f.badState, f.voteTerm, f.terms = true, 0, nil }, "disk-checksum: term and vote fail"},
-		"no term":           {func(f *folder) { f.cutState, f.terms = 2, nil }, "disk-checksum: term and vote are 19 bytes"},
-		"checksum missing":  {func(f *folder) { f.spoil = spoil(func(e *stored) { e.Extensions = nil }) }, "disk-checksum: entry 2"},
-		"not an entry":      {func(f *folder) { f.garbage = 2 }, "disk-checksum: entry 2 cannot be decoded"},
-		"under other index": {func(f *folder) { f.spoil = spoil(func(e *stored) { e.Index = 9 }) }, "disk-checksum: under index 2"},
+		"good":              {func(*directory) {}, ""},
+		"compacted":         {func(f *directory) { f.first, f.snapshots = 5, [][2]uint64{{4, 1}} }, ""},
+		"only a snapshot":   {func(f *directory) { f.terms, f.snapshots = nil, [][2]uint64{{4, 1}} }, ""},
+		"hole":              {func(f *directory) { f.terms[1] = 0 }, "disk-hole: entries 2 to 2 are missing"},
+		"covered hole":      {func(f *directory) { f.terms[1], f.snapshots = 0, [][2]uint64{{3, 2}} }, ""},
+		"no way down":       {func(f *directory) { f.first, f.snapshots = 6, [][2]uint64{{4, 1}} }, "disk-hole: the log begins at entry 6"},
+		"no snapshot":       {func(f *directory) { f.first = 2 }, "disk-hole: the log begins at entry 2"},
+		"terms back":        {func(f *directory) { f.terms[3] = 1 }, "disk-term: entry 4 of term 1 follows entry 3"},
+		"term to come":      {func(f *directory) { f.terms[3] = 4 }, "disk-term: entry 4 is of term 4"},
+		"vote to come":      {func(f *directory) { f.voteTerm = 4 }, "disk-vote: a vote of term 4"},
+		"bad snapshot":      {func(f *directory) { f.snapshots, f.badSnapshot = [][2]uint64{{1, 1}, {2, 2}}, true }, "disk-snapshot: the newest snapshot"},
+		"data changed":      {func(f *directory) { f.spoil = spoil(func(e *stored) { e.Data[0]++ }) }, "disk-checksum: entry 2 (term 2) fails"},
+		"wrong term":        {func(f *directory) { f.badState, f.voteTerm, f.terms = true, 0, nil }, "disk-checksum: term and vote fail"},
+		"no term":           {func(f *directory) { f.cutState, f.terms = 2, nil }, "disk-checksum: term and vote are 19 bytes"},
+		"checksum missing":  {func(f *directory) { f.spoil = spoil(func(e *stored) { e.Extensions = nil }) }, "disk-checksum: entry 2"},
+		"not an entry":      {func(f *directory) { f.garbage = 2 }, "disk-checksum: entry 2 cannot be decoded"},
+		"under other index": {func(f *directory) { f.spoil = spoil(func(e *stored) { e.Index = 9 }) }, "disk-checksum: under index 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := good()
@@ -237,27 +237,27 @@ func expect(t *testing.T, got []Problem, want string) {
 // TestForbiddenChangesBetweenImages checks changes that must not happen between two images.
 func TestForbiddenChangesBetweenImages(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(f *folder)
+		change func(f *directory)
 		want   string
 	}{
-		"nothing":          {func(*folder) {}, ""},
-		"grown":            {func(f *folder) { f.terms = append(f.terms, 3, 3) }, ""},
-		"term and vote on": {func(f *folder) { f.term, f.voteTerm, f.vote = 5, 5, "c" }, ""},
-		"truncated":        {func(f *folder) { f.term, f.terms = 4, []uint64{1, 2, 4} }, ""},
-		"replaced":         {func(f *folder) { f.term, f.terms = 4, []uint64{1, 4, 4, 4, 4} }, ""},
-		"compacted":        {func(f *folder) { f.first, f.terms, f.snapshots = 4, []uint64{3}, [][2]uint64{{3, 2}} }, ""},
-		"snapshot instead": {func(f *folder) { f.terms, f.snapshots = nil, [][2]uint64{{9, 3}} }, ""},
-		"term back":        {func(f *folder) { f.term, f.voteTerm, f.terms = 2, 0, []uint64{1, 2, 2} }, "disk-term-back: "},
-		"vote gone":        {func(f *folder) { f.voteTerm = 0 }, "disk-vote: the vote of term 3"},
-		"vote changed":     {func(f *folder) { f.vote = "c" }, "disk-vote: the vote of term 3 was for b and is for c"},
-		"stale suffix":     {func(f *folder) { f.term, f.terms = 4, []uint64{1, 1, 2, 3} }, "disk-stale-suffix: entry 2 was replaced"},
-		"entry changed": {func(f *folder) {
+		"nothing":          {func(*directory) {}, ""},
+		"grown":            {func(f *directory) { f.terms = append(f.terms, 3, 3) }, ""},
+		"term and vote on": {func(f *directory) { f.term, f.voteTerm, f.vote = 5, 5, "c" }, ""},
+		"truncated":        {func(f *directory) { f.term, f.terms = 4, []uint64{1, 2, 4} }, ""},
+		"replaced":         {func(f *directory) { f.term, f.terms = 4, []uint64{1, 4, 4, 4, 4} }, ""},
+		"compacted":        {func(f *directory) { f.first, f.terms, f.snapshots = 4, []uint64{3}, [][2]uint64{{3, 2}} }, ""},
+		"snapshot instead": {func(f *directory) { f.terms, f.snapshots = nil, [][2]uint64{{9, 3}} }, ""},
+		"term back":        {func(f *directory) { f.term, f.voteTerm, f.terms = 2, 0, []uint64{1, 2, 2} }, "disk-term-back: "},
+		"vote gone":        {func(f *directory) { f.voteTerm = 0 }, "disk-vote: the vote of term 3"},
+		"vote changed":     {func(f *directory) { f.vote = "c" }, "disk-vote: the vote of term 3 was for b and is for c"},
+		"stale suffix":     {func(f *directory) { f.term, f.terms = 4, []uint64{1, 1, 2, 3} }, "disk-stale-suffix: entry 2 was replaced"},
+		"entry changed": {func(f *directory) {
 			f.spoil = spoil(func(e *stored) {
 				e.Data = []byte("x")
 				e.Extensions = binary.BigEndian.AppendUint32(nil, checksum(&Entry{Index: 2, Term: 2, Data: e.Data}, nil))
 			})
 		}, "disk-stale-suffix: entry 2 of term 2 has changed"},
-		"own entry gone": {func(f *folder) { f.terms = f.terms[:3] }, "disk-lost: entry 4 is gone"},
+		"own entry gone": {func(f *directory) { f.terms = f.terms[:3] }, "disk-lost: entry 4 is gone"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before, f := read(t, good()), good()

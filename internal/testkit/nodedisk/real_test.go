@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestFolderOfARealNodeHasNoProblems reads the disk of a node after a simulation.
-func TestFolderOfARealNodeHasNoProblems(t *testing.T) {
+// TestDirectoryOfARealNodeHasNoProblems reads the disk of a node after a simulation.
+func TestDirectoryOfARealNodeHasNoProblems(t *testing.T) {
 	f, err := os.Open("testdata/node.json.gz")
 	must(t, err)
 	defer f.Close()

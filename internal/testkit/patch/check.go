@@ -22,7 +22,7 @@ import (
 // for wasip1, and it does not check packages that use a changed one. It is not safe for concurrent
 // use.
 type Checker struct {
-	packages map[string]*listed // by folder
+	packages map[string]*listed // by directory
 	exports  map[string]string  // import path -> file of export data
 	set      *token.FileSet
 	importer types.Importer // caches the packages that it has read
@@ -62,35 +62,35 @@ func (t *Tree) OpenChecker(ctx context.Context, packages ...string) (*Checker, e
 // Check checks the packages of the changed files. It returns the first compiler error, or an error
 // if a changed file does not belong to any loaded package.
 func (c *Checker) Check(changes []Change) error {
-	byFolder := map[string]map[string]Change{}
+	byDirectory := map[string]map[string]Change{}
 	for _, ch := range changes {
-		folder := filepath.Dir(ch.path)
-		if byFolder[folder] == nil {
-			byFolder[folder] = map[string]Change{}
+		directory := filepath.Dir(ch.path)
+		if byDirectory[directory] == nil {
+			byDirectory[directory] = map[string]Change{}
 		}
-		byFolder[folder][filepath.Base(ch.path)] = ch
+		byDirectory[directory][filepath.Base(ch.path)] = ch
 	}
 	for _, ch := range changes { // in the order of the changes
-		folder := filepath.Dir(ch.path)
-		if err := c.check(folder, byFolder[folder]); err != nil {
+		directory := filepath.Dir(ch.path)
+		if err := c.check(directory, byDirectory[directory]); err != nil {
 			return err
 		}
-		delete(byFolder, folder)
+		delete(byDirectory, directory)
 	}
 	return nil
 }
 
-func (c *Checker) check(folder string, changed map[string]Change) error {
+func (c *Checker) check(directory string, changed map[string]Change) error {
 	if changed == nil {
 		return nil // this package was already checked
 	}
-	p := c.packages[folder]
+	p := c.packages[directory]
 	if p == nil {
-		return fmt.Errorf("patch: no package that is looked at is in %s", folder)
+		return fmt.Errorf("patch: no package that is looked at is in %s", directory)
 	}
 	var files []*ast.File
 	add := func(name string, source any) error {
-		f, err := parser.ParseFile(c.set, filepath.Join(folder, name), source, parser.SkipObjectResolution)
+		f, err := parser.ParseFile(c.set, filepath.Join(directory, name), source, parser.SkipObjectResolution)
 		files = append(files, f)
 		return err
 	}

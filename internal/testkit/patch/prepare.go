@@ -21,8 +21,8 @@ type Prepared struct {
 }
 
 // Prepare parses a patch and applies it to copies of the project's files. The copies are in the
-// folder work, in a subfolder named by their content, so that builds with different patches do not
-// affect each other.
+// directory work, in a subdirectory named by their content, so that builds with different patches
+// do not affect each other.
 func Prepare(ctx context.Context, root, work string, text []byte) (Prepared, error) {
 	p, err := Parse(text)
 	if err != nil {
@@ -78,15 +78,15 @@ func copyOf(c Change, work string) (string, error) {
 		return "", nil
 	}
 	sum := sha256.Sum256([]byte(c.Name + "\x00" + c.After))
-	folder := filepath.Join(work, "patched-"+hex.EncodeToString(sum[:8]))
-	name := filepath.Join(folder, filepath.Base(c.path))
+	directory := filepath.Join(work, "patched-"+hex.EncodeToString(sum[:8]))
+	name := filepath.Join(directory, filepath.Base(c.path))
 	if _, err := os.Stat(name); !errors.Is(err, fs.ErrNotExist) {
 		return name, err
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := os.MkdirAll(directory, 0o755); err != nil {
 		return "", err
 	}
-	f, err := os.CreateTemp(folder, "making-*")
+	f, err := os.CreateTemp(directory, "making-*")
 	if err != nil {
 		return "", err
 	}

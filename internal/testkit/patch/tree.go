@@ -24,7 +24,7 @@ type Tree struct {
 // Module is a dependency in the version that go.mod requires.
 type Module struct{ Path, Version, Dir string }
 
-// OpenTree lists the modules of the project in the folder root. The go command downloads missing
+// OpenTree lists the modules of the project in the directory root. The go command downloads missing
 // modules.
 func OpenTree(ctx context.Context, root string) (*Tree, error) {
 	root, err := filepath.Abs(root)

@@ -1,4 +1,4 @@
-// Package testrun has the common parts of the programs that test kvorum: the output folder of a
+// Package testrun has the common parts of the programs that test kvorum: the output directory of a
 // run, durations as text, and the root of the module from which they build the node.
 package testrun
 
@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// Root returns the root folder of the module that contains the working directory.
+// Root returns the root directory of the module that contains the working directory.
 func Root() (string, error) {
-	folder, err := os.Getwd()
+	directory, err := os.Getwd()
 	if err != nil {
-		return "", fmt.Errorf("working folder: %w", err)
+		return "", fmt.Errorf("working directory: %w", err)
 	}
-	for at := folder; ; at = filepath.Dir(at) {
+	for at := directory; ; at = filepath.Dir(at) {
 		if b, err := os.ReadFile(filepath.Join(at, "go.mod")); err == nil && bytes.HasPrefix(b, []byte("module github.com/kvorum/kvorum\n")) {
 			return at, nil
 		}
 		if at == filepath.Dir(at) {
-			return "", fmt.Errorf("%s is not in a checkout of kvorum, from which the node is built", folder)
+			return "", fmt.Errorf("%s is not in a checkout of kvorum, from which the node is built", directory)
 		}
 	}
 }

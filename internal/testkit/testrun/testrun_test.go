@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
+func TestDirectoryIsReplacedOnlyIfOurs(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run")
 	must := func(err error) {
 		t.Helper()
@@ -22,29 +22,29 @@ func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	must(NewFolder(path, ".mark"))
+	must(NewDirectory(path, ".mark"))
 	must(os.WriteFile(filepath.Join(path, "old"), nil, 0o600))
-	must(NewFolder(path, ".mark"))
+	must(NewDirectory(path, ".mark"))
 	if _, err := os.Stat(filepath.Join(path, "old")); err == nil {
 		t.Error("a file of the earlier run is still there")
 	}
 	must(os.Remove(filepath.Join(path, ".mark")))
-	must(NewFolder(path, ".mark")) // empty
+	must(NewDirectory(path, ".mark")) // empty
 	must(os.WriteFile(filepath.Join(path, "precious"), nil, 0o600))
-	if err := NewFolder(path, ".other"); err == nil || !strings.Contains(err.Error(), "--out") {
-		t.Errorf("a folder that another program wrote: %v", err)
+	if err := NewDirectory(path, ".other"); err == nil || !strings.Contains(err.Error(), "--out") {
+		t.Errorf("a directory that another program wrote: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(path, "precious")); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestFolderOfARunUnderWayIsRefused starts this test again as a second process. A process may
-// replace its own folder, but not that of another running process.
-func TestFolderOfARunUnderWayIsRefused(t *testing.T) {
-	const folder = "KVORUM_TEST_FOLDER"
-	if path := os.Getenv(folder); path != "" {
-		if err := errors.Join(NewFolder(path, ".mark"), NewFolder(path, ".mark")); err != nil {
+// TestDirectoryOfARunUnderWayIsRefused starts this test again as a second process. A process may
+// replace its own directory, but not that of another running process.
+func TestDirectoryOfARunUnderWayIsRefused(t *testing.T) {
+	const directory = "KVORUM_TEST_DIRECTORY"
+	if path := os.Getenv(directory); path != "" {
+		if err := errors.Join(NewDirectory(path, ".mark"), NewDirectory(path, ".mark")); err != nil {
 			t.Fatal(err)
 		}
 		fmt.Println("held")
@@ -52,8 +52,8 @@ func TestFolderOfARunUnderWayIsRefused(t *testing.T) {
 		return
 	}
 	path := filepath.Join(t.TempDir(), "run")
-	other := exec.Command(os.Args[0], "-test.run=^TestFolderOfARunUnderWayIsRefused$")
-	other.Env = append(os.Environ(), folder+"="+path)
+	other := exec.Command(os.Args[0], "-test.run=^TestDirectoryOfARunUnderWayIsRefused$")
+	other.Env = append(os.Environ(), directory+"="+path)
 	in, err1 := other.StdinPipe()
 	out, err2 := other.StdoutPipe()
 	if err := errors.Join(err1, err2, other.Start()); err != nil {
@@ -62,7 +62,7 @@ func TestFolderOfARunUnderWayIsRefused(t *testing.T) {
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "held\n" {
 		t.Fatalf("%q, %v", line, err)
 	}
-	for name, try := range map[string]func(path, mark string) error{"MayBeNew": MayBeNew, "NewFolder": NewFolder} {
+	for name, try := range map[string]func(path, mark string) error{"MayBeNew": MayBeNew, "NewDirectory": NewDirectory} {
 		if err := try(path, ".mark"); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("of process %d", other.Process.Pid)) {
 			t.Errorf("%s, while a run is under way: %v", name, err)
 		}
@@ -70,7 +70,7 @@ func TestFolderOfARunUnderWayIsRefused(t *testing.T) {
 	if err := errors.Join(in.Close(), other.Wait()); err != nil {
 		t.Fatal(err)
 	}
-	if err := NewFolder(path, ".mark"); err != nil {
+	if err := NewDirectory(path, ".mark"); err != nil {
 		t.Errorf("when it is over: %v", err)
 	}
 }

@@ -22,7 +22,7 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// File is the name of the trace viewer in the folder of a run.
+// File is the name of the trace viewer in the directory of a run.
 const File = "viewer.html"
 
 // Run is all that a trace viewer shows.

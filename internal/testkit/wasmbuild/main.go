@@ -32,8 +32,8 @@ func run(ctx context.Context, args []string, log io.Writer) error {
 	flags.SetOutput(log)
 	output := flags.String("o", "", "write the program to `FILE`")
 	vet := flags.Bool("vet", false, "vet the program for wasip1")
-	work := flags.String("work", "", "`FOLDER` for patched copies of modules (default: in the user's cache folder)")
-	root := flags.String("root", ".", "`FOLDER` of go.mod")
+	work := flags.String("work", "", "`DIRECTORY` for patched copies of modules (default: in the user's cache directory)")
+	root := flags.String("root", ".", "`DIRECTORY` of go.mod")
 	pkg := flags.String("package", "./cmd/kvorum", "main package to build")
 	if err := flags.Parse(args); err != nil {
 		return err

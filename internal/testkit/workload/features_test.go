@@ -58,7 +58,7 @@ func TestWrongRepliesBreakTheirPromise(t *testing.T) {
 		{"events", "event: deleted", "event: expired", WatchEvent},
 		{"events", "event: deleted", "other: deleted", WatchOrder},
 		{"http", "Content-Range:", "Content-Other:", ConditionalRead},
-		{FeatureTokens, "", "", AccessRights}, // without a secret everybody may do everything
+		{FeatureTokens, "", "", AccessPermissions}, // without a secret everybody may do everything
 	} {
 		memnet.Run(t, string(test.promise), func(t *testing.T) {
 			features, err := FeaturesNamed([]string{test.feature})

@@ -30,7 +30,7 @@ type ownerStyle struct {
 
 func drawStyle(random *rand.Rand) ownerStyle {
 	s := ownerStyle{
-		keys: oneOf(random, 4, 6, 10, 16), valueBytes: oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxPackedValueBytes+1, 70_000),
+		keys: oneOf(random, 4, 6, 10, 16), valueBytes: oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxAutoBatchValueBytes+1, 70_000),
 		expiresIn: oneOf(random, 2, 2, 4, 10), onceIn: oneOf(random, 1, 2, 3),
 		session: random.IntN(3) > 0, direct: random.IntN(4) == 0, unpacked: random.IntN(8) == 0, autoIdempotency: random.IntN(5) == 0, staleByDefault: random.IntN(4) == 0,
 		attemptTimeout: oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),

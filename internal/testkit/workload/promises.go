@@ -33,7 +33,7 @@ const (
 	ReadResult            Promise = "read-result"
 	WeakRead              Promise = "weak-read"
 	BoundedRead           Promise = "bounded-read"
-	AutoBatchResult       Promise = "pack-result"
+	AutoBatchResult       Promise = "auto-batch-result"
 	ListingExact          Promise = "listing"
 	TransactionIsolation  Promise = "transaction-isolation"
 	IdempotencyReuse      Promise = "idempotency-reuse"
@@ -44,7 +44,7 @@ const (
 	WatchEvent            Promise = "watch-event"
 	LockExclusion         Promise = "lock-exclusion"
 	LockProgress          Promise = "lock-progress"
-	AccessRights          Promise = "access-rights"
+	AccessPermissions     Promise = "access-permissions"
 	TokenChange           Promise = "token-change"
 )
 
@@ -88,7 +88,7 @@ func Promises() map[Promise]string {
 		WatchEvent:            "an event is of a watched key, and has the kind, value, expiry and previous value of its change",
 		LockExclusion:         "a holder learns that it has lost a lock, a leadership or a job before another one gets it",
 		LockProgress:          "after the last fault, a waiter gets a lock, a leadership or a job that is free",
-		AccessRights:          "each node allows exactly the calls that the permissions of a token cover, and none with a forged token",
+		AccessPermissions:     "each node allows exactly the calls that the permissions of a token cover, and none with a forged token",
 		TokenChange:           "after the last fault, each node accepts new tokens, refuses revoked ones, and has ended their watches",
 	}
 }

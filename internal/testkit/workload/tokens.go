@@ -25,9 +25,9 @@ type tokenUser struct {
 	watches  sync.WaitGroup
 }
 
-// token has at least one prefix in Rights.Read.
+// token has at least one prefix in Permissions.Read.
 type token struct {
-	wire.Rights
+	wire.Permissions
 	name, secret string
 	watchEnded   atomic.Bool
 }
@@ -57,15 +57,15 @@ func (p *application) useTokens() {
 // create makes a new token, or restores one as from a backup.
 func (u *tokenUser) create() {
 	u.created++
-	t := &token{name: fmt.Sprintf("%c %d/%d", 'a'+u.random.IntN(26), u.number, u.created), Rights: u.drawPermissions()}
+	t := &token{name: fmt.Sprintf("%c %d/%d", 'a'+u.random.IntN(26), u.number, u.created), Permissions: u.drawPermissions()}
 	var err error
 	if u.random.IntN(4) == 0 {
 		var id string
 		id, t.secret = access.NewToken()
-		err = u.client.RestoreToken(context.Background(), wire.Token{Name: t.name, ID: id, Rights: t.Rights, Hash: access.HashToken(t.secret), Created: 1})
+		err = u.client.RestoreToken(context.Background(), wire.Token{Name: t.name, ID: id, Permissions: t.Permissions, Hash: access.HashToken(t.secret), Created: 1})
 	} else {
 		var created wire.CreatedToken
-		created, err = u.client.CreateToken(context.Background(), t.name, t.Rights)
+		created, err = u.client.CreateToken(context.Background(), t.name, t.Permissions)
 		t.secret = created.Secret
 	}
 	if u.check(err); err != nil {
@@ -98,9 +98,9 @@ func (u *tokenUser) revoke() {
 // A node may not know a new token yet, so 401 is never wrong here.
 func (u *tokenUser) try(endpoint string) bool {
 	t := oneOf(u.random, u.valid...)
-	permissions, secret := t.Rights, t.secret
+	permissions, secret := t.Permissions, t.secret
 	if u.random.IntN(8) == 0 {
-		permissions, secret = wire.Rights{}, oneOf(u.random, "", forged(secret), forged(cmp.Or(u.Token, secret)))
+		permissions, secret = wire.Permissions{}, oneOf(u.random, "", forged(secret), forged(cmp.Or(u.Token, secret)))
 	}
 	request, isAllowed := u.drawGuardedCall(permissions)
 	if strings.HasPrefix(request.target, wire.PathWatch) && secret != "" && u.random.IntN(3) == 0 {
@@ -114,9 +114,9 @@ func (u *tokenUser) try(endpoint string) bool {
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusTooManyRequests || status > http.StatusInternalServerError:
 	case (status == http.StatusForbidden) == isAllowed:
-		u.Broken(AccessRights.errorf("with the permissions %+v, %s got %s", permissions, request, got))
+		u.Broken(AccessPermissions.errorf("with the permissions %+v, %s got %s", permissions, request, got))
 	case strings.Contains(got.body, forbiddenValue), strings.Contains(got.body, `"hash":`) && request.target != "/v1/backup":
-		u.Broken(AccessRights.errorf("%s shows a write that was refused, or the hash of a token: %s", request, got))
+		u.Broken(AccessPermissions.errorf("%s shows a write that was refused, or the hash of a token: %s", request, got))
 	default:
 		u.succeededIf(isAllowed, CallAllowed)
 		u.succeededIf(!isAllowed, CallForbidden)
@@ -146,7 +146,7 @@ func (u *tokenUser) compareTokens(promise Promise, list []wire.Token) error {
 			return l.Name == t.name && l.Admin == t.Admin && slices.Equal(l.Read, t.Read) && slices.Equal(l.Write, t.Write)
 		})
 		if isValid := i < len(u.valid); isListed != isValid {
-			return promise.errorf("the token %q with %+v is valid: %t, but the tokens are %+v", t.name, t.Rights, isValid, list)
+			return promise.errorf("the token %q with %+v is valid: %t, but the tokens are %+v", t.name, t.Permissions, isValid, list)
 		}
 	}
 	return nil

@@ -17,9 +17,9 @@ const (
 	forbiddenValue = "forbidden-value"
 )
 
-func (u *tokenUser) drawPermissions() wire.Rights {
+func (u *tokenUser) drawPermissions() wire.Permissions {
 	prefix := func() string { return guardedPrefix + oneOf(u.random, "a", "ab", "b", "bc", "c") }
-	r := wire.Rights{Read: []string{prefix()}, Admin: u.random.IntN(12) == 0}
+	r := wire.Permissions{Read: []string{prefix()}, Admin: u.random.IntN(12) == 0}
 	if u.random.IntN(3) == 0 {
 		r.Read = append(r.Read, oneOf(u.random, prefix(), ""))
 	}
@@ -32,20 +32,21 @@ func (u *tokenUser) drawPermissions() wire.Rights {
 	return r
 }
 
-// allows follows docs/security.md. It does not use the methods of wire.Rights, which it checks.
-func allows(r wire.Rights, key string, writes bool) bool {
+// allows follows docs/security.md. It does not use the methods of wire.Permissions, which it
+// checks.
+func allows(r wire.Permissions, key string, writes bool) bool {
 	covers := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
 	return r.Admin || slices.ContainsFunc(r.Write, covers) || !writes && slices.ContainsFunc(r.Read, covers)
 }
 
 // drawGuardedKey returns a key or prefix at the border of the permissions.
-func (u *tokenUser) drawGuardedKey(r wire.Rights) string {
+func (u *tokenUser) drawGuardedKey(r wire.Permissions) string {
 	near := cmp.Or(oneOf(u.random, slices.Concat(r.Read, r.Write, []string{""})...), guardedPrefix+"d")
 	return oneOf(u.random, near, near, near+"x", near+"y", near[:len(near)-1], guardedPrefix+"x"+near)
 }
 
 // drawGuardedCall returns a request, and whether the permissions allow it.
-func (u *tokenUser) drawGuardedCall(r wire.Rights) (httpRequest, bool) {
+func (u *tokenUser) drawGuardedCall(r wire.Permissions) (httpRequest, bool) {
 	key, value := u.drawGuardedKey(r), "1"
 	if !allows(r, key, true) {
 		value = forbiddenValue
@@ -87,7 +88,7 @@ func (u *tokenUser) guardedOperation(key, value string, writes bool) string {
 
 // drawGuardedOperations returns a batch or a transaction of which one part, about the key, may be
 // forbidden. All others are allowed, and often have the same key: no right may follow from them.
-func (u *tokenUser) drawGuardedOperations(r wire.Rights, key, value string) (httpRequest, bool) {
+func (u *tokenUser) drawGuardedOperations(r wire.Permissions, key, value string) (httpRequest, bool) {
 	const compare, then, otherwise = 0, 1, 2
 	part := func(list int, key string, writes bool) string {
 		if list == compare {
@@ -106,7 +107,7 @@ func (u *tokenUser) drawGuardedOperations(r wire.Rights, key, value string) (htt
 		last := part(then, key, writes)
 		first := oneOf(u.random, u.guardedOperation(other, "1", allows(r, other, true)), part(then, key, false))
 		return oneOf(u.random, httpRequest{method: "POST", target: "/v1/batch", body: first + "\n" + last},
-			httpRequest{method: "POST", target: "/v1/batch?" + wire.PackQuery, body: last}), isAllowed
+			httpRequest{method: "POST", target: "/v1/batch?" + wire.AutoBatchQuery, body: last}), isAllowed
 	}
 	var lists []any
 	for list := range otherwise + 1 {

@@ -48,10 +48,10 @@ func (c *Cluster) Alarms() (alarms []string, err error) {
 	return alarms, err
 }
 
-// AlarmsIn does the same for the logs of the given nodes in a folder.
-func AlarmsIn(folder string, nodes []string) (alarms []string, err error) {
+// AlarmsIn does the same for the logs of the given nodes in a directory.
+func AlarmsIn(directory string, nodes []string) (alarms []string, err error) {
 	for _, name := range nodes {
-		found, reading := alarmsIn(name, filepath.Join(folder, name+".log"))
+		found, reading := alarmsIn(name, filepath.Join(directory, name+".log"))
 		alarms, err = append(alarms, found...), errors.Join(err, reading)
 	}
 	return alarms, err

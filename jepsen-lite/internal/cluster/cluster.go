@@ -19,7 +19,7 @@ import (
 // Options of a cluster. Binary and Dir are required.
 type Options struct {
 	Binary string // kvorum, see Build
-	Dir    string // parent folder of the data folders and logs
+	Dir    string // parent directory of the data directories and logs
 	Name   string // --cluster; default "test"
 	Shards int    // default 3
 	Nodes  int    // default 3; each of up to three nodes has a replica of every shard
@@ -62,7 +62,7 @@ type Cluster struct {
 	isCreated bool
 }
 
-// New chooses ports and folders. It starts no node.
+// New chooses ports and directories. It starts no node.
 func New(opt Options) (*Cluster, error) {
 	if opt.Name == "" {
 		opt.Name = "test"

@@ -28,11 +28,11 @@ type Compose struct {
 	Project              string
 	API, Ops, Prometheus string // host:port
 
-	nodes   int
-	token   string // for administration; "" before Administer
-	folder  string
-	command []string
-	ports   portBlock // reserved until Close
+	nodes     int
+	token     string // for administration; "" before Administer
+	directory string
+	command   []string
+	ports     portBlock // reserved until Close
 	// The environment: the two ports that a user sets, the image, and no other variable that
 	// docker-compose.yml reads.
 	env     []string
@@ -42,9 +42,9 @@ type Compose struct {
 	cleanerInput io.Closer // closing it makes the cleaner remove everything
 }
 
-// NewCompose prepares the deployment and starts nothing. folder contains docker-compose.yml.
+// NewCompose prepares the deployment and starts nothing. directory contains docker-compose.yml.
 // Nodes beyond ComposeNodes are those of the profile grow. The caller must call Remove.
-func NewCompose(ctx context.Context, folder, project string, nodes int) (*Compose, error) {
+func NewCompose(ctx context.Context, directory, project string, nodes int) (*Compose, error) {
 	command, err := findCompose(ctx)
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func NewCompose(ctx context.Context, folder, project string, nodes int) (*Compos
 	}
 	c := &Compose{
 		Project: project, API: loopback(ports[0]), Ops: loopback(ports[1]), Prometheus: loopback(ports[2]),
-		nodes: nodes, folder: folder, command: append(command, "-p", project), ports: block,
+		nodes: nodes, directory: directory, command: append(command, "-p", project), ports: block,
 	}
 	c.env = append(withoutSettings(os.Environ()), fmt.Sprintf("KVORUM_PORT=%d", ports[0]), fmt.Sprintf("KVORUM_OPS_PORT=%d", ports[1]), "KVORUM_IMAGE="+c.Image())
 	c.observe = append(slices.Clone(c.env), fmt.Sprintf("KVORUM_PROMETHEUS_PORT=%d", ports[2]))
@@ -182,7 +182,7 @@ func (c *Compose) run(ctx context.Context, env []string, program string, argumen
 
 func (c *Compose) feed(ctx context.Context, env []string, input, program string, arguments ...string) (string, error) {
 	cmd := command(ctx, program, arguments...)
-	cmd.Dir, cmd.Env, cmd.Stdin = c.folder, env, strings.NewReader(input)
+	cmd.Dir, cmd.Env, cmd.Stdin = c.directory, env, strings.NewReader(input)
 	var out, failed bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &failed
 	if err := cmd.Run(); err != nil {

@@ -14,10 +14,10 @@ import (
 )
 
 // Disk is a small ext4 file system in a file. A test can fill and freeze it, which is not possible
-// with a folder. It needs root, mkfs.ext4, losetup and fsfreeze. Another process, the cleaner,
+// with a directory. It needs root, mkfs.ext4, losetup and fsfreeze. Another process, the cleaner,
 // thaws and unmounts it if this process dies.
 type Disk struct {
-	Mount string // folder for data
+	Mount string // directory for data
 
 	ballast      string
 	cleaner      *exec.Cmd

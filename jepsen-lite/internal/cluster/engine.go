@@ -80,7 +80,7 @@ func (c *Compose) BuildImagesFrom(ctx context.Context, program string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	dockerfile, err := os.ReadFile(filepath.Join(c.folder, "Dockerfile"))
+	dockerfile, err := os.ReadFile(filepath.Join(c.directory, "Dockerfile"))
 	if err != nil {
 		return err
 	}

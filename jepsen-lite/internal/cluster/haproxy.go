@@ -20,11 +20,11 @@ import (
 // HAProxy is a real HAProxy with the project's configuration, in front of a cluster.
 type HAProxy struct {
 	FrontProcess
-	Front  *Node  // for requests through it: Do, Put, Get
-	Ops    string // host:port
-	Socket string // admin socket
-	Folder string // copy of haproxy/
-	nodes  []*Node
+	Front     *Node  // for requests through it: Do, Put, Get
+	Ops       string // host:port
+	Socket    string // admin socket
+	Directory string // copy of haproxy/
+	nodes     []*Node
 }
 
 // ErrNoHAProxy is returned if haproxy is not installed.
@@ -44,12 +44,12 @@ func FindHAProxy() (string, error) {
 	return "", ErrNoHAProxy
 }
 
-// findProgram searches PATH and then the given folders. Debian installs servers in /usr/sbin, which
-// is not in the PATH of normal users.
-func findProgram(name string, folders ...string) string {
+// findProgram searches PATH and then the given directories. Debian installs servers in /usr/sbin,
+// which is not in the PATH of normal users.
+func findProgram(name string, directories ...string) string {
 	candidates := []string{name}
-	for _, folder := range folders {
-		candidates = append(candidates, filepath.Join(folder, name))
+	for _, directory := range directories {
+		candidates = append(candidates, filepath.Join(directory, name))
 	}
 	for _, candidate := range candidates {
 		if program, err := exec.LookPath(candidate); err == nil {
@@ -59,9 +59,9 @@ func findProgram(name string, folders ...string) string {
 	return ""
 }
 
-// NewHAProxy copies the configuration from folder into the cluster's folder and chooses ports. It
-// does not start HAProxy.
-func (c *Cluster) NewHAProxy(folder string) (*HAProxy, error) {
+// NewHAProxy copies the configuration from directory into the cluster's directory and chooses
+// ports. It does not start HAProxy.
+func (c *Cluster) NewHAProxy(directory string) (*HAProxy, error) {
 	program, err := FindHAProxy()
 	if err != nil {
 		return nil, err
@@ -71,12 +71,12 @@ func (c *Cluster) NewHAProxy(folder string) (*HAProxy, error) {
 		return nil, err
 	}
 	dir := filepath.Join(c.opt.Dir, "haproxy")
-	if err := os.CopyFS(dir, os.DirFS(folder)); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(directory)); err != nil {
 		return nil, err
 	}
 	h := &HAProxy{
 		Front: c.withAccess(&Node{Name: "haproxy", API: loopback(ports[0])}),
-		Ops:   loopback(ports[1]), Socket: filepath.Join(dir, "admin.sock"), Folder: dir, nodes: c.Nodes,
+		Ops:   loopback(ports[1]), Socket: filepath.Join(dir, "admin.sock"), Directory: dir, nodes: c.Nodes,
 	}
 	h.FrontProcess = FrontProcess{Name: "haproxy", LogFile: filepath.Join(c.opt.Dir, "haproxy.log"), program: program, arguments: []string{"-W", "-db", "-f", h.ConfigFile()}}
 	h.env = []string{"KVORUM_LB_API=" + h.Front.API, "KVORUM_LB_OPS=" + h.Ops, "KVORUM_LB_SOCKET=" + h.Socket, "KVORUM_LB_NODE=" + c.Nodes[0].API}
@@ -87,7 +87,7 @@ func (c *Cluster) NewHAProxy(folder string) (*HAProxy, error) {
 }
 
 // ConfigFile returns the path of the copy of haproxy.cfg that it uses.
-func (h *HAProxy) ConfigFile() string { return filepath.Join(h.Folder, "haproxy.cfg") }
+func (h *HAProxy) ConfigFile() string { return filepath.Join(h.Directory, "haproxy.cfg") }
 
 // SlotMap is the name by which HAProxy knows its slot map.
 const SlotMap = "slots.map"
@@ -332,11 +332,11 @@ func (c *Cluster) NewRouter(h *HAProxy) (*Router, error) {
 	return r, nil
 }
 
-// MakeHAProxyRepeatWrites changes the haproxy.cfg in a folder so that HAProxy repeats writes that
-// it has already sent. This is a planted bug: tests check that writes executed twice are then
+// MakeHAProxyRepeatWrites changes the haproxy.cfg in a directory so that HAProxy repeats writes
+// that it has already sent. This is a mutant: tests check that writes executed twice are then
 // found.
-func MakeHAProxyRepeatWrites(folder string) error {
+func MakeHAProxyRepeatWrites(directory string) error {
 	const guard, mode = "    http-request disable-l7-retry unless read\n", "    option http-server-close\n"
-	h := HAProxy{Folder: folder}
+	h := HAProxy{Directory: directory}
 	return errors.Join(h.Replace(guard, ""), h.Replace(mode, mode+"    retry-on all-retryable-errors\n"))
 }

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestFolderMayBeNamedFromHere checks that HAProxy's socket and the nodes' data get absolute paths
-// even if the folder is a relative path.
-func TestFolderMayBeNamedFromHere(t *testing.T) {
+// TestDirectoryMayBeNamedFromHere checks that HAProxy's socket and the nodes' data get absolute
+// paths even if the directory is a relative path.
+func TestDirectoryMayBeNamedFromHere(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	t.Setenv("HAPROXY", "true") // any program, because it is not started
@@ -25,13 +25,13 @@ func TestFolderMayBeNamedFromHere(t *testing.T) {
 	}
 }
 
-// TestFindsProgramsOutsideThePath checks the order: PATH first, then the folders. Files that are
-// not executable are ignored.
+// TestFindsProgramsOutsideThePath checks the order: PATH first, then the directories. Files that
+// are not executable are ignored.
 func TestFindsProgramsOutsideThePath(t *testing.T) {
 	dir := t.TempDir()
-	at := func(folder string, mode os.FileMode) string {
+	at := func(directory string, mode os.FileMode) string {
 		t.Helper()
-		program := filepath.Join(dir, folder, "server")
+		program := filepath.Join(dir, directory, "server")
 		if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
 			t.Fatal(err)
 		}

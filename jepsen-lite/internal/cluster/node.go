@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// Node is one `kvorum serve`, with replicas of several shards. Its name, ports, data folder and log
-// file stay the same when it is restarted.
+// Node is one `kvorum serve`, with replicas of several shards. Its name, ports, data directory and
+// log file stay the same when it is restarted.
 type Node struct {
 	Name    string
 	API     string // host:port
 	Peer    string // host:port
-	Data    string // folder
+	Data    string // directory
 	LogFile string // stdout and stderr of all starts
 
 	binary        string

@@ -45,12 +45,12 @@ const ticksPerSecond = 100
 
 // resources returns the memory that a process has in use, and the CPU time since its start.
 func resources(pid int) (memory int64, used time.Duration, err error) {
-	folder := filepath.Join("/proc", strconv.Itoa(pid))
-	pages, err := os.ReadFile(filepath.Join(folder, "statm"))
+	directory := filepath.Join("/proc", strconv.Itoa(pid))
+	pages, err := os.ReadFile(filepath.Join(directory, "statm"))
 	if err != nil {
 		return 0, 0, err
 	}
-	text, err := os.ReadFile(filepath.Join(folder, "stat"))
+	text, err := os.ReadFile(filepath.Join(directory, "stat"))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -58,7 +58,7 @@ func resources(pid int) (memory int64, used time.Duration, err error) {
 	_, state, _ := bytes.Cut(text, []byte(") "))
 	sizes, times := strings.Fields(string(pages)), strings.Fields(string(state))
 	if len(sizes) < 2 || len(times) < 13 {
-		return 0, 0, fmt.Errorf("%s has an unknown format", folder)
+		return 0, 0, fmt.Errorf("%s has an unknown format", directory)
 	}
 	resident, err := strconv.ParseInt(sizes[1], 10, 64)
 	user, err1 := strconv.ParseInt(times[11], 10, 64)

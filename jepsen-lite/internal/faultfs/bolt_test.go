@@ -136,9 +136,9 @@ func missing(t *testing.T, path string, acknowledged uint64) (lacks uint64) {
 // the unsynced data.
 func TestBoltSurvivesPowerCuts(t *testing.T) {
 	m := mounted(t)
-	path := filepath.Join(m.Folder, "log.db")
+	path := filepath.Join(m.Directory, "log.db")
 	write(t, path, "", 0, true)
-	check(t, syncAt(m.Folder)) // a node syncs its folder when it is created
+	check(t, syncAt(m.Directory)) // a node syncs its directory when it is created
 	for seed := range uint64(8) {
 		acknowledged := commitAndCut(t, m, path, 20, false, Mixed(), seed)
 		if lacks := missing(t, path, acknowledged); lacks > 0 {
@@ -165,11 +165,11 @@ func TestBoltLosesWhatIsNotSynced(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := mounted(t)
-			path := filepath.Join(m.Folder, "log.db")
+			path := filepath.Join(m.Directory, "log.db")
 			db, err := openBolt(path, false) // an empty, healthy file: only commits are lost
 			check(t, err)
 			check(t, db.Close())
-			check(t, syncAt(m.Folder))
+			check(t, syncAt(m.Directory))
 			check(t, m.Set(c.faults))
 			acknowledged := commitAndCut(t, m, path, 20, c.noSync, DropAll(), 1)
 			if lacks := missing(t, path, acknowledged); lacks == 0 {

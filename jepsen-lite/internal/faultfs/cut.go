@@ -27,7 +27,7 @@ func (v *volume) powerOff(p Plan, seed uint64) {
 }
 
 // powerCut discards the unsynced changes, except for those that the plan and the seed keep. The
-// volume must not be used afterwards. The backing folder then has what a restart will find.
+// volume must not be used afterwards. The backing directory then has what a restart will find.
 func (v *volume) powerCut(p Plan, seed uint64) (Loss, error) {
 	v.powerOff(Plan{}, 0)
 	v.mu.Lock()

@@ -1,9 +1,9 @@
 // Package faultfs is a file system whose power can be cut. It is mounted with FUSE at the data
-// folder of a node. Programs see all their changes, but the backing folder only gets what was
+// directory of a node. Programs see all their changes, but the backing directory only gets what was
 // synced: the content of a file by an fsync of the file, and a new, renamed or removed name by an
-// fsync of its folder. All other changes are in memory, and a power cut discards them. A Plan and a
-// seed can let some of them survive: the first ones, a random subset, or a part of the last write.
-// After a power cut the folder is mounted again, which also clears the kernel's cache.
+// fsync of its directory. All other changes are in memory, and a power cut discards them. A Plan
+// and a seed can let some of them survive: the first ones, a random subset, or a part of the last
+// write. After a power cut the directory is mounted again, which also clears the kernel's cache.
 //
 // Other faults are slow and blocked fsyncs, EIO, a full disk, and an fsync that does nothing, which
 // Raft does not promise to survive. Each fault has a counter, which shows whether it had an effect.
@@ -15,6 +15,6 @@
 // child ends, and the child unmounts and exits.
 //
 // Limits: data that is never synced stays in memory. During an fsync the kernel blocks other writes
-// to the same file or folder. Modes and times are durable at once, and hard and symbolic links are
-// refused, because kvorum does not depend on them.
+// to the same file or directory. Modes and times are durable at once, and hard and symbolic links
+// are refused, because kvorum does not depend on them.
 package faultfs

@@ -26,7 +26,7 @@ type Faults struct {
 
 // Counters prove that faults had an effect. They never decrease, not even after a power cut.
 type Counters struct {
-	Fsyncs  int64 // successful fsyncs of files and folders
+	Fsyncs  int64 // successful fsyncs of files and directories
 	Delayed int64 // fsyncs delayed by SlowFsync
 	Stalled int64 // fsyncs that waited because of StallFsync
 	Lied    int64 // fsyncs with unsynced data that LyingFsync skipped
@@ -44,7 +44,7 @@ type Loss struct {
 	Bytes  int64 // written but not synced, and lost
 	Writes int64 // lost completely
 	Torn   int64 // lost in part
-	Names  int64 // names created, renamed or removed without a sync of their folder, and undone
+	Names  int64 // names created, renamed or removed without a sync of their directory, and undone
 }
 
 // Effect returns the number of calls that the faults affected. 0 means that they had no effect.

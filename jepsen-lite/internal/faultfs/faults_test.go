@@ -38,14 +38,14 @@ func TestSlowFsyncTakesItsTime(t *testing.T) {
 	check(t, m.Set(Faults{SlowFsync: late}))
 	got := delta(t, m, func() {
 		start := time.Now()
-		write(t, m.Folder+"/file", "x", 0, true)
+		write(t, m.Directory+"/file", "x", 0, true)
 		if took := time.Since(start); took < late {
 			t.Errorf("took %s", took)
 		}
 		start = time.Now()
-		check(t, syncAt(m.Folder))
+		check(t, syncAt(m.Directory))
 		if took := time.Since(start); took < late {
-			t.Errorf("a folder took %s", took)
+			t.Errorf("a directory took %s", took)
 		}
 	})
 	if got != (Counters{Delayed: 2, Fsyncs: 2}) {
@@ -78,7 +78,7 @@ func TestStalledFsyncWaitsForTheEndOfTheFault(t *testing.T) {
 	const files = 8 // more than there are threads
 	synced := make(chan error, files)
 	for i := range files {
-		file := filepath.Join(m.Folder, strconv.Itoa(i))
+		file := filepath.Join(m.Directory, strconv.Itoa(i))
 		write(t, file, "x", 0, false) // writes go on
 		go func() { synced <- syncAt(file) }()
 		stalledAt(t, m, int64(i+1))
@@ -97,7 +97,7 @@ func TestStalledFsyncWaitsForTheEndOfTheFault(t *testing.T) {
 		want[strconv.Itoa(i)] = "x"
 	}
 	wantTree(t, m.Durable(), map[string]string{})
-	check(t, syncAt(m.Folder))
+	check(t, syncAt(m.Directory))
 	wantTree(t, m.Durable(), want)
 }
 
@@ -130,7 +130,7 @@ func TestFsyncCoversOnlyEarlierWrites(t *testing.T) {
 func TestStalledProcessCanBeKilled(t *testing.T) {
 	m := mounted(t)
 	check(t, m.Set(Faults{StallFsync: true}))
-	dd := exec.Command("dd", "if=/dev/zero", "of="+filepath.Join(m.Folder, "file"), "bs=4096", "count=2", "conv=fsync")
+	dd := exec.Command("dd", "if=/dev/zero", "of="+filepath.Join(m.Directory, "file"), "bs=4096", "count=2", "conv=fsync")
 	check(t, dd.Start())
 	stalledAt(t, m, 1)
 	check(t, dd.Process.Signal(syscall.SIGURG)) // as Go's scheduler sends them: ignored by dd
@@ -150,7 +150,7 @@ func TestStalledProcessCanBeKilled(t *testing.T) {
 // synced data is kept.
 func TestPowerCutUnderAWriter(t *testing.T) {
 	m := mounted(t)
-	writer := exec.Command("sh", "-c", `i=0; while :; do i=$((i+1)); echo $i > "$1/file"; sync "$1/file" "$1" || exit 7; echo $i; done`, "sh", m.Folder)
+	writer := exec.Command("sh", "-c", `i=0; while :; do i=$((i+1)); echo $i > "$1/file"; sync "$1/file" "$1" || exit 7; echo $i; done`, "sh", m.Directory)
 	out, err := writer.StdoutPipe()
 	check(t, err)
 	check(t, writer.Start())
@@ -169,7 +169,7 @@ func TestPowerCutUnderAWriter(t *testing.T) {
 		return err
 	})
 	check(t, err)
-	got := strings.TrimSpace(tree(t, m.Folder)["file"])
+	got := strings.TrimSpace(tree(t, m.Directory)["file"])
 	t.Logf("lost %+v, file has %q", loss, got)
 	if got == "" && loss.Effect() == 0 {
 		t.Error("nothing was synced, and nothing lost")
@@ -178,9 +178,9 @@ func TestPowerCutUnderAWriter(t *testing.T) {
 
 func TestFailingDiskReturnsEIO(t *testing.T) {
 	m := mounted(t)
-	file := m.Folder + "/file"
+	file := m.Directory + "/file"
 	write(t, file, "before", 0, true)
-	check(t, syncAt(m.Folder))
+	check(t, syncAt(m.Directory))
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	check(t, err)
 	defer f.Close()
@@ -190,7 +190,7 @@ func TestFailingDiskReturnsEIO(t *testing.T) {
 		_, err := f.WriteAt([]byte("x"), 0)
 		wantErrno(t, "write", err, syscall.EIO)
 		wantErrno(t, "truncate", f.Truncate(1), syscall.EIO)
-		wantErrno(t, "create", os.WriteFile(m.Folder+"/new", nil, 0o600), syscall.EIO)
+		wantErrno(t, "create", os.WriteFile(m.Directory+"/new", nil, 0o600), syscall.EIO)
 		wantErrno(t, "rename", os.Rename(file, file+"2"), syscall.EIO)
 		wantErrno(t, "remove", os.Remove(file), syscall.EIO)
 		check(t, f.Sync())
@@ -199,7 +199,7 @@ func TestFailingDiskReturnsEIO(t *testing.T) {
 		t.Errorf("counted %+v", got)
 	}
 
-	wantTree(t, m.Folder, map[string]string{"file": "before"}) // now the kernel has it in its cache
+	wantTree(t, m.Directory, map[string]string{"file": "before"}) // now the kernel has it in its cache
 	check(t, m.Set(Faults{FailReads: true}))
 	got = delta(t, m, func() {
 		_, err := f.ReadAt(make([]byte, 1), 0)
@@ -214,7 +214,7 @@ func TestFailingDiskReturnsEIO(t *testing.T) {
 		_, err := f.WriteAt([]byte("after!"), 0)
 		check(t, err)
 		wantErrno(t, "fsync", f.Sync(), syscall.EIO)
-		wantErrno(t, "fsync of a folder", syncAt(m.Folder), syscall.EIO)
+		wantErrno(t, "fsync of a directory", syncAt(m.Directory), syscall.EIO)
 	})
 	if got != (Counters{FsyncErrors: 2}) {
 		t.Errorf("counted %+v", got)
@@ -223,16 +223,16 @@ func TestFailingDiskReturnsEIO(t *testing.T) {
 	check(t, f.Sync()) // now it arrives
 	check(t, f.Close())
 	cut(t, m, DropAll(), 1)
-	wantTree(t, m.Folder, map[string]string{"file": "after!"})
+	wantTree(t, m.Directory, map[string]string{"file": "after!"})
 }
 
 // TestFailedFsyncLosesData checks that programs still see their data after the failed fsync, that
 // the next fsync succeeds, and that the data is lost anyway.
 func TestFailedFsyncLosesData(t *testing.T) {
 	m := mounted(t)
-	file := m.Folder + "/file"
+	file := m.Directory + "/file"
 	write(t, file, "one", 0, true)
-	check(t, syncAt(m.Folder))
+	check(t, syncAt(m.Directory))
 	check(t, m.Set(Faults{FailFsyncs: true, ForgetOnEIO: true}))
 	write(t, file, "two", 3, false)
 	got := delta(t, m, func() { wantErrno(t, "fsync", syncAt(file), syscall.EIO) })
@@ -241,33 +241,33 @@ func TestFailedFsyncLosesData(t *testing.T) {
 	}
 	check(t, m.Set(Faults{}))
 	write(t, file, "three", 6, true)
-	wantTree(t, m.Folder, map[string]string{"file": "onetwothree"})
+	wantTree(t, m.Directory, map[string]string{"file": "onetwothree"})
 	cut(t, m, DropAll(), 1)
-	wantTree(t, m.Folder, map[string]string{"file": "one\x00\x00\x00three"})
+	wantTree(t, m.Directory, map[string]string{"file": "one\x00\x00\x00three"})
 }
 
 func TestFullDiskReturnsENOSPC(t *testing.T) {
 	m := mounted(t)
-	write(t, m.Folder+"/reserve", strings.Repeat("r", 8192), 0, true)
-	write(t, m.Folder+"/file", "12345678", 0, true)
+	write(t, m.Directory+"/reserve", strings.Repeat("r", 8192), 0, true)
+	write(t, m.Directory+"/file", "12345678", 0, true)
 	check(t, m.Set(Faults{Full: true}))
 	got := delta(t, m, func() {
-		write(t, m.Folder+"/file", "87654321", 0, true) // what is there can be overwritten
-		wantErrno(t, "growth", os.WriteFile(m.Folder+"/more", []byte("x"), 0o600), syscall.ENOSPC)
-		wantErrno(t, "growth by size", os.Truncate(m.Folder+"/file", 9), syscall.ENOSPC)
+		write(t, m.Directory+"/file", "87654321", 0, true) // what is there can be overwritten
+		wantErrno(t, "growth", os.WriteFile(m.Directory+"/more", []byte("x"), 0o600), syscall.ENOSPC)
+		wantErrno(t, "growth by size", os.Truncate(m.Directory+"/file", 9), syscall.ENOSPC)
 	})
 	if got.NoSpace != 2 || got.Effect() != 2 {
 		t.Errorf("counted %+v", got)
 	}
-	if free := free(t, m.Folder); free != 0 {
+	if free := free(t, m.Directory); free != 0 {
 		t.Errorf("statfs says that %d bytes are free", free)
 	}
-	check(t, os.Remove(m.Folder+"/reserve")) // makes space
-	write(t, m.Folder+"/more", strings.Repeat("x", 8192), 0, true)
-	wantErrno(t, "more than was freed", os.WriteFile(m.Folder+"/file", []byte("123456789"), 0o600), syscall.ENOSPC)
+	check(t, os.Remove(m.Directory+"/reserve")) // makes space
+	write(t, m.Directory+"/more", strings.Repeat("x", 8192), 0, true)
+	wantErrno(t, "more than was freed", os.WriteFile(m.Directory+"/file", []byte("123456789"), 0o600), syscall.ENOSPC)
 	check(t, m.Set(Faults{}))
-	write(t, m.Folder+"/file", "123456789", 0, true)
-	if free := free(t, m.Folder); free == 0 {
+	write(t, m.Directory+"/file", "123456789", 0, true)
+	if free := free(t, m.Directory); free == 0 {
 		t.Error("statfs says that nothing is free")
 	}
 }
@@ -276,11 +276,11 @@ func TestFullDiskReturnsENOSPC(t *testing.T) {
 // until a file is removed.
 func TestFullCopyOnWriteDiskRefusesOverwrites(t *testing.T) {
 	m := mounted(t)
-	write(t, m.Folder+"/reserve", strings.Repeat("r", 8192), 0, true)
-	write(t, m.Folder+"/file", "12345678", 0, true)
+	write(t, m.Directory+"/reserve", strings.Repeat("r", 8192), 0, true)
+	write(t, m.Directory+"/file", "12345678", 0, true)
 	check(t, m.Set(Faults{Full: true, CopyOnWrite: true}))
 	over := func() error {
-		f, err := os.OpenFile(m.Folder+"/file", os.O_WRONLY, 0)
+		f, err := os.OpenFile(m.Directory+"/file", os.O_WRONLY, 0)
 		check(t, err)
 		defer f.Close()
 		_, err = f.WriteAt([]byte("87654321"), 0)
@@ -290,27 +290,27 @@ func TestFullCopyOnWriteDiskRefusesOverwrites(t *testing.T) {
 	if got.NoSpace != 1 {
 		t.Errorf("counted %+v", got)
 	}
-	check(t, os.Remove(m.Folder+"/reserve"))
+	check(t, os.Remove(m.Directory+"/reserve"))
 	check(t, over())
 }
 
-func free(t *testing.T, folder string) int64 {
+func free(t *testing.T, directory string) int64 {
 	t.Helper()
 	var s syscall.Statfs_t
-	check(t, syscall.Statfs(folder, &s))
+	check(t, syscall.Statfs(directory, &s))
 	return int64(s.Bavail) * int64(s.Bsize) // of other types on other systems
 }
 
 func TestLyingFsyncLosesData(t *testing.T) {
 	m := mounted(t)
-	write(t, m.Folder+"/file", "true", 0, true)
-	check(t, syncAt(m.Folder))
+	write(t, m.Directory+"/file", "true", 0, true)
+	check(t, syncAt(m.Directory))
 	check(t, m.Set(Faults{LyingFsync: true}))
 	got := delta(t, m, func() {
-		write(t, m.Folder+"/file", "lie!", 0, true)
-		write(t, m.Folder+"/new", "lie!", 0, true)
-		check(t, syncAt(m.Folder))
-		check(t, syncAt(m.Folder+"/file")) // nothing is due but what the first left undone
+		write(t, m.Directory+"/file", "lie!", 0, true)
+		write(t, m.Directory+"/new", "lie!", 0, true)
+		check(t, syncAt(m.Directory))
+		check(t, syncAt(m.Directory+"/file")) // nothing is due but what the first left undone
 	})
 	if got != (Counters{Lied: 4}) {
 		t.Errorf("counted %+v", got)
@@ -319,10 +319,10 @@ func TestLyingFsyncLosesData(t *testing.T) {
 	if loss != (Loss{Cuts: 1, Bytes: 8, Writes: 2, Names: 1}) {
 		t.Errorf("lost %+v", loss)
 	}
-	wantTree(t, m.Folder, map[string]string{"file": "true"})
-	write(t, m.Folder+"/file", "lie!", 0, true) // the fault is in force after the restart, too
+	wantTree(t, m.Directory, map[string]string{"file": "true"})
+	write(t, m.Directory+"/file", "lie!", 0, true) // the fault is in force after the restart, too
 	cut(t, m, DropAll(), 1)
-	wantTree(t, m.Folder, map[string]string{"file": "true"})
+	wantTree(t, m.Directory, map[string]string{"file": "true"})
 }
 
 // TestServerThatIsKilledLeavesNoMount checks that closing the Mount removes the mount of a killed
@@ -336,18 +336,18 @@ func TestServerThatIsKilledLeavesNoMount(t *testing.T) {
 	if err := m.Close(); err == nil {
 		t.Error("a dead server is closed without a word")
 	}
-	wantTree(t, m.Folder, map[string]string{})
+	wantTree(t, m.Directory, map[string]string{})
 }
 
 // TestDeathOfTheParentEndsTheMount checks that the child process unmounts after its parent has
 // died, even if the mount is in use.
 func TestDeathOfTheParentEndsTheMount(t *testing.T) {
 	m := mounted(t)
-	f, err := os.Create(m.Folder + "/file") // in use
+	f, err := os.Create(m.Directory + "/file") // in use
 	check(t, err)
 	defer f.Close()
 	check(t, m.child.in.Close()) // as when this process dies
 	_ = m.child.cmd.Wait()
-	wantTree(t, m.Folder, map[string]string{})
+	wantTree(t, m.Directory, map[string]string{})
 	m.child = nil
 }

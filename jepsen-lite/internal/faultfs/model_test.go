@@ -16,13 +16,13 @@ import (
 // simple is a simple model of the volume: it stores a complete copy of what programs see and of
 // what is durable.
 type simple struct {
-	folder              bool
+	directory           bool
 	now, durable        []byte
 	names, durableNames map[string]*simple
 }
 
-func newSimple(folder bool) *simple {
-	return &simple{folder: folder, names: map[string]*simple{}, durableNames: map[string]*simple{}}
+func newSimple(directory bool) *simple {
+	return &simple{directory: directory, names: map[string]*simple{}, durableNames: map[string]*simple{}}
 }
 
 func (s *simple) sync() {
@@ -36,7 +36,7 @@ func (s *simple) tree(below string, durable bool, into map[string]string) map[st
 	}
 	for name, n := range names {
 		switch path := below + name; {
-		case n.folder:
+		case n.directory:
 			into[path+"/"] = ""
 			n.tree(path+"/", durable, into)
 		case durable:
@@ -48,17 +48,17 @@ func (s *simple) tree(below string, durable bool, into map[string]string) map[st
 	return into
 }
 
-// both has a folder of the simple model and the same folder of the volume.
+// both has a directory of the simple model and the same directory of the volume.
 type both struct {
-	v      *volume
-	folder *inode
-	simple *simple
+	v         *volume
+	directory *inode
+	simple    *simple
 }
 
-func (b both) any(t *rapid.T, names map[string]*simple, folder bool) string {
+func (b both) any(t *rapid.T, names map[string]*simple, directory bool) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if names[name].folder == folder {
+		if names[name].directory == directory {
 			all = append(all, name)
 		}
 	}
@@ -68,9 +68,9 @@ func (b both) any(t *rapid.T, names map[string]*simple, folder bool) string {
 	return rapid.SampledFrom(all).Draw(t, "name")
 }
 
-// TestVolumeAgainstModel executes random calls on both, in the root and in a durable folder. Both
-// must always show the same files. After a power cut that discards all unsynced data, the backing
-// folder must have what is durable in the model.
+// TestVolumeAgainstModel executes random calls on both, in the root and in a durable directory.
+// Both must always show the same files. After a power cut that discards all unsynced data, the
+// backing directory must have what is durable in the model.
 func TestVolumeAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "faultfs-")
@@ -95,17 +95,17 @@ func TestVolumeAgainstModel(t *testing.T) {
 }
 
 func fakeCalls(t *rapid.T, v *volume, places []both, root *simple) {
-	at := func() both { return rapid.SampledFrom(places).Draw(t, "folder") }
+	at := func() both { return rapid.SampledFrom(places).Draw(t, "directory") }
 	t.Repeat(map[string]func(*rapid.T){
 		"create": func(t *rapid.T) {
 			b, name := at(), rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "name")
-			folder := rapid.IntRange(0, 4).Draw(t, "folder") == 0
+			directory := rapid.IntRange(0, 4).Draw(t, "directory") == 0
 			_, exists := b.simple.names[name]
-			if _, err := v.create(b.folder, name, folder, 0o600, 0, 0); (err != nil) != exists {
+			if _, err := v.create(b.directory, name, directory, 0o600, 0, 0); (err != nil) != exists {
 				t.Fatalf("create: %v, exists %v", err, exists)
 			}
 			if !exists {
-				b.simple.names[name] = newSimple(folder)
+				b.simple.names[name] = newSimple(directory)
 			}
 		},
 		"write": func(t *rapid.T) {
@@ -113,7 +113,7 @@ func fakeCalls(t *rapid.T, v *volume, places []both, root *simple) {
 			name := b.any(t, b.simple.names, false)
 			s, offset := b.simple.names[name], rapid.IntRange(0, 9000).Draw(t, "offset")
 			bytes := []byte(strings.Repeat(rapid.StringN(1, 1, 1).Draw(t, "byte"), rapid.IntRange(1, 5000).Draw(t, "length")))
-			must(t, v.write(b.folder.names[name], bytes, int64(offset)))
+			must(t, v.write(b.directory.names[name], bytes, int64(offset)))
 			s.now = append(s.now, make([]byte, max(0, offset+len(bytes)-len(s.now)))...)
 			copy(s.now[offset:], bytes)
 		},
@@ -121,26 +121,26 @@ func fakeCalls(t *rapid.T, v *volume, places []both, root *simple) {
 			b := at()
 			name := b.any(t, b.simple.names, false)
 			s, size := b.simple.names[name], rapid.IntRange(0, 12000).Draw(t, "size")
-			must(t, v.resize(b.folder.names[name], int64(size)))
+			must(t, v.resize(b.directory.names[name], int64(size)))
 			s.now = append(slices.Clone(s.now[:min(size, len(s.now))]), make([]byte, max(0, size-len(s.now)))...)
 		},
 		"sync": func(t *rapid.T) {
 			b := at()
 			name := b.any(t, b.simple.names, false)
-			must(t, v.fsync(b.folder.names[name], nil))
+			must(t, v.fsync(b.directory.names[name], nil))
 			b.simple.names[name].sync()
 		},
-		"sync folder": func(t *rapid.T) {
+		"sync directory": func(t *rapid.T) {
 			b := at()
-			must(t, v.fsync(b.folder, nil))
+			must(t, v.fsync(b.directory, nil))
 			b.simple.sync()
 		},
 		"rename": func(t *rapid.T) {
 			b := at()
 			from, to := b.any(t, b.simple.names, false), rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "to")
 			old := b.simple.names[to]
-			err := v.rename(b.folder, from, b.folder, to, true)
-			if refused := old != nil && old.folder; refused != (err != nil) {
+			err := v.rename(b.directory, from, b.directory, to, true)
+			if refused := old != nil && old.directory; refused != (err != nil) {
 				t.Fatalf("rename: %v", err)
 			} else if !refused && from != to {
 				b.simple.names[to] = b.simple.names[from]
@@ -148,12 +148,12 @@ func fakeCalls(t *rapid.T, v *volume, places []both, root *simple) {
 			}
 		},
 		"remove": func(t *rapid.T) {
-			b, folder := at(), rapid.IntRange(0, 4).Draw(t, "folder") == 0
-			name := b.any(t, b.simple.names, folder)
+			b, directory := at(), rapid.IntRange(0, 4).Draw(t, "directory") == 0
+			name := b.any(t, b.simple.names, directory)
 			if name == "sub" {
 				t.Skip("stays")
 			}
-			must(t, v.remove(b.folder, name, folder))
+			must(t, v.remove(b.directory, name, directory))
 			delete(b.simple.names, name)
 		},
 		"": func(t *rapid.T) {
@@ -172,10 +172,10 @@ func fakeCalls(t *rapid.T, v *volume, places []both, root *simple) {
 }
 
 // tree returns what programs see, in the format of the function tree.
-func (v *volume) tree(t *rapid.T, folder *inode, below string) map[string]string {
+func (v *volume) tree(t *rapid.T, directory *inode, below string) map[string]string {
 	found := map[string]string{}
-	for name, n := range folder.names {
-		if n.folder {
+	for name, n := range directory.names {
+		if n.directory {
 			found[below+name+"/"] = ""
 			maps.Copy(found, v.tree(t, n, below+name+"/"))
 			continue

@@ -14,8 +14,8 @@ import (
 // Mount is a mounted file system, which a child process serves. It is safe for concurrent use. The
 // caller must close it.
 type Mount struct {
-	Folder string // where it is mounted
-	dir    string
+	Directory string // where it is mounted
+	dir       string
 
 	mu     sync.Mutex
 	child  *child   // nil: closed
@@ -31,22 +31,22 @@ type child struct {
 	out *json.Decoder
 }
 
-// New mounts the content of dir at folder, and creates both if necessary. The synced files are in
-// Durable, below dir. The error is an ErrNoFUSE if this host or user cannot mount file systems.
+// New mounts the content of dir at directory, and creates both if necessary. The synced files are
+// in Durable, below dir. The error is an ErrNoFUSE if this host or user cannot mount file systems.
 // The calling program must call ServeIfAsked before anything else.
-func New(folder, dir string) (*Mount, error) {
+func New(directory, dir string) (*Mount, error) {
 	if os.Getenv(childMark) != "" {
 		return nil, errors.New("faultfs: this process was started to serve, and has not called ServeIfAsked")
 	}
 	if err := Possible(); err != nil {
 		return nil, err
 	}
-	folder, errFolder := filepath.Abs(folder)
+	directory, errDirectory := filepath.Abs(directory)
 	dir, errDir := filepath.Abs(dir)
-	if err := errors.Join(errFolder, errDir, os.MkdirAll(folder, 0o755)); err != nil {
+	if err := errors.Join(errDirectory, errDir, os.MkdirAll(directory, 0o755)); err != nil {
 		return nil, err
 	}
-	m := &Mount{Folder: folder, dir: dir}
+	m := &Mount{Directory: directory, dir: dir}
 	return m, m.start()
 }
 
@@ -54,7 +54,7 @@ func New(folder, dir string) (*Mount, error) {
 // what can be found out without trying.
 func Possible() error { return possible() }
 
-// Durable returns the folder with the synced files.
+// Durable returns the directory with the synced files.
 func (m *Mount) Durable() string { return filepath.Join(m.dir, "durable") }
 
 func (m *Mount) start() error {
@@ -77,7 +77,7 @@ func (m *Mount) start() error {
 	if err := c.cmd.Start(); err != nil {
 		return err
 	}
-	if _, err := c.ask(request{Do: "mount", Mount: m.Folder, Backing: m.dir, Faults: m.faults}); err != nil {
+	if _, err := c.ask(request{Do: "mount", Mount: m.Directory, Backing: m.dir, Faults: m.faults}); err != nil {
 		return errors.Join(err, c.end())
 	}
 	m.child = c
@@ -158,7 +158,7 @@ func (m *Mount) PowerCut(plan Plan, seed uint64, kill func() error) (Loss, error
 }
 
 // Close syncs everything and unmounts. Processes that use the file system should have ended before.
-// Afterwards Folder is empty, and Durable has the files.
+// Afterwards Directory is empty, and Durable has the files.
 func (m *Mount) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -170,7 +170,7 @@ func (m *Mount) Close() error {
 	err = errors.Join(err, m.child.end())
 	m.child = nil
 	if err != nil {
-		detach(m.Folder) // otherwise every access to the mount of a dead child process fails
+		detach(m.Directory) // otherwise every access to the mount of a dead child process fails
 	}
 	return err
 }

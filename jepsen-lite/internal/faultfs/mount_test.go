@@ -34,7 +34,7 @@ func write(t *testing.T, path, bytes string, offset int64, sync bool) {
 	check(t, f.Close())
 }
 
-// syncAt syncs a file or folder.
+// syncAt syncs a file or directory.
 func syncAt(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -51,16 +51,16 @@ func cut(t *testing.T, m *Mount, p Plan, seed uint64) Loss {
 	return loss
 }
 
-// tree returns everything below a folder as a map from path to content. Paths of folders end with a
-// slash.
-func tree(t *testing.T, folder string) map[string]string {
+// tree returns everything below a directory as a map from path to content. Paths of directories end
+// with a slash.
+func tree(t *testing.T, directory string) map[string]string {
 	t.Helper()
 	found := map[string]string{}
-	check(t, filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || path == folder {
+	check(t, filepath.WalkDir(directory, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || path == directory {
 			return err
 		}
-		name, err := filepath.Rel(folder, path)
+		name, err := filepath.Rel(directory, path)
 		if err != nil {
 			return err
 		}
@@ -75,10 +75,10 @@ func tree(t *testing.T, folder string) map[string]string {
 	return found
 }
 
-func wantTree(t *testing.T, folder string, want map[string]string) {
+func wantTree(t *testing.T, directory string, want map[string]string) {
 	t.Helper()
-	if got := tree(t, folder); !maps.Equal(got, want) {
-		t.Fatalf("%s has %q, want %q", folder, got, want)
+	if got := tree(t, directory); !maps.Equal(got, want) {
+		t.Fatalf("%s has %q, want %q", directory, got, want)
 	}
 }
 
@@ -119,10 +119,10 @@ func TestPowerCutLosesWhatIsNotSynced(t *testing.T) {
 				t.Errorf("before the cut: %q, %v", text, err)
 			}
 		}, map[string]string{"old": "oldbytes", "dir/": ""}, Loss{Writes: 2}},
-		{"a new file, synced, its folder not", func(t *testing.T, at string) {
+		{"a new file, synced, its directory not", func(t *testing.T, at string) {
 			write(t, at+"/new", "x", 0, true)
 		}, map[string]string{"old": "oldbytes", "dir/": ""}, Loss{Names: 1}},
-		{"a new file, its folder synced, itself not", func(t *testing.T, at string) {
+		{"a new file, its directory synced, itself not", func(t *testing.T, at string) {
 			write(t, at+"/new", "x", 0, false)
 			check(t, syncAt(at))
 		}, map[string]string{"old": "oldbytes", "dir/": "", "new": ""}, Loss{Bytes: 1, Writes: 1}},
@@ -130,14 +130,14 @@ func TestPowerCutLosesWhatIsNotSynced(t *testing.T) {
 			write(t, at+"/new", "x", 0, true)
 			check(t, syncAt(at))
 		}, map[string]string{"old": "oldbytes", "dir/": "", "new": "x"}, Loss{}},
-		{"a rename without its folder's sync", func(t *testing.T, at string) {
+		{"a rename without its directory's sync", func(t *testing.T, at string) {
 			check(t, os.Rename(at+"/old", at+"/moved"))
 		}, map[string]string{"old": "oldbytes", "dir/": ""}, Loss{Names: 1}},
 		{"a rename with it", func(t *testing.T, at string) {
 			check(t, os.Rename(at+"/old", at+"/moved"))
 			check(t, syncAt(at))
 		}, map[string]string{"moved": "oldbytes", "dir/": ""}, Loss{}},
-		{"a file replaced aside, without the folder's sync", func(t *testing.T, at string) {
+		{"a file replaced aside, without the directory's sync", func(t *testing.T, at string) {
 			write(t, at+"/new", "new", 0, true)
 			check(t, os.Rename(at+"/new", at+"/old"))
 		}, map[string]string{"old": "oldbytes", "dir/": ""}, Loss{Names: 2}},
@@ -146,48 +146,48 @@ func TestPowerCutLosesWhatIsNotSynced(t *testing.T) {
 			check(t, os.Rename(at+"/new", at+"/old"))
 			check(t, syncAt(at))
 		}, map[string]string{"old": "new", "dir/": ""}, Loss{}},
-		{"a rename between folders, synced in the new one", func(t *testing.T, at string) {
+		{"a rename between directories, synced in the new one", func(t *testing.T, at string) {
 			check(t, os.Rename(at+"/old", at+"/dir/moved"))
 			check(t, syncAt(at+"/dir"))
 		}, map[string]string{"dir/": "", "dir/moved": "oldbytes"}, Loss{}},
-		{"a new file moved to another folder, synced in both", func(t *testing.T, at string) {
+		{"a new file moved to another directory, synced in both", func(t *testing.T, at string) {
 			write(t, at+"/new", "x", 0, true)
 			check(t, os.Rename(at+"/new", at+"/dir/moved"))
 			check(t, syncAt(at+"/dir"))
 			check(t, syncAt(at))
 		}, map[string]string{"old": "oldbytes", "dir/": "", "dir/moved": "x"}, Loss{}},
-		{"a removal without its folder's sync", func(t *testing.T, at string) {
+		{"a removal without its directory's sync", func(t *testing.T, at string) {
 			check(t, os.Remove(at+"/old"))
 		}, map[string]string{"old": "oldbytes", "dir/": ""}, Loss{Names: 1}},
 		{"a removal with it", func(t *testing.T, at string) {
 			check(t, os.Remove(at+"/old"))
 			check(t, syncAt(at))
 		}, map[string]string{"dir/": ""}, Loss{}},
-		{"a file in a new folder, all synced but the folder's own name", func(t *testing.T, at string) {
+		{"a file in a new directory, all synced but the directory's own name", func(t *testing.T, at string) {
 			check(t, os.Mkdir(at+"/sub", 0o755))
 			write(t, at+"/sub/new", "x", 0, true)
 			check(t, syncAt(at+"/sub"))
 		}, map[string]string{"old": "oldbytes", "dir/": ""}, Loss{Names: 1}},
-		{"a file in a new folder that was renamed, as snapshots are made", func(t *testing.T, at string) {
+		{"a file in a new directory that was renamed, as snapshots are made", func(t *testing.T, at string) {
 			check(t, os.Mkdir(at+"/sub.tmp", 0o755))
 			write(t, at+"/sub.tmp/new", "x", 0, true)
 			check(t, syncAt(at+"/sub.tmp"))
 			check(t, os.Rename(at+"/sub.tmp", at+"/sub"))
 			check(t, syncAt(at))
 		}, map[string]string{"old": "oldbytes", "dir/": "", "sub/": "", "sub/new": "x"}, Loss{}},
-		{"the same without the new folder's sync", func(t *testing.T, at string) {
+		{"the same without the new directory's sync", func(t *testing.T, at string) {
 			check(t, os.Mkdir(at+"/sub.tmp", 0o755))
 			write(t, at+"/sub.tmp/new", "x", 0, true)
 			check(t, os.Rename(at+"/sub.tmp", at+"/sub"))
 			check(t, syncAt(at))
 		}, map[string]string{"old": "oldbytes", "dir/": "", "sub/": ""}, Loss{Names: 1}},
-		{"a folder removed with its content, only the upper sync", func(t *testing.T, at string) {
+		{"a directory removed with its content, only the upper sync", func(t *testing.T, at string) {
 			write(t, at+"/dir/new", "x", 0, true)
 			check(t, syncAt(at+"/dir"))
 			check(t, os.RemoveAll(at+"/dir"))
 			check(t, syncAt(at))
 		}, map[string]string{"old": "oldbytes"}, Loss{Names: 1}},
-		{"a folder made and removed", func(t *testing.T, at string) {
+		{"a directory made and removed", func(t *testing.T, at string) {
 			check(t, os.Mkdir(at+"/sub", 0o755))
 			write(t, at+"/sub/new", "x", 0, true)
 			check(t, os.RemoveAll(at+"/sub"))
@@ -196,16 +196,16 @@ func TestPowerCutLosesWhatIsNotSynced(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := mounted(t)
-			write(t, m.Folder+"/old", "oldbytes", 0, true)
-			check(t, os.Mkdir(m.Folder+"/dir", 0o755))
-			check(t, syncAt(m.Folder))
-			c.do(t, m.Folder)
+			write(t, m.Directory+"/old", "oldbytes", 0, true)
+			check(t, os.Mkdir(m.Directory+"/dir", 0o755))
+			check(t, syncAt(m.Directory))
+			c.do(t, m.Directory)
 			loss := cut(t, m, DropAll(), 1)
 			c.loss.Cuts = 1
 			if loss != c.loss {
 				t.Errorf("lost %+v, want %+v", loss, c.loss)
 			}
-			wantTree(t, m.Folder, c.want)
+			wantTree(t, m.Directory, c.want)
 			wantTree(t, m.Durable(), c.want)
 			if counters, err := m.Counters(); err != nil || counters.Lost != loss {
 				t.Errorf("the counters say %+v, %v", counters.Lost, err)
@@ -218,24 +218,24 @@ func TestPowerCutLosesWhatIsNotSynced(t *testing.T) {
 // in Durable afterwards.
 func TestCloseLosesNothing(t *testing.T) {
 	m := mounted(t)
-	check(t, os.Mkdir(m.Folder+"/dir", 0o755))
-	write(t, m.Folder+"/dir/file", "x", 5000, false)
-	want := tree(t, m.Folder)
+	check(t, os.Mkdir(m.Directory+"/dir", 0o755))
+	write(t, m.Directory+"/dir/file", "x", 5000, false)
+	want := tree(t, m.Directory)
 	check(t, m.Close())
 	wantTree(t, m.Durable(), want)
-	wantTree(t, m.Folder, map[string]string{})
+	wantTree(t, m.Directory, map[string]string{})
 }
 
 // TestModesAreKept checks that file modes survive a power cut.
 func TestModesAreKept(t *testing.T) {
 	m := mounted(t)
-	write(t, m.Folder+"/file", "x", 0, true)
-	check(t, os.Mkdir(m.Folder+"/dir", 0o700))
-	check(t, syncAt(m.Folder))
-	check(t, os.Chmod(m.Folder+"/file", 0o604))
+	write(t, m.Directory+"/file", "x", 0, true)
+	check(t, os.Mkdir(m.Directory+"/dir", 0o700))
+	check(t, syncAt(m.Directory))
+	check(t, os.Chmod(m.Directory+"/file", 0o604))
 	cut(t, m, DropAll(), 1)
 	for name, want := range map[string]fs.FileMode{"file": 0o604, "dir": 0o700} {
-		info, err := os.Stat(filepath.Join(m.Folder, name))
+		info, err := os.Stat(filepath.Join(m.Directory, name))
 		check(t, err)
 		if info.Mode().Perm() != want {
 			t.Errorf("%s has mode %v, want %v", name, info.Mode().Perm(), want)
@@ -246,11 +246,11 @@ func TestModesAreKept(t *testing.T) {
 // TestOpenFileWithoutAName checks that a removed file can be used as long as it is open.
 func TestOpenFileWithoutAName(t *testing.T) {
 	m := mounted(t)
-	write(t, m.Folder+"/file", "before", 0, true)
-	f, err := os.OpenFile(m.Folder+"/file", os.O_RDWR, 0)
+	write(t, m.Directory+"/file", "before", 0, true)
+	f, err := os.OpenFile(m.Directory+"/file", os.O_RDWR, 0)
 	check(t, err)
 	defer f.Close()
-	check(t, errors.Join(os.Remove(m.Folder+"/file"), syncAt(m.Folder)))
+	check(t, errors.Join(os.Remove(m.Directory+"/file"), syncAt(m.Directory)))
 	_, err = f.WriteAt([]byte("behind"), 0)
 	check(t, errors.Join(err, f.Sync()))
 	got := make([]byte, 6)

@@ -14,18 +14,18 @@ func sortedNames(m map[string]*inode) []string { return slices.Sorted(maps.Keys(
 func (n *inode) touch() { n.changed = time.Now() }
 
 // lookup returns the inode with a name.
-func (v *volume) lookup(folder *inode, name string) (*inode, error) {
+func (v *volume) lookup(directory *inode, name string) (*inode, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	n, ok := folder.names[name]
+	n, ok := directory.names[name]
 	if !ok {
 		return nil, syscall.ENOENT
 	}
 	return n, nil
 }
 
-// create creates a file or a folder. Its name is not durable yet.
-func (v *volume) create(parent *inode, name string, folder bool, perm, uid, gid uint32) (*inode, error) {
+// create creates a file or a directory. Its name is not durable yet.
+func (v *volume) create(parent *inode, name string, directory bool, perm, uid, gid uint32) (*inode, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.faults.FailWrites {
@@ -35,9 +35,9 @@ func (v *volume) create(parent *inode, name string, folder bool, perm, uid, gid 
 	if _, ok := parent.names[name]; ok {
 		return nil, syscall.EEXIST
 	}
-	n := v.newInode(folder, perm&0o7777)
+	n := v.newInode(directory, perm&0o7777)
 	n.uid, n.gid = uid, gid
-	if folder {
+	if directory {
 		if err := os.Mkdir(v.place(n), os.FileMode(perm).Perm()); err != nil {
 			return nil, err
 		}
@@ -53,7 +53,7 @@ func (v *volume) create(parent *inode, name string, folder bool, perm, uid, gid 
 }
 
 // remove removes a name.
-func (v *volume) remove(parent *inode, name string, folder bool) error {
+func (v *volume) remove(parent *inode, name string, directory bool) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	n, ok := parent.names[name]
@@ -63,9 +63,9 @@ func (v *volume) remove(parent *inode, name string, folder bool) error {
 	case v.faults.FailWrites:
 		v.counters.WriteErrors++
 		return syscall.EIO
-	case n.folder && !folder:
+	case n.directory && !directory:
 		return syscall.EISDIR
-	case !n.folder && folder:
+	case !n.directory && directory:
 		return syscall.ENOTDIR
 	case len(n.names) > 0:
 		return syscall.ENOTEMPTY
@@ -84,7 +84,7 @@ func (v *volume) unlinked(n *inode) {
 	v.maybeRelease(n)
 }
 
-// rename moves a file or folder, and replaces an existing one with the new name.
+// rename moves a file or directory, and replaces an existing one with the new name.
 func (v *volume) rename(from *inode, oldName string, to *inode, newName string, mayReplace bool) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -100,9 +100,9 @@ func (v *volume) rename(from *inode, oldName string, to *inode, newName string, 
 		return nil
 	case old != nil && !mayReplace:
 		return syscall.EEXIST
-	case old != nil && old.folder && !n.folder:
+	case old != nil && old.directory && !n.directory:
 		return syscall.EISDIR
-	case old != nil && !old.folder && n.folder:
+	case old != nil && !old.directory && n.directory:
 		return syscall.ENOTDIR
 	case old != nil && len(old.names) > 0:
 		return syscall.ENOTEMPTY
@@ -125,11 +125,11 @@ func (v *volume) change(c nameChange) {
 	v.nameChanges = append(v.nameChanges, c)
 }
 
-// makeFolderDurable makes all changes of names in a folder durable, up to the change with the
-// number last. A rename between two folders changes both, so earlier changes in the other folder
-// become durable too.
-func (v *volume) makeFolderDurable(folder *inode, last uint64) error {
-	concerned := map[*inode]bool{folder: true}
+// makeDirectoryDurable makes all changes of names in a directory durable, up to the change with the
+// number last. A rename between two directories changes both, so earlier changes in the other
+// directory become durable too.
+func (v *volume) makeDirectoryDurable(directory *inode, last uint64) error {
+	concerned := map[*inode]bool{directory: true}
 	due := map[uint64]bool{}
 	for _, c := range slices.Backward(v.nameChanges) {
 		if c.number <= last && (concerned[c.oldDir] || concerned[c.newDir]) {
@@ -156,15 +156,15 @@ func (v *volume) makeNamesDurable(due func(nameChange) bool) error {
 	return errors.Join(errs...)
 }
 
-// apply makes a change of names in the backing folder. A folder that was not durable yet gets its
-// durable name together with its content.
+// apply makes a change of names in the backing directory. A directory that was not durable yet gets
+// its durable name together with its content.
 func (v *volume) apply(c nameChange) error {
 	old := v.place(c.node)
 	if c.newDir == nil || c.newDir.isForgotten() {
 		c.node.forget()
-		return os.RemoveAll(old) // of a folder, names whose removal is not durable go along
+		return os.RemoveAll(old) // of a directory, names whose removal is not durable go along
 	}
-	c.node.durableFolder, c.node.durableName = c.newDir, c.newName
+	c.node.durableDirectory, c.node.durableName = c.newDir, c.newName
 	if c.replaced != nil {
 		c.replaced.forget()
 		if err := os.RemoveAll(v.place(c.node)); err != nil { // for the same reason
@@ -175,9 +175,9 @@ func (v *volume) apply(c nameChange) error {
 }
 
 // forget records that nothing durable is left of n.
-func (n *inode) forget() { n.durableFolder, n.durableName, n.forgotten = nil, "", true }
+func (n *inode) forget() { n.durableDirectory, n.durableName, n.forgotten = nil, "", true }
 
-// isForgotten reports whether n, or a folder above it, was forgotten.
+// isForgotten reports whether n, or a directory above it, was forgotten.
 func (n *inode) isForgotten() bool {
-	return n.forgotten || n.durableFolder != nil && n.durableFolder.isForgotten()
+	return n.forgotten || n.durableDirectory != nil && n.durableDirectory.isForgotten()
 }

@@ -55,7 +55,7 @@ func (v *volume) attributes(n *inode, out *fuse.Attr) {
 	defer v.mu.Unlock()
 	out.Ino, out.Nlink, out.Blksize = n.id, 1, blockBytes
 	out.Mode = syscall.S_IFREG | n.perm
-	if n.folder {
+	if n.directory {
 		out.Mode = syscall.S_IFDIR | n.perm
 	}
 	if n.gone {
@@ -122,18 +122,18 @@ func (v *volume) describe(n *inode, in *fuse.SetAttrIn) error {
 	return errors.Join(syscall.Chown(place, int(n.uid), int(n.gid)), syscall.Chmod(place, n.perm))
 }
 
-func (f *node) make(ctx context.Context, name string, folder bool, mode uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
+func (f *node) make(ctx context.Context, name string, directory bool, mode uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
 	errno = f.do(ctx, func() error {
 		var owner fuse.Owner
 		if caller, ok := fuse.FromContext(ctx); ok {
 			owner = caller.Owner
 		}
-		n, err := f.v.create(f.n, name, folder, mode, owner.Uid, owner.Gid)
+		n, err := f.v.create(f.n, name, directory, mode, owner.Uid, owner.Gid)
 		if err != nil {
 			return err
 		}
 		child = f.child(ctx, n, out)
-		if folder {
+		if directory {
 			return nil
 		}
 		return f.v.open(n)
@@ -203,7 +203,7 @@ func (f *node) Write(ctx context.Context, _ fs.FileHandle, p []byte, offset int6
 	return uint32(len(p)), 0
 }
 
-// Fsync is also called for folders.
+// Fsync is also called for directories.
 func (f *node) Fsync(ctx context.Context, _ fs.FileHandle, _ uint32) syscall.Errno {
 	return f.do(ctx, func() error { return f.v.fsync(f.n, waitFor(ctx)) })
 }
@@ -216,13 +216,13 @@ func (f *node) Readdir(ctx context.Context) (stream fs.DirStream, errno syscall.
 	return stream, errno
 }
 
-func (v *volume) list(folder *inode) (entries []fuse.DirEntry) {
+func (v *volume) list(directory *inode) (entries []fuse.DirEntry) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, name := range sortedNames(folder.names) {
-		n := folder.names[name]
+	for _, name := range sortedNames(directory.names) {
+		n := directory.names[name]
 		mode := uint32(syscall.S_IFREG)
-		if n.folder {
+		if n.directory {
 			mode = syscall.S_IFDIR
 		}
 		entries = append(entries, fuse.DirEntry{Name: name, Mode: mode, Ino: n.id})

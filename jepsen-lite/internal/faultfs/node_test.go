@@ -58,7 +58,7 @@ func startSingleNode(ctx context.Context, t *testing.T) *singleNode {
 		check(t, c.Close())
 	})
 	n := c.Nodes[0]
-	n.Data = filepath.Join(disk.Folder, "data")
+	n.Data = filepath.Join(disk.Directory, "data")
 	n.SetFlags("--data=" + n.Data)
 	check(t, c.Start(ctx))
 	return &singleNode{c: c, n: n, disk: disk}
@@ -149,7 +149,7 @@ func TestNodeSurvivesPowerCuts(t *testing.T) {
 }
 
 // TestLyingFsyncIsBeyondRaft checks that the test above can fail. With a disk that lies about
-// fsync, the node must lose acknowledged writes or refuse its data folder.
+// fsync, the node must lose acknowledged writes or refuse its data directory.
 func TestLyingFsyncIsBeyondRaft(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -11,7 +11,7 @@ import (
 // returns false if the program is being killed.
 type waiter func(time <-chan time.Time, until <-chan struct{}) bool
 
-// fsync makes everything durable that was unsynced in a file or folder when the call began.
+// fsync makes everything durable that was unsynced in a file or directory when the call began.
 func (v *volume) fsync(n *inode, hold waiter) error {
 	v.mu.Lock()
 	changes, names, f, released := n.file.dropped+int64(len(n.file.pending)), v.lastName, v.faults, v.released
@@ -61,7 +61,7 @@ func (v *volume) fsyncOutcome(n *inode, changes int64) (bytes int64, err error) 
 		}
 		return 0, syscall.EIO
 	case v.faults.LyingFsync:
-		if due > 0 || n.folder && v.hasPendingNames(n) {
+		if due > 0 || n.directory && v.hasPendingNames(n) {
 			v.counters.Lied++
 		}
 		return -1, nil
@@ -89,13 +89,13 @@ func (v *volume) spendDiskTime(bytes int64) error {
 	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
 }
 
-// makeDurable moves the changes to the backing folder.
+// makeDurable moves the changes to the backing directory.
 func (v *volume) makeDurable(n *inode, changes int64, names uint64) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.counters.Fsyncs++
-	if n.folder {
-		return v.makeFolderDurable(n, names)
+	if n.directory {
+		return v.makeDirectoryDurable(n, names)
 	}
 	return v.flush(n, n.file.due(changes))
 }
@@ -104,10 +104,10 @@ func (v *volume) makeDurable(n *inode, changes int64, names uint64) error {
 // from the creation of the file.
 func (c *content) due(changes int64) int { return int(max(0, changes-c.dropped)) }
 
-// hasPendingNames reports whether the folder has names that are not durable.
-func (v *volume) hasPendingNames(folder *inode) bool {
+// hasPendingNames reports whether the directory has names that are not durable.
+func (v *volume) hasPendingNames(directory *inode) bool {
 	for _, c := range v.nameChanges {
-		if c.oldDir == folder || c.newDir == folder {
+		if c.oldDir == directory || c.newDir == directory {
 			return true
 		}
 	}

@@ -15,10 +15,10 @@ import (
 )
 
 // volume has the data behind the mount: the unsynced changes in memory, and the synced data in the
-// backing folder. A single lock is fast enough, because the kernel's cache answers most reads.
+// backing directory. A single lock is fast enough, because the kernel's cache answers most reads.
 type volume struct {
-	durable string // backing folder with the state after a power cut
-	// Backing folder for synced files and new folders without a durable name.
+	durable string // backing directory with the state after a power cut
+	// Backing directory for synced files and new directories without a durable name.
 	scratch string
 
 	mu          sync.Mutex
@@ -37,10 +37,10 @@ type volume struct {
 	fsyncsUntilCut int
 }
 
-// inode is a file or a folder.
+// inode is a file or a directory.
 type inode struct {
 	id        uint64
-	folder    bool
+	directory bool
 	perm      uint32
 	uid       uint32
 	gid       uint32
@@ -49,10 +49,10 @@ type inode struct {
 	gone      bool // has no name any more
 	forgotten bool // has no durable name any more, and never will
 
-	durableFolder *inode // folder of the durable name; nil: none
-	durableName   string // durable name in this folder
+	durableDirectory *inode // directory of the durable name; nil: none
+	durableName      string // durable name in this directory
 
-	names map[string]*inode // folder: as programs see it
+	names map[string]*inode // directory: as programs see it
 	file  content           // file
 }
 
@@ -81,22 +81,22 @@ func openVolume(dir string) (*volume, error) {
 	return v, v.loadNames(v.root)
 }
 
-// load creates the inode of a durable file or folder.
+// load creates the inode of a durable file or directory.
 func (v *volume) load(info fs.FileInfo) *inode {
 	n := v.newInode(info.IsDir(), uint32(info.Mode().Perm()))
 	n.changed = info.ModTime()
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		n.uid, n.gid = s.Uid, s.Gid
 	}
-	if !n.folder {
+	if !n.directory {
 		n.file.size, n.file.backingSize = info.Size(), info.Size()
 		v.used += info.Size()
 	}
 	return n
 }
 
-func (v *volume) loadNames(folder *inode) error {
-	entries, err := os.ReadDir(v.place(folder))
+func (v *volume) loadNames(directory *inode) error {
+	entries, err := os.ReadDir(v.place(directory))
 	if err != nil {
 		return err
 	}
@@ -106,9 +106,9 @@ func (v *volume) loadNames(folder *inode) error {
 			return err
 		}
 		n := v.load(info)
-		n.durableFolder, n.durableName = folder, e.Name()
-		folder.names[e.Name()] = n
-		if n.folder {
+		n.durableDirectory, n.durableName = directory, e.Name()
+		directory.names[e.Name()] = n
+		if n.directory {
 			if err := v.loadNames(n); err != nil {
 				return err
 			}
@@ -117,10 +117,10 @@ func (v *volume) loadNames(folder *inode) error {
 	return nil
 }
 
-func (v *volume) newInode(folder bool, perm uint32) *inode {
+func (v *volume) newInode(directory bool, perm uint32) *inode {
 	v.lastID++
-	n := &inode{id: v.lastID, folder: folder, perm: perm, changed: time.Now()}
-	if folder {
+	n := &inode{id: v.lastID, directory: directory, perm: perm, changed: time.Now()}
+	if directory {
 		n.names = map[string]*inode{}
 	} else {
 		v.all[n.id] = n
@@ -128,15 +128,15 @@ func (v *volume) newInode(folder bool, perm uint32) *inode {
 	return n
 }
 
-// place returns the path of n in the backing folder.
+// place returns the path of n in the backing directory.
 func (v *volume) place(n *inode) string {
 	switch {
 	case n == v.root:
 		return v.durable
-	case n.durableFolder == nil:
+	case n.durableDirectory == nil:
 		return filepath.Join(v.scratch, strconv.FormatUint(n.id, 10))
 	}
-	return filepath.Join(v.place(n.durableFolder), n.durableName)
+	return filepath.Join(v.place(n.durableDirectory), n.durableName)
 }
 
 // set replaces the current faults.
@@ -175,9 +175,9 @@ func (v *volume) reserve(n *inode, grown int64) error {
 	return nil
 }
 
-// roomToCopy returns an error if overwriting data needs additional space (CopyOnWrite) that is not
+// spaceToCopy returns an error if overwriting data needs additional space (CopyOnWrite) that is not
 // there. The caller holds mu.
-func (v *volume) roomToCopy(n *inode, bytes int64) error {
+func (v *volume) spaceToCopy(n *inode, bytes int64) error {
 	if v.faults.CopyOnWrite && v.capacity > 0 && !n.gone && v.used+bytes > v.capacity {
 		v.counters.NoSpace++
 		return syscall.ENOSPC
@@ -206,7 +206,7 @@ func (v *volume) close(n *inode) {
 // maybeRelease frees a file that no program can reach any more. Its backing file stays until the
 // removal of its name is durable.
 func (v *volume) maybeRelease(n *inode) {
-	if n.gone && n.opens == 0 && !n.folder {
+	if n.gone && n.opens == 0 && !n.directory {
 		n.file.release()
 		delete(v.all, n.id)
 	}

@@ -18,7 +18,7 @@ type Config struct {
 	Program string // kvorum
 	// Previous is the kvorum of the release before, for the measurement "upgrade".
 	Previous string
-	Out      string // an existing folder for data and logs
+	Out      string // an existing directory for data and logs
 	Keys     int    // stored in each of the first shards before anything changes
 	Clients  int    // that write and read beside the changes
 	// ManyClients only put, for the comparison of many shards with one.
@@ -55,8 +55,8 @@ func Measurements() []Measurement {
 // run is one run of a measurement.
 type run struct {
 	Config
-	folder  string
-	figures []Figure
+	directory string
+	figures   []Figure
 	// upgrades: nodes begin with the previous program, and clients use more kinds of requests.
 	upgrades bool
 	// restarts: nodes restart in turn. docs/operate.md promises that no operation fails then.
@@ -66,8 +66,8 @@ type run struct {
 // Measure runs a measurement Config.Runs times and returns the worst value of each figure.
 func (m Measurement) Measure(ctx context.Context, c Config) (worst []Figure, err error) {
 	for number := range c.Runs {
-		r := &run{Config: c, folder: filepath.Join(c.Out, fmt.Sprintf("%s-%d", m.Name, number+1))}
-		if err := os.MkdirAll(r.folder, 0o755); err != nil {
+		r := &run{Config: c, directory: filepath.Join(c.Out, fmt.Sprintf("%s-%d", m.Name, number+1))}
+		if err := os.MkdirAll(r.directory, 0o755); err != nil {
 			return worst, err
 		}
 		if err := m.runInTime(ctx, r); err != nil {
@@ -99,9 +99,9 @@ func (r *run) removeData() error {
 	if slices.ContainsFunc(r.figures, func(f Figure) bool { return f.Correctness && !f.Reached() }) {
 		return nil
 	}
-	folders, err := filepath.Glob(filepath.Join(r.folder, "*", "n*[0-9]"))
-	for _, folder := range folders {
-		err = errors.Join(err, os.RemoveAll(folder))
+	directories, err := filepath.Glob(filepath.Join(r.directory, "*", "n*[0-9]"))
+	for _, directory := range directories {
+		err = errors.Join(err, os.RemoveAll(directory))
 	}
 	return err
 }
@@ -113,16 +113,16 @@ func (r *run) add(f Figure) { r.figures = append(r.figures, f) }
 const startTimeout = 5 * time.Minute
 
 // start starts a cluster with the given numbers of shards and nodes.
-func (r *run) start(ctx context.Context, folder string, shards, nodes int) (*cluster.Cluster, error) {
+func (r *run) start(ctx context.Context, directory string, shards, nodes int) (*cluster.Cluster, error) {
 	program := r.Program
 	if r.upgrades {
 		program = r.Previous
 	}
-	c, err := cluster.New(cluster.Options{Binary: program, Dir: filepath.Join(r.folder, folder), Name: "growth", Shards: shards, Nodes: nodes})
+	c, err := cluster.New(cluster.Options{Binary: program, Dir: filepath.Join(r.directory, directory), Name: "growth", Shards: shards, Nodes: nodes})
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(filepath.Join(r.folder, folder), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(r.directory, directory), 0o755); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)

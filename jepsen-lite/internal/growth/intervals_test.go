@@ -94,7 +94,7 @@ func TestFailedOperationFailsARollingRestart(t *testing.T) {
 	for name, want := range map[string]bool{"restart": true, Upgrade: true, "split": false} {
 		all := Measurements()
 		m := all[slices.IndexFunc(all, func(m Measurement) bool { return m.Name == name })]
-		r := &run{Config: Config{Program: "no-such-program"}, folder: t.TempDir()}
+		r := &run{Config: Config{Program: "no-such-program"}, directory: t.TempDir()}
 		if m.run(t.Context(), r) == nil { // it has only prepared r
 			t.Fatal("a cluster has started")
 		}

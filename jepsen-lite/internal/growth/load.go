@@ -156,7 +156,7 @@ func (l *load) end(ctx context.Context, c *cluster.Cluster) (operations []lin.Op
 	}))
 	history := l.History()
 	operations = history.Operations
-	file := filepath.Join(l.run.folder, "history.jsonl")
+	file := filepath.Join(l.run.directory, "history.jsonl")
 	l.err = errors.Join(l.err, testrun.WriteFile(file, func(w io.Writer) error { return testrun.WriteHistory(w, history) }))
 	l.run.Say("checking %d operations", len(operations))
 	report := lin.Check(ctx, operations, lin.Options{Timeout: checkTimeout})

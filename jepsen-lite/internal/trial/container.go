@@ -258,14 +258,14 @@ func (c container) saveLog(ctx context.Context) error {
 	return errors.Join(cmd.Run(), f.Close())
 }
 
-// saveData copies the data folder of a stopped container to the same place as a trial with
+// saveData copies the data directory of a stopped container to the same place as a trial with
 // processes.
 func (c container) saveData(ctx context.Context) error {
 	id, err := c.of.Container(ctx, c.service)
 	if err != nil {
 		return err
 	}
-	_, err = c.of.Docker(ctx, "cp", id+":/data", c.of.folder(c.service))
+	_, err = c.of.Docker(ctx, "cp", id+":/data", c.of.directory(c.service))
 	return err
 }
 

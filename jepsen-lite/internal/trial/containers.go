@@ -25,8 +25,8 @@ type containers struct {
 	kv     *client.Client // through HAProxy
 	front  *cluster.Node  // the same way, for requests that must not be repeated unseen
 	shards int            // at the start
-	logs   string         // folder
-	data   string         // folder, for what is on the volumes in the end
+	logs   string         // directory
+	data   string         // directory, for what is on the volumes in the end
 	target *nemesis.Target
 
 	network *dockernet.Network
@@ -62,7 +62,7 @@ func newContainers(ctx context.Context, c Config) (*containers, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &containers{logs: filepath.Join(out, logFolder), data: filepath.Join(out, dataFolder)}
+	s := &containers{logs: filepath.Join(out, logDirectory), data: filepath.Join(out, dataDirectory)}
 	if err := errors.Join(os.MkdirAll(s.logs, 0o755), os.MkdirAll(s.data, 0o755)); err != nil {
 		return nil, err
 	}
@@ -212,15 +212,15 @@ func (s *containers) replicaStates(ctx context.Context) ([]replicaState, error) 
 }
 
 func (s *containers) order(states []replicaState) order {
-	folders := map[string]string{}
+	directories := map[string]string{}
 	for _, node := range s.Nodes() {
-		folders[node] = s.folder(node)
+		directories[node] = s.directory(node)
 	}
-	return readOrder(states, folders)
+	return readOrder(states, directories)
 }
 
-// folder returns the folder to which the volume of a node is copied.
-func (s *containers) folder(node string) string { return filepath.Join(s.data, node) }
+// directory returns the directory to which the volume of a node is copied.
+func (s *containers) directory(node string) string { return filepath.Join(s.data, node) }
 
 // close stops the nodes, saves logs and data, and removes containers, network and volumes. It
 // returns an error if the engine had to restart a container, because that container had ended by

@@ -1,6 +1,6 @@
 // Package trial runs one trial of a real cluster. It starts a new cluster, runs clients against it,
 // injects the faults of a schedule, repairs everything, reads all keys, checks all that the clients
-// saw, and leaves a folder with the results.
+// saw, and leaves a directory with the results.
 package trial
 
 import (
@@ -20,9 +20,9 @@ type Config struct {
 	TLS      bool     // all clients use TLS and a token; of Processes only
 	Program  string   // kvorum; for Compose a static one, or "" to build the Dockerfile
 	Flags    []string // of kvorum serve, beyond those that every node needs
-	Out      string   // folder, there already
-	HAProxy  string   // folder of HAProxy's configuration
-	Checkout string   // folder of docker-compose.yml
+	Out      string   // directory, there already
+	HAProxy  string   // directory of HAProxy's configuration
+	Checkout string   // directory of docker-compose.yml
 	Nemeses  []nemesis.Nemesis
 	LeftOut  map[string]string // nemeses that are not possible here, and why
 	Schedule nemesis.Schedule
@@ -40,15 +40,15 @@ const (
 	ThroughNodes   = "nodes"
 )
 
-// Files of the folder.
+// Files of the directory.
 const (
-	Mark         = ".jepsen-lite" // says that the folder is ours to replace
+	Mark         = ".jepsen-lite" // says that the directory is ours to replace
 	ScheduleFile = "schedule.json"
 	ResultFile   = "result.json"
 	HistoryFile  = "history.jsonl"
 	// the order in which the shards executed the writes, if it is known
-	CommitsFile  = "commits.jsonl"
-	ReportFolder = "report" // index.html to begin with
-	logFolder    = "logs"   // of each node, and of HAProxy and the router
-	dataFolder   = "data"   // kept unless all is well
+	CommitsFile     = "commits.jsonl"
+	ReportDirectory = "report" // index.html to begin with
+	logDirectory    = "logs"   // of each node, and of HAProxy and the router
+	dataDirectory   = "data"   // kept unless all is well
 )

@@ -134,11 +134,11 @@ func (g processGrower) Wipe(_ context.Context, node string) error {
 	return fmt.Errorf("there is no node %s", node)
 }
 
-// wipe deletes what is in a data folder. The folder itself may be a mounted disk.
-func wipe(folder string) error {
-	files, err := os.ReadDir(folder)
+// wipe deletes what is in a data directory. The directory itself may be a mounted disk.
+func wipe(directory string) error {
+	files, err := os.ReadDir(directory)
 	for _, f := range files {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(folder, f.Name())))
+		err = errors.Join(err, os.RemoveAll(filepath.Join(directory, f.Name())))
 	}
 	return err
 }
@@ -154,7 +154,7 @@ func newContainerGrower(s *containers) containerGrower {
 	return containerGrower{grower{func() []*cluster.Node { return []*cluster.Node{s.front} }}, s}
 }
 
-// emptyData is a script that fails unless the data folder had files and has none afterwards.
+// emptyData is a script that fails unless the data directory had files and has none afterwards.
 const emptyData = `cd /data; test -n "$(ls -A)"; rm -rf ./* ./.[!.]*; left=$(ls -A); test -z "$left"`
 
 // Wipe empties the volume of the node. The image of the nodes has no shell, so it uses HAProxy's.

@@ -64,21 +64,21 @@ type order struct {
 }
 
 func (p *processes) order(all []replicaState) order {
-	folders := map[string]string{}
+	directories := map[string]string{}
 	for _, n := range p.Nodes {
-		folders[n.Name] = n.Data
+		directories[n.Name] = n.Data
 	}
-	return readOrder(all, folders)
+	return readOrder(all, directories)
 }
 
-// readOrder reads the data folders of stopped nodes, given by the names of the nodes. All applied
-// entries are committed, so the log up to the last applied index is the order. If a snapshot has
-// replaced the beginning of the log, the order is incomplete and cannot be used.
-func readOrder(all []replicaState, folders map[string]string) (o order) {
+// readOrder reads the data directories of stopped nodes, given by the names of the nodes. All
+// applied entries are committed, so the log up to the last applied index is the order. If a
+// snapshot has replaced the beginning of the log, the order is incomplete and cannot be used.
+func readOrder(all []replicaState, directories map[string]string) (o order) {
 	o.commits, o.findings = []lin.Commit{}, differentStates(all)
 	parts := map[uint32]*commitlog.SplitSnapshot{} // of shards that splits have made
 	for _, shard := range shardsOf(all) {          // in order: a new shard has a higher number than its parent
-		replay, why := o.shard(shard, parts[shard], all, folders)
+		replay, why := o.shard(shard, parts[shard], all, directories)
 		if why != "" {
 			return order{why: why, findings: o.findings}
 		}
@@ -119,13 +119,13 @@ func differentStates(all []replicaState) (findings []string) {
 }
 
 // shard replays the log of one shard. part is its first state; nil if no split has made it.
-func (o *order) shard(shard uint32, part *commitlog.SplitSnapshot, all []replicaState, folders map[string]string) (*commitlog.Replay, string) {
+func (o *order) shard(shard uint32, part *commitlog.SplitSnapshot, all []replicaState, directories map[string]string) (*commitlog.Replay, string) {
 	var disks []disk
 	for _, s := range all {
 		if s.shard != shard {
 			continue
 		}
-		image, err := readDisk(filepath.Join(folders[s.node], fmt.Sprintf("shard-%d", shard)))
+		image, err := readDisk(filepath.Join(directories[s.node], fmt.Sprintf("shard-%d", shard)))
 		if err != nil {
 			o.findings = append(o.findings, fmt.Sprintf("the disk of %s: %v", s, err))
 			continue
@@ -221,20 +221,20 @@ func firstDifference(a, b []nodedisk.Entry) uint64 {
 	return 0
 }
 
-// readDisk reads the folder of a replica whose node has ended: identity, log, and the snapshots
+// readDisk reads the directory of a replica whose node has ended: identity, log, and the snapshots
 // that cover gaps in the log.
-func readDisk(folder string) (nodedisk.Image, error) {
+func readDisk(directory string) (nodedisk.Image, error) {
 	names := []string{"identity.json", "raft.db"}
-	snapshots, err := filepath.Glob(filepath.Join(folder, "snapshots", "*", "*"))
+	snapshots, err := filepath.Glob(filepath.Join(directory, "snapshots", "*", "*"))
 	if err != nil {
 		return nodedisk.Image{}, err
 	}
-	segments, err := filepath.Glob(filepath.Join(folder, "wal", "*"))
+	segments, err := filepath.Glob(filepath.Join(directory, "wal", "*"))
 	if err != nil {
 		return nodedisk.Image{}, err
 	}
 	for _, name := range append(snapshots, segments...) {
-		rest, err := filepath.Rel(folder, name)
+		rest, err := filepath.Rel(directory, name)
 		if err != nil {
 			return nodedisk.Image{}, err
 		}
@@ -242,7 +242,7 @@ func readDisk(folder string) (nodedisk.Image, error) {
 	}
 	files := map[string][]byte{}
 	for _, name := range names {
-		b, err := os.ReadFile(filepath.Join(folder, name))
+		b, err := os.ReadFile(filepath.Join(directory, name))
 		if err != nil {
 			return nodedisk.Image{}, err
 		}

@@ -95,7 +95,7 @@ func TestLogsAreJoined(t *testing.T) {
 
 // TestSnapshotsFillHolesOfLogs checks that a gap in a log is accepted if a snapshot covers it.
 func TestSnapshotsFillHolesOfLogs(t *testing.T) {
-	folder := t.TempDir()
+	directory := t.TempDir()
 	state := []byte("state")
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 	sum.Write(state)
@@ -103,15 +103,15 @@ func TestSnapshotsFillHolesOfLogs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.MkdirAll(filepath.Join(folder, "snapshots", "1-5-1"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(directory, "snapshots", "1-5-1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for name, content := range map[string][]byte{"identity.json": []byte("{}"), "raft.db": nil, "snapshots/1-5-1/meta.json": meta, "snapshots/1-5-1/state.bin": state} {
-		if err := os.WriteFile(filepath.Join(folder, name), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(directory, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	image, err := readDisk(folder)
+	image, err := readDisk(directory)
 	if err != nil || image.SnapshotIndex() != 5 {
 		t.Errorf("%+v, %v", image, err)
 	}

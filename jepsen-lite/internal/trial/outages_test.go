@@ -76,16 +76,16 @@ func TestFaultsWithoutProofAreNotMeasured(t *testing.T) {
 // TestResultFileIsReadBack checks that Load reads what a trial writes.
 func TestResultFileIsReadBack(t *testing.T) {
 	r := measured([]lin.Operation{put(1, 0, 1), put(7, 0, 5)}, injected("a", nemesis.Leader, 0, 1, 3), injected("c", nemesis.Either, -1, 16.5, 17))
-	folder := t.TempDir()
-	if _, err := Load(folder); err == nil {
-		t.Error("a folder without a result was read")
+	directory := t.TempDir()
+	if _, err := Load(directory); err == nil {
+		t.Error("a directory without a result was read")
 	}
 	r.Report.Verdict = lin.Linearizable
 	r.judge(Config{})
-	if err := testrun.WriteFile(filepath.Join(folder, ResultFile), r.write); err != nil {
+	if err := testrun.WriteFile(filepath.Join(directory, ResultFile), r.write); err != nil {
 		t.Fatal(err)
 	}
-	f, err := Load(folder)
+	f, err := Load(directory)
 	if err != nil || f.Verdict != r.Verdict || !reflect.DeepEqual(TimesWithoutService(f.Faults), r.Outages) {
 		t.Errorf("%v: %+v", err, f)
 	}

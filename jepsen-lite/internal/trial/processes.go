@@ -38,10 +38,10 @@ func wholeLog() []string {
 	return []string{"--trailing-logs=1000000", "--log-least-bytes=1000000000"}
 }
 
-// newProcesses chooses ports and folders, and creates the networks and disks of the nodes. It
+// newProcesses chooses ports and directories, and creates the networks and disks of the nodes. It
 // starts no node.
 func newProcesses(ctx context.Context, c Config) (p *processes, err error) {
-	data, logs := filepath.Join(c.Out, dataFolder), filepath.Join(c.Out, logFolder)
+	data, logs := filepath.Join(c.Out, dataDirectory), filepath.Join(c.Out, logDirectory)
 	if err := errors.Join(os.MkdirAll(data, 0o755), os.MkdirAll(logs, 0o755)); err != nil {
 		return nil, err
 	}
@@ -74,8 +74,8 @@ func newProcesses(ctx context.Context, c Config) (p *processes, err error) {
 }
 
 // addHAProxy adds HAProxy, with the project's own configuration, and a router.
-func (p *processes) addHAProxy(folder, logs string) (err error) {
-	if p.haproxy, err = p.NewHAProxy(folder); err != nil {
+func (p *processes) addHAProxy(directory, logs string) (err error) {
+	if p.haproxy, err = p.NewHAProxy(directory); err != nil {
 		return err
 	}
 	if p.router, err = p.NewRouter(p.haproxy); err != nil {
@@ -301,12 +301,12 @@ func (r router) Ready(ctx context.Context) error {
 	})
 }
 
-// dataIn is the node's data folder within its file system. It is not the root, because a test must
-// notice if the folder's own name is not durable.
+// dataIn is the node's data directory within its file system. It is not the root, because a test
+// must notice if the directory's own name is not durable.
 const dataIn = "data"
 
 // mountDisks mounts a fault-injecting file system for the data of each node if there will be a
-// disk fault. Otherwise they use normal folders, which are faster.
+// disk fault. Otherwise they use normal directories, which are faster.
 func (p *processes) mountDisks(c Config, data string) error {
 	p.disks = map[string]*faultfs.Mount{}
 	if !c.needs(nemesis.FUSE) {
@@ -318,13 +318,13 @@ func (p *processes) mountDisks(c Config, data string) error {
 			return errors.Join(err, p.unmountDisks())
 		}
 		p.disks[n.Name] = m
-		n.Data = filepath.Join(m.Folder, dataIn)
+		n.Data = filepath.Join(m.Directory, dataIn)
 		n.SetFlags("--data=" + n.Data)
 	}
 	return nil
 }
 
-// unmountDisks leaves the data in normal folders and updates n.Data. The nodes must have ended.
+// unmountDisks leaves the data in normal directories and updates n.Data. The nodes must have ended.
 func (p *processes) unmountDisks() error {
 	var errs []error
 	for _, n := range p.nodes() {

@@ -73,7 +73,7 @@ type Result struct {
 	// nemeses for which the time was too short
 	NoTime      []string `json:"no_time,omitempty"`
 	Interrupted bool     `json:"interrupted,omitempty"`
-	Folder      string   `json:"folder"`
+	Directory   string   `json:"directory"`
 
 	Report lin.Report `json:"-"`
 
@@ -91,7 +91,7 @@ type Result struct {
 }
 
 func newResult(c Config) *Result {
-	return &Result{Seed: c.Seed, Target: c.Target, Through: c.Through, TLS: c.TLS, DecidedBy: []string{"search"}, Nemeses: map[string]Fired{}, BeyondRaft: map[string]string{}, LeftOut: c.LeftOut, NoTime: c.NoTime, Folder: c.Out}
+	return &Result{Seed: c.Seed, Target: c.Target, Through: c.Through, TLS: c.TLS, DecidedBy: []string{"search"}, Nemeses: map[string]Fired{}, BeyondRaft: map[string]string{}, LeftOut: c.LeftOut, NoTime: c.NoTime, Directory: c.Out}
 }
 
 // leastWrites is the minimum average number of acknowledged writes per second in a trial. Each
@@ -123,16 +123,16 @@ func (r *Result) conclude(c Config, known order) {
 
 // writeFiles writes the files of the result, the most important first. It does not change r.
 func (r *Result) writeFiles(ctx context.Context, c Config, h lin.History, known order) error {
-	folder := func(name string) string { return filepath.Join(c.Out, name) }
+	directory := func(name string) string { return filepath.Join(c.Out, name) }
 	err := errors.Join(
-		testrun.WriteFile(folder(HistoryFile), func(w io.Writer) error { return testrun.WriteHistory(w, h) }),
-		testrun.WriteFile(folder(ResultFile), r.write),
-		known.write(folder(CommitsFile)),
-		r.viewer(c, h).WriteFile(folder(traceviewer.File)),
-		lin.WriteReport(ctx, folder(ReportFolder), r.beforeRecovery(h), r.Report),
+		testrun.WriteFile(directory(HistoryFile), func(w io.Writer) error { return testrun.WriteHistory(w, h) }),
+		testrun.WriteFile(directory(ResultFile), r.write),
+		known.write(directory(CommitsFile)),
+		r.viewer(c, h).WriteFile(directory(traceviewer.File)),
+		lin.WriteReport(ctx, directory(ReportDirectory), r.beforeRecovery(h), r.Report),
 	)
 	if r.Verdict == Linearizable {
-		err = errors.Join(err, os.RemoveAll(folder(dataFolder)))
+		err = errors.Join(err, os.RemoveAll(directory(dataDirectory)))
 	}
 	return err
 }
@@ -144,9 +144,9 @@ func files(out string, known order) []string {
 		all = append(all, "../"+CommitsFile)
 	}
 	// Glob only fails for a malformed pattern.
-	logs, _ := filepath.Glob(filepath.Join(out, logFolder, "*.log"))
+	logs, _ := filepath.Glob(filepath.Join(out, logDirectory, "*.log"))
 	for _, name := range logs {
-		all = append(all, "../"+logFolder+"/"+filepath.Base(name))
+		all = append(all, "../"+logDirectory+"/"+filepath.Base(name))
 	}
 	return all
 }

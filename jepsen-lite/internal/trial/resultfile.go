@@ -15,10 +15,10 @@ type Full struct {
 	Faults []InjectedFault `json:"faults"`
 }
 
-// Load reads the result from the folder of a trial.
-func Load(folder string) (Full, error) {
+// Load reads the result from the directory of a trial.
+func Load(directory string) (Full, error) {
 	var f Full
-	content, err := os.ReadFile(filepath.Join(folder, ResultFile))
+	content, err := os.ReadFile(filepath.Join(directory, ResultFile))
 	if err == nil {
 		err = json.Unmarshal(content, &f)
 	}
@@ -26,7 +26,7 @@ func Load(folder string) (Full, error) {
 		err = fmt.Errorf("no result of a trial")
 	}
 	if err != nil {
-		return f, fmt.Errorf("%s: %w", folder, err)
+		return f, fmt.Errorf("%s: %w", directory, err)
 	}
 	return f, nil
 }

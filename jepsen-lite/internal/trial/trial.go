@@ -22,7 +22,7 @@ func (c *Config) fillDefaults() {
 }
 
 // Run runs the trial. The Result is nil if the cluster could not be created or started. Otherwise
-// it has all findings, and an error says which files of the folder could not be written.
+// it has all findings, and an error says which files of the directory could not be written.
 //
 // Whatever the nodes do, Run returns within Config.Time plus 2 minutes, not counting the build of
 // images, and within 10 s after ctx ends. It then judges the history that it has. Goroutines that
@@ -205,13 +205,13 @@ func findLagging(all []replicaState) error {
 	return nil
 }
 
-// CheckSocketPath returns an error if the path of the folder is too long for the path of HAProxy's
-// admin socket in it. Operating systems allow about 100 bytes.
+// CheckSocketPath returns an error if the path of the directory is too long for the path of
+// HAProxy's admin socket in it. Operating systems allow about 100 bytes.
 func CheckSocketPath(out string) error {
-	const most, needed = 107, len("/" + dataFolder + "/haproxy/admin.sock.1234567.tmp")
+	const most, needed = 107, len("/" + dataDirectory + "/haproxy/admin.sock.1234567.tmp")
 	path, err := filepath.Abs(out)
 	if err == nil && len(path)+needed > most {
-		err = errors.New("the path of the folder is too long for HAProxy's socket in it: name a shorter one with --out")
+		err = errors.New("the path of the directory is too long for HAProxy's socket in it: name a shorter one with --out")
 	}
 	return err
 }

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 )
 
-// WriteReport writes the files of a report, by name, into a folder. It creates the folder.
-func WriteReport(folder string, files map[string]func(io.Writer) error) error {
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+// WriteReport writes the files of a report, by name, into a directory. It creates the directory.
+func WriteReport(directory string, files map[string]func(io.Writer) error) error {
+	if err := os.MkdirAll(directory, 0o755); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
 	for name, write := range files {
@@ -18,7 +18,7 @@ func WriteReport(folder string, files map[string]func(io.Writer) error) error {
 		if err := write(&content); err != nil {
 			return fmt.Errorf("report: %s: %w", name, err)
 		}
-		if err := os.WriteFile(filepath.Join(folder, name), content.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(directory, name), content.Bytes(), 0o644); err != nil {
 			return fmt.Errorf("report: %w", err)
 		}
 	}

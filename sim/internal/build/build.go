@@ -18,7 +18,7 @@ import (
 
 // Config says what to build. Only Root is needed.
 type Config struct {
-	Root    string                           // folder of the module's go.mod
+	Root    string                           // directory of the module's go.mod
 	Work    string                           // as wasm.Config.Work
 	Patches []wasm.Patch                     // patches of dependencies
 	Overlay map[string]string                // other source files of the module to replace
@@ -212,14 +212,14 @@ func (c Config) toolchain(ctx context.Context) (map[string]string, error) {
 	return overlay, nil
 }
 
-// work is the folder that Work stands for.
+// work is the directory that Work stands for.
 func (c Config) work() (string, error) {
 	if c.Work != "" {
 		return c.Work, nil
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("no cache folder: %w", err)
+		return "", fmt.Errorf("no cache directory: %w", err)
 	}
 	return filepath.Join(cache, "kvorum", "wasmbuild"), nil
 }

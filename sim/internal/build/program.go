@@ -37,12 +37,12 @@ func link(ctx context.Context, c Config, sources map[string]string, pkg string) 
 		return nil, err
 	}
 	maps.Copy(overlay, sources)
-	folder, err := os.MkdirTemp("", "kvsim-build-*")
+	directory, err := os.MkdirTemp("", "kvsim-build-*")
 	if err != nil {
 		return nil, fmt.Errorf("build %s: %w", pkg, err)
 	}
-	defer os.RemoveAll(folder)
-	name := filepath.Join(folder, "program.wasm")
+	defer os.RemoveAll(directory)
+	name := filepath.Join(directory, "program.wasm")
 	last, err := c.last(pkg)
 	if err != nil {
 		return nil, err

@@ -106,7 +106,7 @@ func (n *Node) NoteClock(now timeline.Time) {
 // clockMargin widens a span of time, because a running VM is ahead of the timeline.
 const clockMargin = 500 * time.Millisecond
 
-// DataDir is the folder with all data of a node.
+// DataDir is the directory with all data of a node.
 const DataDir = "data"
 
 // DamageWiped is the kind of damage of an empty disk.

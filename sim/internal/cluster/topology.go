@@ -104,9 +104,9 @@ func (t *Topology) WallClockErrors(from, to time.Time) (least, most time.Duratio
 	return least, most
 }
 
-// Image reads the part of the replica's folder that would survive a power loss now.
+// Image reads the part of the replica's directory that would survive a power loss now.
 func (r Replica) Image() (nodedisk.Image, error) {
-	return nodedisk.Read(nodedisk.Folder(r.Node.Disk.Durable(), DataDir+"/"+nodedisk.ReplicaFolder(uint32(r.Shard))))
+	return nodedisk.Read(nodedisk.Directory(r.Node.Disk.Durable(), DataDir+"/"+nodedisk.ReplicaDirectory(uint32(r.Shard))))
 }
 
 // MaxReplicas is how many replicas a shard has if there are enough nodes.

@@ -3,7 +3,7 @@ package disk
 import "math/rand/v2"
 
 // Plan says how much of the unsynced data survives a power loss. The choices are random and made
-// for each file and folder separately.
+// for each file and directory separately.
 type Plan struct {
 	KeepAll  float64 // chance that all unsynced changes survive
 	KeepNone float64 // chance that none survives
@@ -24,17 +24,17 @@ type Loss struct {
 // open must not be used any more.
 func (d *Disk) Crash(p Plan, draw *rand.Rand) Loss {
 	var l Loss
-	d.crashFolder(d.root, p, draw, &l, map[*node]bool{})
+	d.crashDirectory(d.root, p, draw, &l, map[*node]bool{})
 	d.used = used(d.root, map[*node]bool{})
 	return l
 }
 
-func (d *Disk) crashFolder(n *node, p Plan, draw *rand.Rand, l *Loss, seen map[*node]bool) {
+func (d *Disk) crashDirectory(n *node, p Plan, draw *rand.Rand, l *Loss, seen map[*node]bool) {
 	if seen[n] {
 		return
 	}
 	seen[n] = true
-	if !n.folder {
+	if !n.directory {
 		n.crashFile(p, draw, l)
 		return
 	}
@@ -42,7 +42,7 @@ func (d *Disk) crashFolder(n *node, p Plan, draw *rand.Rand, l *Loss, seen map[*
 	if p.Names && keep > 0 && draw.Float64() >= p.KeepAll {
 		keep = draw.IntN(keep + 1)
 		for keep > 0 && keep < len(n.renamed) && n.renamed[keep].pair != 0 && n.renamed[keep].pair == n.renamed[keep-1].pair {
-			keep++ // a rename within one folder is one change
+			keep++ // a rename within one directory is one change
 		}
 	}
 	l.Names += len(n.renamed) - keep
@@ -56,7 +56,7 @@ func (d *Disk) crashFolder(n *node, p Plan, draw *rand.Rand, l *Loss, seen map[*
 		n.names[name] = child
 	}
 	for _, e := range n.entries() { // sorted, so that the random choices are always the same
-		d.crashFolder(n.names[e.Name], p, draw, l, seen)
+		d.crashDirectory(n.names[e.Name], p, draw, l, seen)
 	}
 }
 

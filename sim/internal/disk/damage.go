@@ -8,7 +8,7 @@ import "strings"
 // Flip inverts one bit of a file. It returns false if the file has no such byte.
 func (d *Disk) Flip(name string, offset int64, bit uint) bool {
 	n, errno := d.find(name)
-	if errno != 0 || n.folder || offset < 0 || offset >= int64(len(n.durable)) {
+	if errno != 0 || n.directory || offset < 0 || offset >= int64(len(n.durable)) {
 		return false
 	}
 	n.durable[offset] ^= 1 << (bit % 8)
@@ -19,7 +19,7 @@ func (d *Disk) Flip(name string, offset int64, bit uint) bool {
 // Cut makes a file shorter. It returns false if the file is not longer than size.
 func (d *Disk) Cut(name string, size int64) bool {
 	n, errno := d.find(name)
-	if errno != 0 || n.folder || size < 0 || size >= int64(len(n.durable)) {
+	if errno != 0 || n.directory || size < 0 || size >= int64(len(n.durable)) {
 		return false
 	}
 	d.used -= int64(len(n.durable)) - size
@@ -28,14 +28,14 @@ func (d *Disk) Cut(name string, size int64) bool {
 	return true
 }
 
-// Vanish removes a file or folder. It returns false if there is none with this name.
+// Vanish removes a file or directory. It returns false if there is none with this name.
 func (d *Disk) Vanish(name string) bool {
-	folder, last, errno := d.parent(name)
-	if errno != 0 || folder.durableNames[last] == nil {
+	directory, last, errno := d.parent(name)
+	if errno != 0 || directory.durableNames[last] == nil {
 		return false
 	}
-	delete(folder.durableNames, last)
-	delete(folder.names, last)
+	delete(directory.durableNames, last)
+	delete(directory.names, last)
 	d.used = used(d.root, map[*node]bool{})
 	return true
 }
@@ -58,18 +58,19 @@ func (d *Disk) Swap(other *Disk) {
 	d.next, other.next = max(d.next, other.next), max(d.next, other.next)
 }
 
-// Files lists the durable files in a folder and its subfolders, with their sizes, sorted by name.
-func (d *Disk) Files(folder string) (list []Entry) {
-	prefix := strings.Trim(folder, "/") + "/"
+// Files lists the durable files in a directory and its subdirectories, with their sizes, sorted by
+// name.
+func (d *Disk) Files(directory string) (list []Entry) {
+	prefix := strings.Trim(directory, "/") + "/"
 	walk(d.root, "", true, func(name string, n *node) {
-		if !n.folder && (prefix == "/" || strings.HasPrefix(name, prefix)) {
+		if !n.directory && (prefix == "/" || strings.HasPrefix(name, prefix)) {
 			list = append(list, Entry{name, Info{Inode: n.id, Size: int64(len(n.durable))}})
 		}
 	})
 	return list
 }
 
-// Put makes a durable file in the root folder, unless there is one. Watch does not see it.
+// Put makes a durable file in the root directory, unless there is one. Watch does not see it.
 func (d *Disk) Put(name string, content []byte) {
 	if d.root.names[name] != nil {
 		return

@@ -45,16 +45,16 @@ const (
 	Create
 	Rename
 	Remove
-	SyncFolder
+	SyncDirectory
 )
 
 func (k Kind) String() string {
-	return [...]string{"read", "write", "truncate", "sync", "create", "rename", "remove", "sync-folder"}[k]
+	return [...]string{"read", "write", "truncate", "sync", "create", "rename", "remove", "sync-directory"}[k]
 }
 
 // Kinds lists all kinds of calls.
 func Kinds() (list []Kind) {
-	for k := Read; k <= SyncFolder; k++ {
+	for k := Read; k <= SyncDirectory; k++ {
 		list = append(list, k)
 	}
 	return list
@@ -79,11 +79,11 @@ type Verdict struct {
 	Alter func(p []byte)
 }
 
-// node is a file or a folder. The cache is what a running program sees; durable data survives a
+// node is a file or a directory. The cache is what a running program sees; durable data survives a
 // power loss.
 type node struct {
-	id     uint64
-	folder bool
+	id        uint64
+	directory bool
 
 	data    []byte   // file: the cached bytes
 	durable []byte   // file: the durable bytes
@@ -91,9 +91,9 @@ type node struct {
 	settled uint64   // number of changes ever removed from pending or renamed
 	gone    bool     // file: it has no name any more, so its bytes do not count as used
 
-	names        map[string]*node // folder: the cached names
-	durableNames map[string]*node // folder: the durable names
-	renamed      []naming         // folder: from durableNames to names, oldest first
+	names        map[string]*node // directory: the cached names
+	durableNames map[string]*node // directory: the durable names
+	renamed      []naming         // directory: from durableNames to names, oldest first
 }
 
 // change is a write at an offset, or a new size if bytes is nil.
@@ -107,8 +107,8 @@ type change struct {
 type naming struct {
 	name string
 	node *node
-	// The two changes of one rename have the same number. Within a folder they become durable
-	// together; between two folders, the sync of each folder saves its own.
+	// The two changes of one rename have the same number. Within a directory they become durable
+	// together; between two directories, the sync of each directory saves its own.
 	pair int
 }
 
@@ -119,10 +119,10 @@ func New() *Disk {
 	return d
 }
 
-func (d *Disk) newNode(folder bool) *node {
+func (d *Disk) newNode(directory bool) *node {
 	d.next++
-	n := &node{id: d.next, folder: folder}
-	if folder {
+	n := &node{id: d.next, directory: directory}
+	if directory {
 		n.names, n.durableNames = map[string]*node{}, map[string]*node{}
 	}
 	return n
@@ -148,7 +148,7 @@ func split(name string) []string {
 func (d *Disk) find(name string) (*node, Errno) {
 	n := d.root
 	for _, part := range split(name) {
-		if !n.folder {
+		if !n.directory {
 			return nil, ENOTDIR
 		}
 		child, ok := n.names[part]
@@ -160,20 +160,20 @@ func (d *Disk) find(name string) (*node, Errno) {
 	return n, 0
 }
 
-// parent returns the folder that contains name, and the last part of name.
+// parent returns the directory that contains name, and the last part of name.
 func (d *Disk) parent(name string) (*node, string, Errno) {
 	parts := split(name)
 	if len(parts) == 0 {
 		return nil, "", EINVAL
 	}
-	folder, errno := d.find(strings.Join(parts[:len(parts)-1], "/"))
+	directory, errno := d.find(strings.Join(parts[:len(parts)-1], "/"))
 	if errno != 0 {
 		return nil, "", errno
 	}
-	if !folder.folder {
+	if !directory.directory {
 		return nil, "", ENOTDIR
 	}
-	return folder, parts[len(parts)-1], 0
+	return directory, parts[len(parts)-1], 0
 }
 
 func (n *node) set(name string, child *node) {
@@ -185,71 +185,71 @@ func (n *node) set(name string, child *node) {
 	n.renamed = append(n.renamed, naming{name: name, node: child})
 }
 
-// Mkdir creates a folder.
+// Mkdir creates a directory.
 func (d *Disk) Mkdir(name string) Errno {
-	folder, last, errno := d.parent(name)
+	directory, last, errno := d.parent(name)
 	if errno != 0 {
 		return errno
 	}
-	if _, ok := folder.names[last]; ok {
+	if _, ok := directory.names[last]; ok {
 		return EEXIST
 	}
 	if v := d.watch(Call{Kind: Create, Path: name}); v.Errno != 0 {
 		return v.Errno
 	}
-	folder.set(last, d.newNode(true))
+	directory.set(last, d.newNode(true))
 	return 0
 }
 
-// Remove removes a file or an empty folder. A file that is still open can be used until it is
+// Remove removes a file or an empty directory. A file that is still open can be used until it is
 // closed.
-func (d *Disk) Remove(name string, folderWanted bool) Errno {
-	folder, last, errno := d.parent(name)
+func (d *Disk) Remove(name string, directoryWanted bool) Errno {
+	directory, last, errno := d.parent(name)
 	if errno != 0 {
 		return errno
 	}
-	n, ok := folder.names[last]
+	n, ok := directory.names[last]
 	switch {
 	case !ok:
 		return ENOENT
-	case n.folder && !folderWanted:
+	case n.directory && !directoryWanted:
 		return EISDIR
-	case !n.folder && folderWanted:
+	case !n.directory && directoryWanted:
 		return ENOTDIR
-	case n.folder && len(n.names) > 0:
+	case n.directory && len(n.names) > 0:
 		return ENOTEMPTY
 	}
 	if v := d.watch(Call{Kind: Remove, Path: name}); v.Errno != 0 {
 		return v.Errno
 	}
-	folder.set(last, nil)
+	directory.set(last, nil)
 	d.unlinked(n)
 	return 0
 }
 
-// Rename moves a file or folder. A file or empty folder with the new name is replaced.
+// Rename moves a file or directory. A file or empty directory with the new name is replaced.
 func (d *Disk) Rename(from, to string) Errno {
-	oldFolder, oldName, errno := d.parent(from)
+	oldDirectory, oldName, errno := d.parent(from)
 	if errno != 0 {
 		return errno
 	}
-	newFolder, newName, errno := d.parent(to)
+	newDirectory, newName, errno := d.parent(to)
 	if errno != 0 {
 		return errno
 	}
-	n, ok := oldFolder.names[oldName]
+	n, ok := oldDirectory.names[oldName]
 	if !ok {
 		return ENOENT
 	}
-	old := newFolder.names[newName]
+	old := newDirectory.names[newName]
 	switch {
 	case old == n:
 		return 0
-	case old != nil && old.folder && !n.folder:
+	case old != nil && old.directory && !n.directory:
 		return EISDIR
-	case old != nil && !old.folder && n.folder:
+	case old != nil && !old.directory && n.directory:
 		return ENOTDIR
-	case old != nil && old.folder && len(old.names) > 0:
+	case old != nil && old.directory && len(old.names) > 0:
 		return ENOTEMPTY
 	}
 	if v := d.watch(Call{Kind: Rename, Path: to}); v.Errno != 0 {
@@ -257,10 +257,10 @@ func (d *Disk) Rename(from, to string) Errno {
 	}
 	d.next++
 	pair := int(d.next)
-	newFolder.set(newName, n)
-	newFolder.renamed[len(newFolder.renamed)-1].pair = pair
-	oldFolder.set(oldName, nil)
-	oldFolder.renamed[len(oldFolder.renamed)-1].pair = pair
+	newDirectory.set(newName, n)
+	newDirectory.renamed[len(newDirectory.renamed)-1].pair = pair
+	oldDirectory.set(oldName, nil)
+	oldDirectory.renamed[len(oldDirectory.renamed)-1].pair = pair
 	if old != nil {
 		d.unlinked(old)
 	}
@@ -288,16 +288,18 @@ func (d *Disk) reserve(n *node, grown int64) Errno {
 	return 0
 }
 
-// Info describes a file or folder.
+// Info describes a file or directory.
 type Info struct {
-	Inode  uint64
-	Folder bool
-	Size   int64
+	Inode     uint64
+	Directory bool
+	Size      int64
 }
 
-func (n *node) info() Info { return Info{Inode: n.id, Folder: n.folder, Size: int64(len(n.data))} }
+func (n *node) info() Info {
+	return Info{Inode: n.id, Directory: n.directory, Size: int64(len(n.data))}
+}
 
-// Stat describes the file or folder with this name.
+// Stat describes the file or directory with this name.
 func (d *Disk) Stat(name string) (Info, Errno) {
 	n, errno := d.find(name)
 	if errno != 0 {
@@ -306,7 +308,7 @@ func (d *Disk) Stat(name string) (Info, Errno) {
 	return n.info(), 0
 }
 
-// Entry is one name in a folder.
+// Entry is one name in a directory.
 type Entry struct {
 	Name string
 	Info

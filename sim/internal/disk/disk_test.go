@@ -27,8 +27,8 @@ func syncAll(t *testing.T, list ...*File) {
 	}
 }
 
-func folder(d *Disk, name string) *File {
-	f, _ := d.Open(name, Open{FolderOnly: true})
+func directory(d *Disk, name string) *File {
+	f, _ := d.Open(name, Open{DirectoryOnly: true})
 	return f
 }
 
@@ -52,15 +52,15 @@ func loseNames(t *testing.T, make func(d *Disk)) *Disk {
 
 func content(d *Disk, name string) string { return string(d.Durable()[name]) }
 
-func TestRenameNeedsTheFoldersSync(t *testing.T) {
+func TestRenameNeedsTheDirectorySync(t *testing.T) {
 	with := func(syncs bool) func(d *Disk) {
 		return func(d *Disk) {
-			syncAll(t, write(t, d, "old", "1"), write(t, d, "new", "2"), folder(d, "/"))
+			syncAll(t, write(t, d, "old", "1"), write(t, d, "new", "2"), directory(d, "/"))
 			if errno := d.Rename("new", "old"); errno != 0 {
 				t.Fatal(errno)
 			}
 			if syncs {
-				syncAll(t, folder(d, "/"))
+				syncAll(t, directory(d, "/"))
 				_ = d.Mkdir("other")
 			}
 		}
@@ -87,7 +87,7 @@ func TestFileWithoutItsNameIsLost(t *testing.T) {
 func TestSyncCoversOnlyEarlierWrites(t *testing.T) {
 	d := New()
 	f := write(t, d, "a", "1")
-	syncAll(t, f, folder(d, "/"))
+	syncAll(t, f, directory(d, "/"))
 	f.BeginSync() // nothing to sync
 	_, _ = f.WriteAt([]byte("2"), 0)
 	syncAll(t, f)
@@ -116,7 +116,7 @@ func TestFailedSyncKeepsNothing(t *testing.T) {
 	for _, forgets := range []bool{false, true} {
 		d := New()
 		f := write(t, d, "a", "1")
-		syncAll(t, folder(d, "/"))
+		syncAll(t, directory(d, "/"))
 		d.Watch = func(c Call) Verdict { return Verdict{Errno: EIO, Dropped: forgets} }
 		if errno := f.Sync(); errno != EIO {
 			t.Fatalf("sync: %d", errno)
@@ -160,7 +160,7 @@ func TestFullDiskRefusesWrites(t *testing.T) {
 
 func TestDamageChangesDurableFiles(t *testing.T) {
 	d := New()
-	syncAll(t, write(t, d, "a", "1234"), folder(d, "/"))
+	syncAll(t, write(t, d, "a", "1234"), directory(d, "/"))
 	powerCut(d)
 	image := d.Clone()
 	if !d.Flip("a", 1, 0) || content(d, "a") != "1334" {
@@ -211,7 +211,7 @@ func TestWritesTearAtSectors(t *testing.T) {
 	for seed := range uint64(50) {
 		d := New()
 		f := write(t, d, "a", string(make([]byte, 4000)))
-		syncAll(t, f, folder(d, "/"))
+		syncAll(t, f, directory(d, "/"))
 		_, _ = f.WriteAt([]byte(strings.Repeat("x", length)), offset)
 		d.Crash(Plan{Torn: 1}, rand.New(rand.NewPCG(seed, 1)))
 		n := strings.Count(content(d, "a"), "x")
@@ -236,7 +236,7 @@ func TestAnySubsetOfChangesCanSurvive(t *testing.T) {
 	for seed := range uint64(seeds) {
 		d := New()
 		f := write(t, d, "a", "........")
-		syncAll(t, f, folder(d, "/"))
+		syncAll(t, f, directory(d, "/"))
 		for i := range int64(8) {
 			_, _ = f.WriteAt([]byte("x"), i)
 		}
@@ -256,7 +256,7 @@ func TestAnySubsetOfChangesCanSurvive(t *testing.T) {
 func TestMisdirectedWrite(t *testing.T) {
 	d := New()
 	f := write(t, d, "log", strings.Repeat("a", 1024))
-	syncAll(t, f, folder(d, "/"))
+	syncAll(t, f, directory(d, "/"))
 	elsewhere := int64(512)
 	d.Watch = func(c Call) Verdict {
 		if c.Kind == Write {

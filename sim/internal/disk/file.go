@@ -1,6 +1,6 @@
 package disk
 
-// File is an open file or folder.
+// File is an open file or directory.
 type File struct {
 	disk *Disk
 	node *node
@@ -12,15 +12,15 @@ type File struct {
 
 // Open holds the flags for opening a file.
 type Open struct {
-	Create, Exclusive, Truncate, FolderOnly bool
+	Create, Exclusive, Truncate, DirectoryOnly bool
 }
 
-// Open opens a file or folder.
+// Open opens a file or directory.
 func (d *Disk) Open(name string, o Open) (*File, Errno) {
 	n, errno := d.find(name)
 	switch {
 	case errno == ENOENT && o.Create:
-		folder, last, errno := d.parent(name)
+		directory, last, errno := d.parent(name)
 		if errno != 0 {
 			return nil, errno
 		}
@@ -28,16 +28,16 @@ func (d *Disk) Open(name string, o Open) (*File, Errno) {
 			return nil, v.Errno
 		}
 		n = d.newNode(false)
-		folder.set(last, n)
+		directory.set(last, n)
 	case errno != 0:
 		return nil, errno
 	case o.Create && o.Exclusive:
 		return nil, EEXIST
-	case o.FolderOnly && !n.folder:
+	case o.DirectoryOnly && !n.directory:
 		return nil, ENOTDIR
 	}
 	f := &File{disk: d, node: n, path: name}
-	if o.Truncate && !n.folder && len(n.data) > 0 {
+	if o.Truncate && !n.directory && len(n.data) > 0 {
 		if errno := f.Truncate(0); errno != 0 {
 			return nil, errno
 		}
@@ -51,9 +51,9 @@ func (f *File) Info() Info { return f.node.info() }
 // Path is the name by which the file was opened.
 func (f *File) Path() string { return f.path }
 
-// Entries lists an open folder, sorted by name.
+// Entries lists an open directory, sorted by name.
 func (f *File) Entries() ([]Entry, Errno) {
-	if !f.node.folder {
+	if !f.node.directory {
 		return nil, ENOTDIR
 	}
 	return f.node.entries(), 0
@@ -61,7 +61,7 @@ func (f *File) Entries() ([]Entry, Errno) {
 
 // ReadAt reads into p and returns the number of bytes, which is 0 at the end of the file.
 func (f *File) ReadAt(p []byte, offset int64) (int, Errno) {
-	if f.node.folder {
+	if f.node.directory {
 		return 0, EISDIR
 	}
 	v := f.disk.watch(Call{Kind: Read, Path: f.path, Offset: offset, Bytes: len(p)})
@@ -91,7 +91,7 @@ func (v Verdict) short(p []byte) []byte {
 
 // WriteAt writes p to the cache. A write that fails may have written a part of p.
 func (f *File) WriteAt(p []byte, offset int64) (int, Errno) {
-	if f.node.folder {
+	if f.node.directory {
 		return 0, EISDIR
 	}
 	if offset < 0 {
@@ -146,7 +146,7 @@ func resize(b []byte, size int64) []byte {
 
 // Truncate sets the size of the file.
 func (f *File) Truncate(size int64) Errno {
-	if f.node.folder {
+	if f.node.directory {
 		return EISDIR
 	}
 	if size < 0 {
@@ -168,7 +168,7 @@ func (f *File) Truncate(size int64) Errno {
 // not cover what is written in between.
 func (f *File) BeginSync() { f.marks = append(f.marks, f.node.changes()) }
 
-// changes is the number of changes since the file or folder was created.
+// changes is the number of changes since the file or directory was created.
 func (n *node) changes() uint64 { return n.settled + uint64(len(n.pending)+len(n.renamed)) }
 
 // due returns how many of the pending changes the current Sync makes durable: those before its
@@ -184,8 +184,8 @@ func (f *File) due() int {
 // Sync makes all changes before the matching BeginSync durable, or all changes if there was none.
 func (f *File) Sync() Errno {
 	due, n := f.due(), f.node
-	if n.folder {
-		return f.syncFolder(due)
+	if n.directory {
+		return f.syncDirectory(due)
 	}
 	v := f.disk.watch(Call{Kind: Sync, Path: f.path})
 	if v.Errno != 0 && !v.Dropped {
@@ -210,8 +210,8 @@ func (c change) apply(b []byte) []byte {
 	return b
 }
 
-func (f *File) syncFolder(due int) Errno {
-	v := f.disk.watch(Call{Kind: SyncFolder, Path: f.path})
+func (f *File) syncDirectory(due int) Errno {
+	v := f.disk.watch(Call{Kind: SyncDirectory, Path: f.path})
 	if v.Errno != 0 || v.NotDurable {
 		return v.Errno
 	}

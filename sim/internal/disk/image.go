@@ -11,7 +11,7 @@ import (
 func (d *Disk) Durable() map[string][]byte {
 	files := map[string][]byte{}
 	walk(d.root, "", true, func(name string, n *node) {
-		if !n.folder {
+		if !n.directory {
 			files[name] = slices.Clone(n.durable)
 		}
 	})
@@ -36,10 +36,10 @@ func (d *Disk) Hash(h hash.Hash) {
 	}
 }
 
-// walk visits all files and folders, sorted by name.
+// walk visits all files and directories, sorted by name.
 func walk(n *node, name string, durable bool, visit func(string, *node)) {
 	visit(strings.TrimPrefix(name, "/"), n)
-	if !n.folder {
+	if !n.directory {
 		return
 	}
 	names := n.names
@@ -63,9 +63,9 @@ func clone(n *node, done map[*node]*node) *node {
 	if c, ok := done[n]; ok {
 		return c
 	}
-	c := &node{id: n.id, folder: n.folder, durable: slices.Clone(n.durable), data: slices.Clone(n.durable)}
+	c := &node{id: n.id, directory: n.directory, durable: slices.Clone(n.durable), data: slices.Clone(n.durable)}
 	done[n] = c
-	if n.folder {
+	if n.directory {
 		c.names, c.durableNames = map[string]*node{}, map[string]*node{}
 		for _, name := range sortedKeys(n.durableNames) {
 			child := clone(n.durableNames[name], done)

@@ -10,12 +10,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is a second, simple implementation of a disk with one folder, as POSIX describes it: the
+// model is a second, simple implementation of a disk with one directory, as POSIX describes it: the
 // bytes that a program sees in each file, and those that may be durable.
 type model struct {
 	files map[string]*modelFile
 	names map[string]bool // certainly durable
-	maybe map[string]bool // changed since the last sync of the folder: may exist or not
+	maybe map[string]bool // changed since the last sync of the directory: may exist or not
 }
 
 type modelFile struct {
@@ -60,7 +60,7 @@ func TestDiskMatchesModel(t *testing.T) {
 				f := m.files[n]
 				f.durable, f.changes = slices.Clone(f.data), nil
 			},
-			"sync folder": func(t *rapid.T) {
+			"sync directory": func(t *rapid.T) {
 				f, _ := d.Open("/", Open{})
 				if errno := f.Sync(); errno != 0 {
 					t.Fatal(errno)

@@ -124,7 +124,7 @@ func drawEvent(d *schedule.Drawer) *schedule.Event {
 		return drawHostCall(d)
 	}
 	kinds := []kind{
-		{"sync", "", 200}, {"write", "raft.db", 400}, {"write", "", 30}, {"sync-folder", "", 4}, {"rename", "", 4}, {"rename", "snapshots", 2}, {"create", "snapshots", 6},
+		{"sync", "", 200}, {"write", "raft.db", 400}, {"write", "", 30}, {"sync-directory", "", 4}, {"rename", "", 4}, {"rename", "snapshots", 2}, {"create", "snapshots", 6},
 		{"remove", "snapshots", 4}, {"truncate", "", 3}, {"sync", "snapshots", 4}, {"sync", "identity", 3}, {"write", "identity", 2}, {"rename", "identity", 1},
 		{"sync", "node.json", 8}, {"write", "node.json", 6}, {"rename", "node.json", 5},
 		{cluster.OnLog, "leads the shard", 1}, {cluster.OnLog, "compacting logs", 2}, {cluster.OnLog, "starting snapshot", 3}, {cluster.OnLog, "snapshot complete", 2}, {cluster.OnLog, "creating new snapshot", 2},

@@ -77,7 +77,7 @@ func diskFaults() map[string]class {
 		}),
 		"name-error": failing("files cannot be created, renamed or removed: EIO", func(inj *injection) func(disk.Call) (disk.Verdict, bool) {
 			return func(c disk.Call) (disk.Verdict, bool) {
-				name := c.Kind == disk.Create || c.Kind == disk.Rename || c.Kind == disk.Remove || c.Kind == disk.SyncFolder
+				name := c.Kind == disk.Create || c.Kind == disk.Rename || c.Kind == disk.Remove || c.Kind == disk.SyncDirectory
 				return disk.Verdict{Errno: disk.EIO}, name && inj.draw.Float64() < inj.fault.Amount
 			}
 		}),

@@ -38,11 +38,11 @@ func drawnEvents() map[schedule.Event]bool {
 	return events
 }
 
-// sources returns all Go files in the folders, without tests, as one text.
-func sources(t *testing.T, folders ...string) []byte {
+// sources returns all Go files in the directories, without tests, as one text.
+func sources(t *testing.T, directories ...string) []byte {
 	var all bytes.Buffer
-	for _, folder := range folders {
-		err := filepath.WalkDir(folder, func(name string, e fs.DirEntry, err error) error {
+	for _, directory := range directories {
+		err := filepath.WalkDir(directory, func(name string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 				return err
 			}

@@ -13,16 +13,16 @@ import (
 
 // TestOnlySchedulesAreReplaced: a file that kvsim did not write is never overwritten.
 func TestOnlySchedulesAreReplaced(t *testing.T) {
-	folder := t.TempDir()
+	directory := t.TempDir()
 	at := func(name, text string) string {
-		name = filepath.Join(folder, name)
+		name = filepath.Join(directory, name)
 		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return name
 	}
 	s := Draw(1, schedule.Defaults{})
-	fresh := filepath.Join(folder, "fresh.json")
+	fresh := filepath.Join(directory, "fresh.json")
 	for range 2 { // the second time it replaces its own file
 		if err := WriteSchedule(fresh, s); err != nil {
 			t.Fatal(err)
@@ -40,14 +40,14 @@ func TestOnlySchedulesAreReplaced(t *testing.T) {
 			t.Errorf("%s is %q now (%v)", name, b, err)
 		}
 	}
-	for _, name := range []string{folder, filepath.Join(folder, "none", "s.json")} {
+	for _, name := range []string{directory, filepath.Join(directory, "none", "s.json")} {
 		if err := MayWriteSchedule(name); err == nil || !strings.Contains(err.Error(), "--out") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// TestRecordKeepsThePatch: the result in a folder can be read again, with the patch.
+// TestRecordKeepsThePatch: the result in a directory can be read again, with the patch.
 func TestRecordKeepsThePatch(t *testing.T) {
 	path := t.TempDir()
 	text, err := os.ReadFile("../../mutants/store-cas-ignores-revision.patch")

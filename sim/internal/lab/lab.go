@@ -54,7 +54,7 @@ func New(ctx context.Context, c Config) (*Lab, error) {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return nil, fmt.Errorf("no cache folder: %w", err)
+		return nil, fmt.Errorf("no cache directory: %w", err)
 	}
 	defer c.Build.While(compiling)()
 	return load(ctx, c.Engine, vm.Options{Interpreter: c.Interpreter, Cache: filepath.Join(cache, "kvorum", "machines")}, built)
@@ -142,7 +142,7 @@ func Draw(seed uint64, d schedule.Defaults) *schedule.Schedule {
 	return schedule.Draw(seed, d, faults.DrawFault)
 }
 
-// Root is the folder of the Go module that contains the current folder.
+// Root is the directory of the Go module that contains the current directory.
 func Root() (string, error) { return testrun.Root() }
 
 // Task is one run and the files to write about it. It is plain data, so that another process can do
@@ -153,9 +153,9 @@ type Task struct {
 	Without, Find []string // see cluster.Options
 	Env           []string // NAME=value, for the simulated programs and a patched simulator
 
-	Viewer string // file for the trace viewer; "": none
-	Folder string // directory for all files of the run; "": none
-	Patch  *Patch // to name in these files
+	Viewer    string // file for the trace viewer; "": none
+	Directory string // directory for all files of the run; "": none
+	Patch     *Patch // to name in these files
 
 	// Only for a patched lab:
 	CPULimit     time.Duration // then the run ends as undecided; 0: no limit
@@ -193,16 +193,16 @@ func (l *Lab) result(ctx context.Context, t Task) *sim.Result {
 
 func (l *Lab) doHere(ctx context.Context, t Task, failed func(cluster.Failure)) (outcome Outcome, err error) {
 	options := cluster.Options{Until: t.Until, Without: t.Without, Find: t.Find, Progress: t.Progress, Failed: failed}
-	var folder *Folder
-	if t.Folder != "" {
-		if folder, err = NewFolder(t.Folder, t.Schedule); err != nil {
+	var directory *Directory
+	if t.Directory != "" {
+		if directory, err = NewDirectory(t.Directory, t.Schedule); err != nil {
 			return Outcome{Result: emptyResult(t.Schedule)}, err
 		}
-		options.Log = folder.Log()
+		options.Log = directory.Log()
 	}
 	outcome.Result, outcome.Counters = l.simulate(ctx, t.Schedule, options, t.Env)
-	if folder != nil {
-		err = folder.Finish(t.Schedule, NewRecord(outcome.Result, t.Patch))
+	if directory != nil {
+		err = directory.Finish(t.Schedule, NewRecord(outcome.Result, t.Patch))
 	}
 	if err == nil && t.Viewer != "" {
 		err = outcome.Result.Viewer.WriteFile(t.Viewer)

@@ -17,30 +17,30 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// TestFolderIsReplacedOnlyIfOurs: --out never deletes files that kvsim did not write, and an
+// TestDirectoryIsReplacedOnlyIfOurs: --out never deletes files that kvsim did not write, and an
 // interrupted run does not delete those of an earlier run.
-func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
+func TestDirectoryIsReplacedOnlyIfOurs(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run")
-	begin := func(seed uint64) *Folder {
+	begin := func(seed uint64) *Directory {
 		t.Helper()
-		folder, err := NewFolder(path, Draw(seed, schedule.Defaults{}))
+		directory, err := NewDirectory(path, Draw(seed, schedule.Defaults{}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return folder
+		return directory
 	}
 	holds := func(when string, seed uint64, others ...string) {
 		t.Helper()
 		if s, err := ReadSchedule(path); err != nil || s.Seed != seed {
 			t.Errorf("%s: the schedule is %v, %v", when, s, err)
 		}
-		want := append([]string{markFile, ReadmeFile, CommitsFile, traceviewer.File, HistoryFile, LogFile, ReportFolder, ResultFile, ScheduleFile}, others...)
+		want := append([]string{markFile, ReadmeFile, CommitsFile, traceviewer.File, HistoryFile, LogFile, ReportDirectory, ResultFile, ScheduleFile}, others...)
 		var names []string
 		for _, e := range must(os.ReadDir(path)) {
 			names = append(names, e.Name())
 		}
 		if slices.Sort(want); !slices.Equal(names, want) {
-			t.Errorf("%s: the folder holds %q", when, names)
+			t.Errorf("%s: the directory holds %q", when, names)
 		}
 	}
 	over := func() *Record {
@@ -71,7 +71,7 @@ func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
 	if err := last.Finish(Draw(4, schedule.Defaults{}), over()); err == nil || !strings.Contains(err.Error(), "notes.txt") {
 		t.Errorf("somebody put a file into it meanwhile: %v", err)
 	}
-	if _, err := NewFolder(path, &schedule.Schedule{}); err == nil || !strings.Contains(err.Error(), "notes.txt") {
+	if _, err := NewDirectory(path, &schedule.Schedule{}); err == nil || !strings.Contains(err.Error(), "notes.txt") {
 		t.Errorf("with a file of somebody else in it: %v", err)
 	}
 	if err := OfCampaign().Make(path); err == nil {
@@ -80,8 +80,8 @@ func TestFolderIsReplacedOnlyIfOurs(t *testing.T) {
 	if err := errors.Join(os.Remove(notes), os.Remove(filepath.Join(path, markFile))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := NewFolder(path, &schedule.Schedule{}); err == nil || !strings.Contains(err.Error(), "--out") {
-		t.Errorf("a stranger's folder: %v", err)
+	if _, err := NewDirectory(path, &schedule.Schedule{}); err == nil || !strings.Contains(err.Error(), "--out") {
+		t.Errorf("a stranger's directory: %v", err)
 	}
 	if s, err := ReadSchedule(path); err != nil || s.Seed != 3 {
 		t.Errorf("a stranger's file is gone: %v", err)
@@ -99,12 +99,12 @@ func must[T any](v T, err error) T {
 // history is linearizable.
 func TestReportSaysWhatTheRunWas(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run")
-	folder, err := NewFolder(path, &schedule.Schedule{Seed: 4711})
+	directory, err := NewDirectory(path, &schedule.Schedule{Seed: 4711})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := &sim.Result{Viewer: &traceviewer.Run{}, Verdict: sim.Vacuous, Vacuous: "3 writes acknowledged", Report: &lin.Report{Verdict: lin.Linearizable}, Failures: []cluster.Failure{{Oracle: "digest", At: 2, Detail: "n1 at index 7"}, {Oracle: "stale reads", At: 65, Since: 1.5, Detail: "judged at the end"}}}
-	if err := folder.Finish(&schedule.Schedule{Seed: 4711}, NewRecord(r, nil)); err != nil {
+	if err := directory.Finish(&schedule.Schedule{Seed: 4711}, NewRecord(r, nil)); err != nil {
 		t.Fatal(err)
 	}
 	for name, wants := range map[string][]string{
@@ -112,7 +112,7 @@ func TestReportSaysWhatTheRunWas(t *testing.T) {
 		"index.html": {"<h1>vacuous: 3 writes acknowledged", "seed 4711", "<b>at 1.5s</b>: stale reads: judged", "<b>at 2s</b>: digest: n1 at index 7"},
 		"report.txt": {"seed 4711", "digest: n1 at index 7"},
 	} {
-		text, err := os.ReadFile(filepath.Join(path, ReportFolder, name))
+		text, err := os.ReadFile(filepath.Join(path, ReportDirectory, name))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -58,7 +58,7 @@ func newChanged(ctx context.Context, c build.Config) (*Lab, error) {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return nil, fmt.Errorf("no cache folder: %w", err)
+		return nil, fmt.Errorf("no cache directory: %w", err)
 	}
 	directory, err := patchedCache(filepath.Join(cache, "kvorum", "patched-labs"), built.Hash)
 	if err != nil {
@@ -96,7 +96,7 @@ func changedBuild(ctx context.Context, plain build.Config, changes []patch.Chang
 	if work == "" {
 		cache, err := os.UserCacheDir()
 		if err != nil {
-			return plain, fmt.Errorf("no cache folder: %w", err)
+			return plain, fmt.Errorf("no cache directory: %w", err)
 		}
 		work = filepath.Join(cache, "kvorum", "patched")
 	}
@@ -197,19 +197,19 @@ const keptPatched = 4
 
 // patchedCache creates the cache directory of a program and deletes those that have not been used
 // for the longest time. No process deletes a directory before the returned file is closed.
-func patchedCache(folder, hash string) (*os.File, error) {
-	own := filepath.Join(folder, hash)
+func patchedCache(directory, hash string) (*os.File, error) {
+	own := filepath.Join(directory, hash)
 	if err := os.MkdirAll(own, 0o755); err != nil {
 		return nil, fmt.Errorf("cache of patched programs: %w", err)
 	}
-	directory, err := os.Open(own)
+	opened, err := os.Open(own)
 	if err != nil {
 		return nil, fmt.Errorf("cache of patched programs: %w", err)
 	}
-	if err := errors.Join(syscall.Flock(int(directory.Fd()), syscall.LOCK_SH), os.Chtimes(own, time.Time{}, time.Now()), forget(folder, keptPatched)); err != nil {
-		return nil, fmt.Errorf("cache of patched programs: %w", errors.Join(err, directory.Close()))
+	if err := errors.Join(syscall.Flock(int(opened.Fd()), syscall.LOCK_SH), os.Chtimes(own, time.Time{}, time.Now()), forget(directory, keptPatched)); err != nil {
+		return nil, fmt.Errorf("cache of patched programs: %w", errors.Join(err, opened.Close()))
 	}
-	return directory, nil
+	return opened, nil
 }
 
 func removeUnlessUsed(path string) error {
@@ -224,9 +224,9 @@ func removeUnlessUsed(path string) error {
 	return os.RemoveAll(path)
 }
 
-// forget deletes all but the newest entries of a folder.
-func forget(folder string, kept int) error {
-	list, err := os.ReadDir(folder)
+// forget deletes all but the newest entries of a directory.
+func forget(directory string, kept int) error {
+	list, err := os.ReadDir(directory)
 	if err != nil {
 		return err
 	}
@@ -243,7 +243,7 @@ func forget(folder string, kept int) error {
 	}
 	slices.SortFunc(list, func(a, b os.DirEntry) int { return used[b.Name()].Compare(used[a.Name()]) })
 	for _, e := range list[min(kept, len(list)):] {
-		if err := removeUnlessUsed(filepath.Join(folder, e.Name())); err != nil {
+		if err := removeUnlessUsed(filepath.Join(directory, e.Name())); err != nil {
 			return err
 		}
 	}

@@ -9,9 +9,9 @@ import (
 )
 
 func TestNewestPatchedProgramsAndThoseInUseAreKept(t *testing.T) {
-	folder := t.TempDir()
+	directory := t.TempDir()
 	for age, program := range []int{0, 1, 2, 3, 1, 4, 5} {
-		own := must(patchedCache(folder, fmt.Sprint(program)))
+		own := must(patchedCache(directory, fmt.Sprint(program)))
 		defer own.Close()
 		if program != 0 { // that one stays in use
 			own.Close()
@@ -21,7 +21,7 @@ func TestNewestPatchedProgramsAndThoseInUseAreKept(t *testing.T) {
 		}
 	}
 	for program := range 6 {
-		if _, err := os.Stat(filepath.Join(folder, fmt.Sprint(program))); (err == nil) != (program != 2) {
+		if _, err := os.Stat(filepath.Join(directory, fmt.Sprint(program))); (err == nil) != (program != 2) {
 			t.Errorf("program %d: %v", program, err)
 		}
 	}

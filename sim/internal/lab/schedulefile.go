@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// ReadSchedule reads a schedule file, or the schedule in the folder of a run.
+// ReadSchedule reads a schedule file, or the schedule in the directory of a run.
 func ReadSchedule(path string) (*schedule.Schedule, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, ScheduleFile)
@@ -43,7 +43,7 @@ func MayWriteSchedule(name string) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if _, err := os.Stat(filepath.Dir(name)); err != nil {
-			return fmt.Errorf("--out %s: the folder %s does not exist; create it first", name, filepath.Dir(name))
+			return fmt.Errorf("--out %s: the directory %s does not exist; create it first", name, filepath.Dir(name))
 		}
 		return nil
 	case err != nil:

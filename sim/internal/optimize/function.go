@@ -13,7 +13,7 @@ const (
 
 func loadStackPointer() []byte { return []byte{opGlobalGet, 0, opLocalSet, localStackPointer} }
 
-// startOfCall makes room for the return address.
+// startOfCall makes space for the return address.
 func startOfCall() []byte { return []byte{opLocalGet, localStackPointer, opI32Const, 8, opI32Sub} }
 
 // function is the body of a Go function. cmd/internal/obj/wasm writes it like this, with the outer

@@ -109,8 +109,8 @@ func (lv *liveness) usable(nodes []wire.Node) (names []string) {
 	return names
 }
 
-// misplaced compares the members of all shards, and the folders on all disks, with the nodes of the
-// cluster.
+// misplaced compares the members of all shards, and the directories on all disks, with the nodes of
+// the cluster.
 func (lv *liveness) misplaced(nodes []wire.Node) string {
 	usable := lv.usable(nodes)
 	for _, shard := range lv.Topology.ShardNumbers() {
@@ -123,10 +123,10 @@ func (lv *liveness) misplaced(nodes []wire.Node) string {
 			return fmt.Sprintf("shard %d has the voters %q, and should have %d of the nodes %q", shard, voters, want, usable)
 		}
 		for _, n := range lv.Topology.Alive() {
-			_, missing := n.Disk.Stat(cluster.DataDir + "/" + nodedisk.ReplicaFolder(uint32(shard)))
+			_, missing := n.Disk.Stat(cluster.DataDir + "/" + nodedisk.ReplicaDirectory(uint32(shard)))
 			has := missing == 0
 			if _, votes := on[n.Name]; has != votes {
-				return fmt.Sprintf("shard %d has the voters %q, and %s has a folder for it: %t", shard, voters, n.Name, has)
+				return fmt.Sprintf("shard %d has the voters %q, and %s has a directory for it: %t", shard, voters, n.Name, has)
 			}
 		}
 	}

@@ -56,7 +56,7 @@ func (ds *disasters) copySurvivors(nodes []*cluster.Node) *disaster {
 		d.committed[uint32(shard)] = ds.Tap.CommitIndex(uint32(shard))
 	}
 	for _, n := range nodes {
-		files := nodedisk.Folder(n.Disk.Durable(), cluster.DataDir)
+		files := nodedisk.Directory(n.Disk.Durable(), cluster.DataDir)
 		if record, _ := nodedisk.ReadNode(files); n.IsDamaged() || record == nil || !record.Created {
 			d.isAll = d.isAll && !n.IsOn
 			continue

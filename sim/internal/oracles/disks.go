@@ -85,7 +85,7 @@ func (m *diskChecker) Crashed(n *cluster.Node) {
 }
 
 func (m *diskChecker) checkRecord(n *cluster.Node) {
-	files := nodedisk.Folder(n.Disk.Durable(), cluster.DataDir)
+	files := nodedisk.Directory(n.Disk.Durable(), cluster.DataDir)
 	now, err := nodedisk.ReadNode(files)
 	if err != nil {
 		m.Journal.Fail("disk-readable", fmt.Sprintf("%s after a crash: %v", n.Name, err))

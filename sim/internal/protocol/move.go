@@ -106,8 +106,8 @@ func (p *protocol) lateRemoval(s *state, n *node) bool {
 	return p.change(s, leader, n, 0)
 }
 
-// deleteReplica deletes the folder of a replica that is no longer a member, after the manifest says
-// so.
+// deleteReplica deletes the directory of a replica that is no longer a member, after the manifest
+// says so.
 func (p *protocol) deleteReplica(s *state, n *node) bool {
 	if !n.has() || n.leader || !p.isRemoved(s, n) {
 		return false

@@ -25,7 +25,7 @@ const (
 	membersAreInEntry  rule = "B's first members are those that the split entry names, not A's members when it is applied"
 	onlyNamedParents   rule = "only a replica of A that the split entry names makes a replica of B"
 	manifestIsRead     rule = "a split entry that is applied again makes no replica that the manifest calls removed"
-	manifestComesFirst rule = "the manifest calls a replica removed before its folder is deleted"
+	manifestComesFirst rule = "the manifest calls a replica removed before its directory is deleted"
 	votesStay          rule = "B's log, term and vote stay when A's replica makes the part again"
 	partWaitsForAll    rule = "A keeps the part until every voter of B has a snapshot of its own"
 	parentsStay        rule = "until then A removes only replicas whose disks are lost"

@@ -66,8 +66,8 @@ type manifest uint8
 const (
 	nothing     manifest = iota
 	basedOnPart          // there is a replica; its first state is only in A's log or snapshot
-	independent          // there is a replica, and all that it needs is in its own folder
-	removed              // the replica's folder is deleted
+	independent          // there is a replica, and all that it needs is in its own directory
+	removed              // the replica's directory is deleted
 )
 
 // B's entries are numbered in Raft's order, by term and index: of two logs, the one whose last

@@ -21,7 +21,7 @@ type Config struct {
 	Message func(what Message, shard uint32, from, to string)
 	// Signal, if not nil, is called while the bytes that show it are sent.
 	Signal func(Signal)
-	// Durable returns the part of a replica's folder that would survive a power loss now. It is
+	// Durable returns the part of a replica's directory that would survive a power loss now. It is
 	// slow, so it is called only for one in DurableEvery acknowledgements. nil: never.
 	Durable func(shard uint32, node string) (nodedisk.Image, error)
 	// DurableEvery: 1 checks each acknowledgement, 0 means the default of 256.

@@ -15,7 +15,7 @@ type kernel struct {
 }
 
 // descriptor is an open file descriptor of the program. One of the pointers is set, except for
-// standard streams and the root folder.
+// standard streams and the root directory.
 type descriptor struct {
 	used     bool
 	stream   bool // standard input, output, error
@@ -31,7 +31,7 @@ type descriptor struct {
 
 type descriptors struct{ list []descriptor }
 
-// rootFD is the descriptor of the root folder. All paths are relative to it.
+// rootFD is the descriptor of the root directory. All paths are relative to it.
 const rootFD = 3
 
 func (d *descriptors) init() {
@@ -88,7 +88,7 @@ func (d *descriptor) kind() byte {
 		return directory
 	case d.listener != nil, d.end != nil, d.dialing != nil:
 		return socket
-	case d.file.Info().Folder:
+	case d.file.Info().Directory:
 		return directory
 	}
 	return regular

@@ -22,7 +22,7 @@ type Program interface {
 // Options of an engine.
 type Options struct {
 	Interpreter bool   // slow; to test the compiler
-	Cache       string // folder that keeps compiled programs; "": do not keep them
+	Cache       string // directory that keeps compiled programs; "": do not keep them
 	MemoryPages uint32 // maximum memory of a VM in pages of 64 KiB; default 4096
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// path reads a path argument. It is relative to the root folder or to an open folder.
+// path reads a path argument. It is relative to the root directory or to an open directory.
 func (k *kernel) path(mem Memory, fd, pointer, length uint64) (string, disk.Errno) {
 	d := k.fds.get(u32(fd))
 	if d == nil || !d.preopen && d.file == nil {
@@ -31,7 +31,7 @@ func (k *kernel) pathOpen(mem Memory, a []uint64) uint64 {
 	}
 	const create, directory, exclusive, truncate, appends = 1, 2, 4, 8, 1
 	o := u32(a[4])
-	f, errno := k.config.Disk.Open(name, disk.Open{Create: o&create != 0, FolderOnly: o&directory != 0, Exclusive: o&exclusive != 0, Truncate: o&truncate != 0})
+	f, errno := k.config.Disk.Open(name, disk.Open{Create: o&create != 0, DirectoryOnly: o&directory != 0, Exclusive: o&exclusive != 0, Truncate: o&truncate != 0})
 	if errno != 0 {
 		return uint64(errno)
 	}
@@ -100,7 +100,7 @@ func (k *kernel) prestatName(mem Memory, a []uint64) uint64 {
 func (k *kernel) putInfo(mem Memory, at uint32, i disk.Info) uint64 {
 	var b [64]byte
 	binary.LittleEndian.PutUint64(b[8:], i.Inode)
-	b[16] = fileType(i.Folder)
+	b[16] = fileType(i.Directory)
 	b[24] = 1
 	binary.LittleEndian.PutUint64(b[32:], uint64(i.Size))
 	if !mem.Write(at, b[:]) {
@@ -110,8 +110,8 @@ func (k *kernel) putInfo(mem Memory, at uint32, i disk.Info) uint64 {
 	return 0
 }
 
-func fileType(folder bool) byte {
-	if folder {
+func fileType(directory bool) byte {
+	if directory {
 		return 3
 	}
 	return 4
@@ -196,7 +196,7 @@ func (k *kernel) readdir(mem Memory, a []uint64) uint64 {
 		b = binary.LittleEndian.AppendUint64(b, i+1)
 		b = binary.LittleEndian.AppendUint64(b, e.Inode)
 		b = binary.LittleEndian.AppendUint32(b, uint32(len(e.Name)))
-		b = append(b, fileType(e.Folder), 0, 0, 0)
+		b = append(b, fileType(e.Directory), 0, 0, 0)
 		b = append(b, e.Name...)
 	}
 	b = b[:min(len(b), int(u32(a[2])))]

@@ -58,7 +58,7 @@ function nodeBars(axis, periods) {
     [...of('paused'), ...of('down')].map(p => bar(axis, p, top(p.node), axis.bars, p.state))];
 }
 
-// faultBars puts each fault into the first row that has room.
+// faultBars puts each fault into the first row that has space.
 function faultBars(axis, periods) {
   const ends = [-1];
   const bars = periods.filter(period => period.state === 'fault').map(fault => {

@@ -159,12 +159,12 @@ func errorsFirst(errs ...error) error {
 // Config says what to build and with which changes. The zero value of each field but Root is a sane
 // default.
 type Config struct {
-	Root string // folder of the module's go.mod
-	// where copies go; default: kvorum/wasmbuild in the user's cache folder. May be shared by
+	Root string // directory of the module's go.mod
+	// where copies go; default: kvorum/wasmbuild in the user's cache directory. May be shared by
 	// builds at one time
 	Work     string
 	Patches  []Patch           // on top of LogPatches
-	Replaces map[string]string // further modules -> folder, absolute
+	Replaces map[string]string // further modules -> directory, absolute
 	// source file -> its replacement, absolute; not for files of the module cache
 	Overlay map[string]string
 	Flags   []string // further flags of go build and go vet
@@ -182,7 +182,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Work == "" {
 		cache, err := os.UserCacheDir()
 		if err != nil {
-			return c, fmt.Errorf("wasm build: no cache folder, give one by --work: %w", err)
+			return c, fmt.Errorf("wasm build: no cache directory, give one by --work: %w", err)
 		}
 		c.Work = filepath.Join(cache, "kvorum", "wasmbuild")
 	}

@@ -25,8 +25,8 @@ func TestModulesAreCopiedOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for module, folder := range first {
-		if _, err := os.Stat(filepath.Join(folder, "go.mod")); err != nil {
+	for module, directory := range first {
+		if _, err := os.Stat(filepath.Join(directory, "go.mod")); err != nil {
 			t.Errorf("%s: %v", module, err)
 		}
 	}
@@ -51,7 +51,7 @@ func TestModulesAreCopiedOnce(t *testing.T) {
 	}
 	left, err := filepath.Glob(filepath.Join(c.Work, "making-*"))
 	if err != nil || len(left) > 0 {
-		t.Errorf("temporary folders are left: %v %v", left, err)
+		t.Errorf("temporary directories are left: %v %v", left, err)
 	}
 }
 
@@ -95,11 +95,11 @@ func TestReplacedFilesAreEdited(t *testing.T) {
 	c := Config{Root: root(t), Work: t.TempDir(), Patches: []Patch{{
 		Module: "go.etcd.io/bbolt", Version: "v1.5.0", Replace: map[string]string{file: "// replaced\n" + string(b)},
 	}}}
-	folders, err := c.prepare(t.Context())
+	directories, err := c.prepare(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := os.ReadFile(filepath.Join(folders["go.etcd.io/bbolt"], file))
+	got, err := os.ReadFile(filepath.Join(directories["go.etcd.io/bbolt"], file))
 	if err != nil || !strings.HasPrefix(string(got), "// replaced\n") || !strings.Contains(string(got), "var DefaultPageSize = 4096") {
 		t.Errorf("not both changes are there (%v)", err)
 	}

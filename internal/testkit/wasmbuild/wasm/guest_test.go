@@ -31,7 +31,7 @@ func (m *machines) testGrowth(t *testing.T) {
 	const transactions = 4000
 	d := newDisk(t)
 	m.inside(t, d, "fill", "db", fmt.Sprint(transactions))
-	info, err := os.Stat(filepath.Join(d.folder, "db"))
+	info, err := os.Stat(filepath.Join(d.directory, "db"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,11 +54,11 @@ func (m *machines) testSameBytes(t *testing.T) {
 	inside, outside := newDisk(t), newDisk(t)
 	m.inside(t, inside, "fill", "db.array", "600")
 	m.outside(t, outside, "fill", "db.array", "600")
-	a, err := os.ReadFile(filepath.Join(inside.folder, "db.array"))
+	a, err := os.ReadFile(filepath.Join(inside.directory, "db.array"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := os.ReadFile(filepath.Join(outside.folder, "db.array"))
+	b, err := os.ReadFile(filepath.Join(outside.directory, "db.array"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,7 +69,7 @@ func (m *machines) load(t *testing.T, binary string) {
 	}
 }
 
-// run runs the guest on a disk that holds the folder, and returns what it printed.
+// run runs the guest on a disk that holds the directory, and returns what it printed.
 func (m *machines) run(ctx context.Context, d *disk, out *output, args ...string) error {
 	config := wazero.NewModuleConfig().WithName("").WithArgs(append([]string{"guest"}, args...)...).
 		WithStdout(out).WithStderr(out).
@@ -91,11 +91,11 @@ func (m *machines) inside(t *testing.T, d *disk, args ...string) string {
 	return out.tail()
 }
 
-// outside runs the native guest in the disk's folder.
+// outside runs the native guest in the disk's directory.
 func (m *machines) outside(t *testing.T, d *disk, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), m.native, args...)
-	cmd.Dir = d.folder
+	cmd.Dir = d.directory
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("guest %v natively: %v\n%s", args, err, out)
@@ -133,20 +133,20 @@ func lastLine(b []byte) string {
 	return s[strings.LastIndexByte(s, '\n')+1:]
 }
 
-// disk is a folder of the host that counts syncs instead of waiting for them, and that fails as
+// disk is a directory of the host that counts syncs instead of waiting for them, and that fails as
 // told.
 type disk struct {
 	sys.FS
-	folder string
-	syncs  atomic.Int64
-	writes atomic.Int64
+	directory string
+	syncs     atomic.Int64
+	writes    atomic.Int64
 	// nil: never; partial: bytes that arrive all the same
 	fails func(write int64) (partial int, errno sys.Errno)
 }
 
 func newDisk(t *testing.T) *disk {
-	folder := t.TempDir()
-	return &disk{FS: sysfs.DirFS(folder), folder: folder}
+	directory := t.TempDir()
+	return &disk{FS: sysfs.DirFS(directory), directory: directory}
 }
 
 func (d *disk) OpenFile(path string, flag sys.Oflag, perm os.FileMode) (sys.File, sys.Errno) {

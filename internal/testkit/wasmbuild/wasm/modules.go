@@ -56,8 +56,8 @@ func find(ctx context.Context, root string, patches []Patch) (map[string]module,
 	return found, nil
 }
 
-// prepare returns module -> folder of the patched copy. Copies are made once: the folder's name is
-// the hash of the patches.
+// prepare returns module -> directory of the patched copy. Copies are made once: the directory's
+// name is the hash of the patches.
 func (c Config) prepare(ctx context.Context) (map[string]string, error) {
 	return c.copiesWith(ctx, append(LogPatches(), c.Patches...))
 }
@@ -75,14 +75,14 @@ func (c Config) copiesWith(ctx context.Context, patches []Patch) (map[string]str
 	} else if err != nil {
 		return nil, err
 	}
-	folders := map[string]string{}
+	directories := map[string]string{}
 	for _, p := range patches {
-		folders[p.Module] = folderOf(parent, p.Module)
+		directories[p.Module] = directoryOf(parent, p.Module)
 	}
-	return folders, nil
+	return directories, nil
 }
 
-func folderOf(parent, module string) string {
+func directoryOf(parent, module string) string {
 	return filepath.Join(parent, strings.ReplaceAll(module, "/", "_"))
 }
 
@@ -98,17 +98,17 @@ func copyAndPatch(parent string, found map[string]module, patches []Patch) error
 	}
 	defer os.RemoveAll(temporary)
 	for path, m := range found {
-		if err := os.CopyFS(folderOf(temporary, path), os.DirFS(m.Dir)); err != nil {
+		if err := os.CopyFS(directoryOf(temporary, path), os.DirFS(m.Dir)); err != nil {
 			return fmt.Errorf("copy %s: %w", path, err)
 		}
 	}
 	for _, p := range patches {
-		if err := p.replace(folderOf(temporary, p.Module)); err != nil {
+		if err := p.replace(directoryOf(temporary, p.Module)); err != nil {
 			return err
 		}
 	}
 	for _, p := range patches {
-		if err := p.apply(folderOf(temporary, p.Module)); err != nil {
+		if err := p.apply(directoryOf(temporary, p.Module)); err != nil {
 			return err
 		}
 	}

@@ -24,9 +24,9 @@ type Edit struct{ File, Old, New string }
 
 // replace does the first step of apply. All patches do theirs before any goes on, so edits work on
 // what was replaced.
-func (p Patch) replace(folder string) error {
+func (p Patch) replace(directory string) error {
 	for file, content := range p.Replace {
-		name := filepath.Join(folder, file)
+		name := filepath.Join(directory, file)
 		if _, err := os.Stat(name); err != nil {
 			return fmt.Errorf("patch %s: %w", p.Module, err)
 		}
@@ -37,10 +37,10 @@ func (p Patch) replace(folder string) error {
 	return nil
 }
 
-// apply changes the copy of the module in folder.
-func (p Patch) apply(folder string) error {
+// apply changes the copy of the module in directory.
+func (p Patch) apply(directory string) error {
 	for _, e := range p.Edits {
-		name := filepath.Join(folder, e.File)
+		name := filepath.Join(directory, e.File)
 		b, err := os.ReadFile(name)
 		if err != nil {
 			return fmt.Errorf("patch %s: %w", p.Module, err)
@@ -53,7 +53,7 @@ func (p Patch) apply(folder string) error {
 		}
 	}
 	for file, content := range p.Files {
-		if err := writeNew(filepath.Join(folder, file), content); err != nil {
+		if err := writeNew(filepath.Join(directory, file), content); err != nil {
 			return fmt.Errorf("patch %s: %w", p.Module, err)
 		}
 	}

@@ -79,7 +79,7 @@ func look() string {
 	if err := os.MkdirAll("/data", 0o700); err != nil {
 		return err.Error()
 	}
-	if err := syncFolder("/"); err != nil {
+	if err := syncDirectory("/"); err != nil {
 		return err.Error()
 	}
 	synced, err := os.ReadFile("/data/raft.db")
@@ -118,10 +118,10 @@ func write(name string, b []byte) error {
 		return err
 	}
 	_, err = f.Write(b)
-	return errors.Join(err, f.Sync(), f.Close(), syncFolder("/data"))
+	return errors.Join(err, f.Sync(), f.Close(), syncDirectory("/data"))
 }
 
-func syncFolder(name string) error {
+func syncDirectory(name string) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err

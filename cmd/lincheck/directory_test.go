@@ -17,17 +17,17 @@ func TestDirectoriesWithOtherFilesAreRefused(t *testing.T) {
 	good := file(t, "good.jsonl", write1)
 	for _, c := range []struct {
 		name  string
-		files map[string]string // "" is a folder, -> a link
+		files map[string]string // "" is a directory, -> a link
 		code  int
 	}{
 		{"new", nil, exitLinearizable},
 		{"of an earlier report", map[string]string{reportMarker: "x", "index.html": "old", "search.html": "old", "report.txt": "old"}, exitLinearizable},
 		{"of an earlier report, with notes beside it", map[string]string{reportMarker: "x", "index.html": "old", "notes.txt": "mine"}, exitLinearizable},
 		{"somebody else's page", map[string]string{"index.html": "mine"}, exitUsage},
-		{"somebody else's folder", map[string]string{"notes.txt": "mine"}, exitUsage},
-		{"a folder in the way", map[string]string{reportMarker: "x", "search.html": ""}, exitUsage},
+		{"somebody else's directory", map[string]string{"notes.txt": "mine"}, exitUsage},
+		{"a directory in the way", map[string]string{reportMarker: "x", "search.html": ""}, exitUsage},
 		{"a link in the way", map[string]string{reportMarker: "x", "report.txt": "-> " + good}, exitUsage},
-		{"a mark that is a folder", map[string]string{reportMarker: "", "index.html": "mine"}, exitUsage},
+		{"a mark that is a directory", map[string]string{reportMarker: "", "index.html": "mine"}, exitUsage},
 	} {
 		dir := filepath.Join(t.TempDir(), "out")
 		for name, content := range c.files {
@@ -80,7 +80,7 @@ func TestReportDirectoryIsCheckedFirst(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	if _, err := os.Stat(dir); err == nil {
-		t.Error("the folder was made")
+		t.Error("the directory was made")
 	}
 	stderr.Reset()
 	if code := run(context.Background(), []string{"--report", filepath.Dir(file(t, "mine", "x")), file(t, "h", "{")}, nil, &stdout, &stderr); code != exitUsage || !strings.Contains(stderr.String(), "has a file mine") {
@@ -106,7 +106,7 @@ func TestReportOnTransactions(t *testing.T) {
 	}
 }
 
-// spoiler puts a file in the place of the report's folder as soon as the verdict is told.
+// spoiler puts a file in the place of the report's directory as soon as the verdict is told.
 type spoiler struct {
 	bytes.Buffer
 	dir string
@@ -122,7 +122,7 @@ func (s *spoiler) Write(b []byte) (int, error) {
 
 type full struct{}
 
-func (full) Write([]byte) (int, error) { return 0, errors.New("no room") }
+func (full) Write([]byte) (int, error) { return 0, errors.New("no space") }
 
 func TestFailedOutputKeepsABadVerdict(t *testing.T) {
 	for content, want := range map[string]int{write1 + write2 + fresh: exitUsage, write1 + write2 + stale: exitViolation, "": exitUndecided} {
@@ -132,7 +132,7 @@ func TestFailedOutputKeepsABadVerdict(t *testing.T) {
 		if code := run(context.Background(), []string{"--report", stdout.dir, history}, nil, stdout, &stderr); code != want || stdout.err != nil || !strings.Contains(stderr.String(), "report") {
 			t.Errorf("report: exit code %d, want %d (%v)\n%s", code, want, stdout.err, &stderr)
 		}
-		if code := run(context.Background(), []string{history}, nil, full{}, &stderr); code != want || !strings.Contains(stderr.String(), "no room") {
+		if code := run(context.Background(), []string{history}, nil, full{}, &stderr); code != want || !strings.Contains(stderr.String(), "no space") {
 			t.Errorf("summary: exit code %d, want %d", code, want)
 		}
 	}

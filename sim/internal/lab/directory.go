@@ -23,19 +23,19 @@ import (
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
-// Files in the folder of a run.
+// Files in the directory of a run.
 const (
-	ScheduleFile = "schedule.json"
-	ResultFile   = "result.json"
-	HistoryFile  = "history.jsonl"
-	LogFile      = "log.txt"
-	CommitsFile  = "commits.jsonl"
-	ReportFolder = "report" // a web page; begins at index.html
-	ReadmeFile   = "README.txt"
-	ShrunkFile   = "shrunk.json" // the shorter schedule
-	// folder for the files of a run that has not ended, or was interrupted
+	ScheduleFile    = "schedule.json"
+	ResultFile      = "result.json"
+	HistoryFile     = "history.jsonl"
+	LogFile         = "log.txt"
+	CommitsFile     = "commits.jsonl"
+	ReportDirectory = "report" // a web page; begins at index.html
+	ReadmeFile      = "README.txt"
+	ShrunkFile      = "shrunk.json" // the shorter schedule
+	// directory for the files of a run that has not ended, or was interrupted
 	unfinished = "unfinished"
-	markFile   = ".kvsim" // marks a folder that kvsim wrote and may replace
+	markFile   = ".kvsim" // marks a directory that kvsim wrote and may replace
 )
 
 // ViewerOf is the name of the trace viewer beside a schedule file.
@@ -43,26 +43,26 @@ func ViewerOf(scheduleFile string) string {
 	return strings.TrimSuffix(scheduleFile, ".json") + "." + traceviewer.File
 }
 
-// Folder is the output folder of one run. The files of an earlier run stay until this one has
+// Directory is the output directory of one run. The files of an earlier run stay until this one has
 // ended.
-type Folder struct {
+type Directory struct {
 	path string
 	log  *os.File
 	text *bufio.Writer
 }
 
-// Kind lists the files that kvsim writes into a folder, as names or patterns.
+// Kind lists the files that kvsim writes into a directory, as names or patterns.
 type Kind []string
 
-// OfRun is the folder of one run.
+// OfRun is the directory of one run.
 func OfRun() Kind {
-	return Kind{ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportFolder, ReadmeFile, ShrunkFile, traceviewer.File, ViewerOf(ShrunkFile), unfinished}
+	return Kind{ScheduleFile, ResultFile, HistoryFile, LogFile, CommitsFile, ReportDirectory, ReadmeFile, ShrunkFile, traceviewer.File, ViewerOf(ShrunkFile), unfinished}
 }
 
 // CoverageFile is the profile of a campaign for "go tool cover".
 const CoverageFile = "coverage.out"
 
-// OfCampaign is a folder with the schedules that failed, their trace viewer pages, and the
+// OfCampaign is a directory with the schedules that failed, their trace viewer pages, and the
 // coverage.
 func OfCampaign() Kind { return Kind{"seed-*.json", ViewerOf("seed-*.json"), CoverageFile} }
 
@@ -79,45 +79,45 @@ func (k Kind) MayMake(path string) error {
 	for _, e := range list {
 		own := func(pattern string) bool { ok, _ := filepath.Match(pattern, e.Name()); return ok }
 		if e.Name() != markFile && !slices.ContainsFunc(k, own) {
-			return fmt.Errorf("%s contains %s, which would be deleted: move it away, or name another folder with --out", path, e.Name())
+			return fmt.Errorf("%s contains %s, which would be deleted: move it away, or name another directory with --out", path, e.Name())
 		}
 	}
 	return err
 }
 
-// Make creates a folder. It replaces an existing one only if kvsim wrote everything in it.
+// Make creates a directory. It replaces an existing one only if kvsim wrote everything in it.
 func (k Kind) Make(path string) error {
 	if err := k.MayMake(path); err != nil {
 		return err
 	}
-	return testrun.NewFolder(path, markFile)
+	return testrun.NewDirectory(path, markFile)
 }
 
-// NewFolder creates the output folder for a run of s. Finish replaces the files of an earlier run,
-// but only if kvsim wrote everything in the folder.
-func NewFolder(path string, s *schedule.Schedule) (*Folder, error) {
+// NewDirectory creates the output directory for a run of s. Finish replaces the files of an earlier
+// run, but only if kvsim wrote everything in the directory.
+func NewDirectory(path string, s *schedule.Schedule) (*Directory, error) {
 	if err := OfRun().MayMake(path); err != nil {
 		return nil, err
 	}
-	if err := testrun.KeepFolder(path, markFile); err != nil {
+	if err := testrun.KeepDirectory(path, markFile); err != nil {
 		return nil, err
 	}
 	work := filepath.Join(path, unfinished)
 	if err := errors.Join(os.RemoveAll(work), os.Mkdir(work, 0o755)); err != nil {
-		return nil, fmt.Errorf("folder for the run: %w", err)
+		return nil, fmt.Errorf("directory for the run: %w", err)
 	}
 	log, err := os.Create(filepath.Join(work, LogFile))
 	if err != nil {
-		return nil, fmt.Errorf("folder for the run: %w", err)
+		return nil, fmt.Errorf("directory for the run: %w", err)
 	}
-	f := &Folder{path: path, log: log, text: bufio.NewWriterSize(log, 1<<20)}
+	f := &Directory{path: path, log: log, text: bufio.NewWriterSize(log, 1<<20)}
 	return f, f.write(ScheduleFile, s.Write) // needed also if the run is interrupted
 }
 
 // Log gets the log of the nodes and of the simulation.
-func (f *Folder) Log() io.Writer { return f.text }
+func (f *Directory) Log() io.Writer { return f.text }
 
-// Record describes a run. It is in the folder of the run, and in the last line of kvsim run.
+// Record describes a run. It is in the directory of the run, and in the last line of kvsim run.
 type Record struct {
 	*sim.Result
 	Failed []string `json:"oracles"`         // names of failed checks, the first one first
@@ -152,12 +152,12 @@ Make it shorter, if it fails:    kvsim shrink %[3]s%[4]s
 %[8]s: the log of all nodes and of the simulation
 %[9]s: the operations of the clients
 %[10]s: the writes that the nodes committed
-`, r.Seed, cmp.Or(r.Reason(), "good"), path, patch, ReportFolder, ScheduleFile, ResultFile, LogFile, HistoryFile, CommitsFile, traceviewer.File)
+`, r.Seed, cmp.Or(r.Reason(), "good"), path, patch, ReportDirectory, ScheduleFile, ResultFile, LogFile, HistoryFile, CommitsFile, traceviewer.File)
 }
 
 // Finish writes the result, history, report and trace viewer, and replaces the files of an earlier
 // run.
-func (f *Folder) Finish(s *schedule.Schedule, r *Record) error {
+func (f *Directory) Finish(s *schedule.Schedule, r *Record) error {
 	history := lin.History{Model: lin.Kvorum, Operations: r.History, Annotations: r.Annotations}
 	report := *r.Report
 	// a run can fail although its history is linearizable
@@ -174,7 +174,7 @@ func (f *Folder) Finish(s *schedule.Schedule, r *Record) error {
 		f.write(HistoryFile, func(w io.Writer) error { return testrun.WriteHistory(w, history) }),
 		f.write(CommitsFile, func(w io.Writer) error { return writeCommits(w, r.Result) }),
 		r.Viewer.WriteFile(filepath.Join(f.path, unfinished, traceviewer.File)),
-		lin.WriteReport(context.Background(), filepath.Join(f.path, unfinished, ReportFolder), history, report),
+		lin.WriteReport(context.Background(), filepath.Join(f.path, unfinished, ReportDirectory), history, report),
 	); err != nil {
 		return err
 	}
@@ -182,13 +182,13 @@ func (f *Folder) Finish(s *schedule.Schedule, r *Record) error {
 }
 
 // replace deletes the files of an earlier run and moves the new ones to their place.
-func (f *Folder) replace() error {
+func (f *Directory) replace() error {
 	if err := OfRun().MayMake(f.path); err != nil {
 		return err
 	}
 	old, err := os.ReadDir(f.path)
 	if err != nil {
-		return fmt.Errorf("folder for the run: %w", err)
+		return fmt.Errorf("directory for the run: %w", err)
 	}
 	for _, e := range old {
 		if e.Name() != markFile && e.Name() != unfinished {
@@ -248,11 +248,11 @@ func writeCommits(w io.Writer, r *sim.Result) error {
 	return commits.Flush()
 }
 
-func (f *Folder) write(name string, write func(io.Writer) error) error {
+func (f *Directory) write(name string, write func(io.Writer) error) error {
 	return testrun.WriteFile(filepath.Join(f.path, unfinished, name), write)
 }
 
-// ReadResult reads the result from the folder of a run.
+// ReadResult reads the result from the directory of a run.
 func ReadResult(path string) (*Record, error) {
 	b, err := os.ReadFile(filepath.Join(path, ResultFile))
 	if err != nil {

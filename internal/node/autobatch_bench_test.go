@@ -76,7 +76,7 @@ func load(callers, operations int, call func(i int) error) func(*testing.B) {
 	return func(b *testing.B) {
 		var begun atomic.Int64
 		var running sync.WaitGroup
-		before := processorTime(b)
+		before := cpuTime(b)
 		for range callers {
 			running.Go(func() {
 				for begun.Load() < int64(b.N) {
@@ -89,6 +89,6 @@ func load(callers, operations int, call func(i int) error) func(*testing.B) {
 		}
 		running.Wait()
 		b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "ops/s")
-		b.ReportMetric(float64((processorTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
+		b.ReportMetric(float64((cpuTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"sync"
 )
 
-// Folder is a node's data folder. Its identity file is replaced atomically and durably.
-type Folder struct {
+// Directory is a node's data directory. Its identity file is replaced atomically and durably.
+type Directory struct {
 	path string
 
 	mu struct {
@@ -22,34 +22,34 @@ type Folder struct {
 	}
 }
 
-// OpenFolder opens the data folder of the replica that want describes, or makes a new one;
+// OpenDirectory opens the data directory of the replica that want describes, or makes a new one;
 // want.Disk, want.Peers and want.LogStore are for a new one. It returns an error, and changes
-// nothing, if the folder belongs to another node or to another program.
-func OpenFolder(path string, want Identity) (*Folder, error) {
-	if err := MakeFolder(path); err != nil {
-		return nil, fmt.Errorf("data folder %s cannot be made: %w; give another with --data", path, err)
+// nothing, if the directory belongs to another node or to another program.
+func OpenDirectory(path string, want Identity) (*Directory, error) {
+	if err := MakeDirectory(path); err != nil {
+		return nil, fmt.Errorf("data directory %s cannot be made: %w; give another with --data", path, err)
 	}
 	raw, err := os.ReadFile(filepath.Join(path, IdentityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return newFolder(path, want)
+		return newDirectory(path, want)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("data folder %s cannot be read: %w; check its owner and mode", path, err)
+		return nil, fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode", path, err)
 	}
 	have, ok := decodeIdentity(raw)
 	if !ok {
-		return nil, fmt.Errorf("data folder %s: %s is corrupt or of another version: %s", path, IdentityFile, DamageAdvice)
+		return nil, fmt.Errorf("data directory %s: %s is corrupt or of another version: %s", path, IdentityFile, DamageAdvice)
 	}
 	if err := have.checkFlags(path, want); err != nil {
 		return nil, err
 	}
-	d := &Folder{path: path}
+	d := &Directory{path: path}
 	d.mu.identity = have
 	return d, nil
 }
 
-// newFolder makes an empty folder the data folder of the node that id describes.
-func newFolder(path string, id Identity) (*Folder, error) {
+// newDirectory makes an empty directory the data directory of the node that id describes.
+func newDirectory(path string, id Identity) (*Directory, error) {
 	if err := refuseForeignFiles(path); err != nil {
 		return nil, err
 	}
@@ -60,29 +60,30 @@ func newFolder(path string, id Identity) (*Folder, error) {
 		id.Peers = map[string]string{}
 	}
 	id.Version = identityVersion
-	d := &Folder{path: path}
+	d := &Directory{path: path}
 	d.mu.identity = id
 	return d, d.save(id)
 }
 
-// refuseForeignFiles returns an error if a folder without an identity file has anything in it: it
-// belongs to another program, or its identity file was lost.
+// refuseForeignFiles returns an error if a directory without an identity file has anything in it:
+// it belongs to another program, or its identity file was lost.
 func refuseForeignFiles(path string) error {
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return fmt.Errorf("data folder %s cannot be read: %w; check its owner and mode", path, err)
+		return fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode", path, err)
 	}
 	for _, e := range entries {
 		switch e.Name() {
 		case "lost+found", IdentityFile + ".tmp":
 		default:
-			return fmt.Errorf("data folder %s holds %q but no %s: it is not a kvorum folder, or lost its identity; give an empty folder with --data", path, e.Name(), IdentityFile)
+			return fmt.Errorf("data directory %s holds %q but no %s: it is not a kvorum directory, or lost its identity; give an empty directory with --data", path, e.Name(), IdentityFile)
 		}
 	}
 	return nil
 }
 
-// IsUnused reports whether a folder has at most its identity: no log, no vote, and no other file.
+// IsUnused reports whether a directory has at most its identity: no log, no vote, and no other
+// file.
 func IsUnused(path string) bool {
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
@@ -100,8 +101,8 @@ func NewID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// Identity returns a copy of what the folder says of itself.
-func (d *Folder) Identity() Identity {
+// Identity returns a copy of what the directory says of itself.
+func (d *Directory) Identity() Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	id := d.mu.identity
@@ -116,7 +117,7 @@ func (d *Folder) Identity() Identity {
 // Learn stores the disk id of a peer, durably, the first time that the peer is met. Later it
 // reports whether the peer still has that disk. If not, the disk was wiped or swapped, and the peer
 // must not take part in the shard (guard G11, wiped disk).
-func (d *Folder) Learn(node, disk string) (isSame bool, err error) {
+func (d *Directory) Learn(node, disk string) (isSame bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if known, ok := d.mu.identity.Peers[node]; ok {
@@ -131,7 +132,7 @@ func (d *Folder) Learn(node, disk string) (isSame bool, err error) {
 }
 
 // SetFormed records, durably, that Raft starts here. From then on its files must exist.
-func (d *Folder) SetFormed() error {
+func (d *Directory) SetFormed() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.mu.identity.Formed {
@@ -141,7 +142,7 @@ func (d *Folder) SetFormed() error {
 	return d.save(d.mu.identity)
 }
 
-func (d *Folder) save(id Identity) error {
+func (d *Directory) save(id Identity) error {
 	var err error
 	if id.Checksum, err = id.sum(); err != nil {
 		return err

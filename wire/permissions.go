@@ -2,22 +2,24 @@ package wire
 
 import "strings"
 
-// Rights say what a client may do. A prefix stands for all keys that begin with it; "" stands for
-// all keys.
-type Rights struct {
+// Permissions say what a client may do. A prefix stands for all keys that begin with it; "" stands
+// for all keys.
+type Permissions struct {
 	Read  []string `json:"read,omitempty"`
 	Write []string `json:"write,omitempty"` // read, too
 	Admin bool     `json:"admin,omitempty"` // everything
 }
 
 // MayRead reports whether the client may read all keys that begin with prefix, or the key prefix.
-func (r *Rights) MayRead(prefix string) bool { return within(prefix, r.Read) || r.MayWrite(prefix) }
+func (r *Permissions) MayRead(prefix string) bool {
+	return within(prefix, r.Read) || r.MayWrite(prefix)
+}
 
 // MayWrite reports whether the client may write all keys that begin with prefix, or the key prefix.
-func (r *Rights) MayWrite(prefix string) bool { return r.Admin || within(prefix, r.Write) }
+func (r *Permissions) MayWrite(prefix string) bool { return r.Admin || within(prefix, r.Write) }
 
 // None reports whether the client may do nothing.
-func (r *Rights) None() bool { return !r.Admin && len(r.Read)+len(r.Write) == 0 }
+func (r *Permissions) None() bool { return !r.Admin && len(r.Read)+len(r.Write) == 0 }
 
 func within(key string, prefixes []string) bool {
 	for _, prefix := range prefixes {
@@ -32,7 +34,7 @@ func within(key string, prefixes []string) bool {
 type Token struct {
 	Name string `json:"name"`
 	ID   string `json:"id"` // the part of the token that is no secret
-	Rights
+	Permissions
 	Created uint64 `json:"created"` // seconds since 1970
 	// Hash is the SHA-256 of the token in hexadecimal. Clients do not get it.
 	Hash string `json:"hash,omitempty"`
@@ -46,7 +48,7 @@ type Tokens struct {
 // CreateToken is the body of POST /v1/tokens.
 type CreateToken struct {
 	Name string `json:"name"`
-	Rights
+	Permissions
 	// ID, Hash and Created restore a token of a backup, instead of making a new one.
 	ID      string `json:"id,omitempty"`
 	Hash    string `json:"hash,omitempty"`

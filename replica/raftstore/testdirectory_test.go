@@ -23,23 +23,24 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func newTestDisk(folder string) *Disk {
-	return NewDisk(folder, 64<<10, time.Hour)
+func newTestDisk(directory string) *Disk {
+	return NewDisk(directory, 64<<10, time.Hour)
 }
 
-// testFolder is the data folder of a node that does not run.
-type testFolder struct {
+// testDirectory is the data directory of a node that does not run.
+type testDirectory struct {
 	t        *testing.T
 	path     string
 	identity Identity // the node's flags
 }
 
-func newEmptyFolder(t *testing.T) *testFolder {
-	return &testFolder{t: t, path: filepath.Join(memdir.New(t), "n0"), identity: Identity{Cluster: "test", Node: "n0", ShardCount: 1, SlotFunction: "last-byte"}}
+func newEmptyDirectory(t *testing.T) *testDirectory {
+	return &testDirectory{t: t, path: filepath.Join(memdir.New(t), "n0"), identity: Identity{Cluster: "test", Node: "n0", ShardCount: 1, SlotFunction: "last-byte"}}
 }
 
-// newUsedFolder has the log entries 1 to 30 of term 2, and this node's vote for itself in term 2.
-func newUsedFolder(t *testing.T) *testFolder { return newUsedFolderWith(t, "") }
+// newUsedDirectory has the log entries 1 to 30 of term 2, and this node's vote for itself in term
+// 2.
+func newUsedDirectory(t *testing.T) *testDirectory { return newUsedDirectoryWith(t, "") }
 
 // withEachLogStore runs test for each value of Identity.LogStore.
 func withEachLogStore(t *testing.T, test func(t *testing.T, logStore string)) {
@@ -47,14 +48,14 @@ func withEachLogStore(t *testing.T, test func(t *testing.T, logStore string)) {
 	t.Run("wal", func(t *testing.T) { test(t, LogStoreWAL) })
 }
 
-func newUsedFolderWith(t *testing.T, logStore string) *testFolder {
-	f := newEmptyFolder(t)
+func newUsedDirectoryWith(t *testing.T, logStore string) *testDirectory {
+	f := newEmptyDirectory(t)
 	f.identity.LogStore = logStore
-	folder, err := OpenFolder(f.path, f.identity)
+	directory, err := OpenDirectory(f.path, f.identity)
 	must(t, err)
-	s, err := f.openStore(folder)
+	s, err := f.openStore(directory)
 	must(t, err)
-	must(t, folder.SetFormed())
+	must(t, directory.SetFormed())
 	must(t, s.Votes.SetUint64(keyTerm, 2))
 	must(t, s.Votes.SetUint64(keyVoteTerm, 2))
 	must(t, s.Votes.Set(keyVoteCandidate, []byte("n0")))
@@ -65,22 +66,22 @@ func newUsedFolderWith(t *testing.T, logStore string) *testFolder {
 	return f
 }
 
-func (f *testFolder) file(name string) string { return filepath.Join(f.path, name) }
+func (f *testDirectory) file(name string) string { return filepath.Join(f.path, name) }
 
-func (f *testFolder) open() (*Store, error) {
-	folder, err := OpenFolder(f.path, f.identity)
+func (f *testDirectory) open() (*Store, error) {
+	directory, err := OpenDirectory(f.path, f.identity)
 	if err != nil {
 		return nil, err
 	}
-	return f.openStore(folder)
+	return f.openStore(directory)
 }
 
-func (f *testFolder) openStore(folder *Folder) (*Store, error) {
-	return Open(folder, Options{Disk: newTestDisk(f.path), CacheBytes: fixedBytes(1 << 20), SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
+func (f *testDirectory) openStore(directory *Directory) (*Store, error) {
+	return Open(directory, Options{Disk: newTestDisk(f.path), CacheBytes: fixedBytes(1 << 20), SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
 }
 
-// mustOpen opens the folder, and closes it when the test ends, if the test has not.
-func (f *testFolder) mustOpen() *Store {
+// mustOpen opens the directory, and closes it when the test ends, if the test has not.
+func (f *testDirectory) mustOpen() *Store {
 	f.t.Helper()
 	s, err := f.open()
 	must(f.t, err)
@@ -92,8 +93,9 @@ func (f *testFolder) mustOpen() *Store {
 	return s
 }
 
-// mustRefuse wants an error that says all of parts, and a folder with the same content as before.
-func (f *testFolder) mustRefuse(parts ...string) {
+// mustRefuse wants an error that says all of parts, and a directory with the same content as
+// before.
+func (f *testDirectory) mustRefuse(parts ...string) {
 	f.t.Helper()
 	before := f.content()
 	s, err := f.open()
@@ -108,12 +110,12 @@ func (f *testFolder) mustRefuse(parts ...string) {
 		}
 	}
 	if !maps.Equal(f.content(), before) {
-		f.t.Error("the refused folder was changed")
+		f.t.Error("the refused directory was changed")
 	}
 }
 
-// content is what is in each file of the folder.
-func (f *testFolder) content() map[string]string {
+// content is what is in each file of the directory.
+func (f *testDirectory) content() map[string]string {
 	f.t.Helper()
 	files := map[string]string{}
 	must(f.t, filepath.WalkDir(f.path, func(path string, entry fs.DirEntry, err error) error {

@@ -13,32 +13,32 @@ import (
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
-// MayBeNew returns the error with which NewFolder would refuse the folder, without changing
+// MayBeNew returns the error with which NewDirectory would refuse the directory, without changing
 // anything.
 func MayBeNew(path, mark string) error {
 	list, err := os.ReadDir(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return fmt.Errorf("folder for the run: %w", err)
+		return fmt.Errorf("directory for the run: %w", err)
 	case len(list) > 0:
 		file, err := os.Open(filepath.Join(path, mark))
 		if err != nil {
-			return fmt.Errorf("%s exists and is no folder of an earlier run: name another with --out", path)
+			return fmt.Errorf("%s exists and is no directory of an earlier run: name another with --out", path)
 		}
 		defer file.Close()
 		lock := syscall.Flock_t{Type: syscall.F_WRLCK}
 		if err := syscall.FcntlFlock(file.Fd(), syscall.F_GETLK, &lock); err == nil && lock.Type != syscall.F_UNLCK {
-			return fmt.Errorf("a run is under way in %s, of process %d: name another folder with --out", path, lock.Pid)
+			return fmt.Errorf("a run is under way in %s, of process %d: name another directory with --out", path, lock.Pid)
 		}
 	}
 	return nil
 }
 
-// hold locks the mark file of a folder until the process ends, so that no other process takes the
-// run for a finished one and replaces it. The lock (fcntl) belongs to the process, so a second run
-// in the same process may replace the folder. The descriptor stays open on purpose, because closing
-// it would release the lock.
+// hold locks the mark file of a directory until the process ends, so that no other process takes
+// the run for a finished one and replaces it. The lock (fcntl) belongs to the process, so a second
+// run in the same process may replace the directory. The descriptor stays open on purpose, because
+// closing it would release the lock.
 func hold(path, mark string) error {
 	fd, err := syscall.Open(filepath.Join(path, mark), syscall.O_RDWR|syscall.O_CREAT|syscall.O_CLOEXEC, 0o644)
 	if err != nil {
@@ -50,23 +50,24 @@ func hold(path, mark string) error {
 	return nil
 }
 
-// NewFolder creates the folder of a run. It replaces a folder of the same program, which has the
-// file mark. It refuses other folders that are not empty, and one that a running process uses.
-func NewFolder(path, mark string) error {
+// NewDirectory creates the directory of a run. It replaces a directory of the same program, which
+// has the file mark. It refuses other directories that are not empty, and one that a running
+// process uses.
+func NewDirectory(path, mark string) error {
 	if err := MayBeNew(path, mark); err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(path, mark)); err == nil {
-		// Keep an empty folder instead of creating it again.
+		// Keep an empty directory instead of creating it again.
 		if err := os.RemoveAll(path); err != nil {
-			return fmt.Errorf("replace the folder of an earlier run: %w", err)
+			return fmt.Errorf("replace the directory of an earlier run: %w", err)
 		}
 	}
 	return take(path, mark)
 }
 
-// KeepFolder is like NewFolder, but keeps the files of an earlier run.
-func KeepFolder(path, mark string) error {
+// KeepDirectory is like NewDirectory, but keeps the files of an earlier run.
+func KeepDirectory(path, mark string) error {
 	if err := MayBeNew(path, mark); err != nil {
 		return err
 	}
@@ -75,10 +76,10 @@ func KeepFolder(path, mark string) error {
 
 func take(path, mark string) error {
 	if err := os.MkdirAll(path, 0o755); err != nil {
-		return fmt.Errorf("folder for the run: %w", err)
+		return fmt.Errorf("directory for the run: %w", err)
 	}
 	if err := hold(path, mark); err != nil {
-		return fmt.Errorf("folder for the run: %w", err)
+		return fmt.Errorf("directory for the run: %w", err)
 	}
 	return nil
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
-// TestFolderOfOtherNodeIsRefused: a folder of another replica is refused with what differs, and
-// nothing is written.
-func TestFolderOfOtherNodeIsRefused(t *testing.T) {
-	f := newUsedFolder(t)
+// TestDirectoryOfOtherNodeIsRefused: a directory of another replica is refused with what differs,
+// and nothing is written.
+func TestDirectoryOfOtherNodeIsRefused(t *testing.T) {
+	f := newUsedDirectory(t)
 	flags := f.identity
 	for what, change := range map[string]func(id *Identity){
 		"cluster":       func(id *Identity) { id.Cluster = "other" },
@@ -30,23 +30,23 @@ func TestFolderOfOtherNodeIsRefused(t *testing.T) {
 	} {
 		f.identity = flags
 		change(&f.identity)
-		f.mustRefuse("belongs to "+what+" ", "put back the folder")
+		f.mustRefuse("belongs to "+what+" ", "put back the directory")
 	}
 	f.identity = flags
 	f.mustOpen()
 }
 
-// TestForeignOrDamagedFolderIsRefused: files that are not ours, and a damaged identity, are left
+// TestForeignOrDamagedDirectoryIsRefused: files that are not ours, and a damaged identity, are left
 // alone.
-func TestForeignOrDamagedFolderIsRefused(t *testing.T) {
-	f := newEmptyFolder(t)
+func TestForeignOrDamagedDirectoryIsRefused(t *testing.T) {
+	f := newEmptyDirectory(t)
 	must(t, os.MkdirAll(f.path, 0o700))
 	must(t, os.WriteFile(f.file("notes.txt"), []byte("of another program"), 0o600))
-	f.mustRefuse("notes.txt", "not a kvorum folder", "--data")
+	f.mustRefuse("notes.txt", "not a kvorum directory", "--data")
 
 	for name, content := range map[string]string{"cut": `{"version": 1, "clus`, "empty": "", "later": `{"version": 4, "disk": "d"}`, "unchecked": `{"version": 2, "disk": "d"}`, "no disk": `{"version": 1}`} {
 		t.Run(name, func(t *testing.T) {
-			f := newEmptyFolder(t)
+			f := newEmptyDirectory(t)
 			must(t, os.MkdirAll(f.path, 0o700))
 			must(t, os.WriteFile(f.file(IdentityFile), []byte(content), 0o600))
 			f.mustRefuse(IdentityFile, "corrupt or of another version")
@@ -54,10 +54,10 @@ func TestForeignOrDamagedFolderIsRefused(t *testing.T) {
 	}
 }
 
-// TestFolderWithoutIdentityIsRefused: a folder that lost its identity is not adopted.
-func TestFolderWithoutIdentityIsRefused(t *testing.T) {
+// TestDirectoryWithoutIdentityIsRefused: a directory that lost its identity is not adopted.
+func TestDirectoryWithoutIdentityIsRefused(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedFolderWith(t, logStore)
+		f := newUsedDirectoryWith(t, logStore)
 		must(t, os.Remove(f.file(IdentityFile)))
 		f.mustRefuse("lost its identity")
 	})
@@ -66,7 +66,7 @@ func TestFolderWithoutIdentityIsRefused(t *testing.T) {
 // TestTruncatedLogFileIsRefused: any length but the whole is refused before bolt maps the file,
 // which would end the process.
 func TestTruncatedLogFileIsRefused(t *testing.T) {
-	f := newUsedFolder(t)
+	f := newUsedDirectory(t)
 	path := f.file(logFile)
 	whole, err := os.ReadFile(path)
 	must(t, err)
@@ -78,16 +78,16 @@ func TestTruncatedLogFileIsRefused(t *testing.T) {
 		f.mustRefuse(logFile)
 	}
 	must(t, os.WriteFile(path, whole[:need-1], 0o600))
-	f.mustRefuse("truncated", "keep this data folder")
+	f.mustRefuse("truncated", "keep this data directory")
 	must(t, os.WriteFile(path, whole, 0o600))
 	f.mustOpen()
 }
 
-// TestRefusedFolderIsNotChanged: a refused folder gains no reserve, and keeps what a crash left
-// among the snapshots.
-func TestRefusedFolderIsNotChanged(t *testing.T) {
+// TestRefusedDirectoryIsNotChanged: a refused directory gains no reserve, and keeps what a crash
+// left among the snapshots.
+func TestRefusedDirectoryIsNotChanged(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedFolderWith(t, logStore)
+		f := newUsedDirectoryWith(t, logStore)
 		path := f.file(logFile)
 		whole, err := os.ReadFile(path)
 		must(t, err)
@@ -95,13 +95,13 @@ func TestRefusedFolderIsNotChanged(t *testing.T) {
 		must(t, os.WriteFile(path, whole[:len(whole)/2+1], 0o600))
 		f.mustRefuse("truncated")
 
-		half := filepath.Join(f.path, snapshotFolder, "2-9-1.tmp")
+		half := filepath.Join(f.path, snapshotDirectory, "2-9-1.tmp")
 		must(t, os.MkdirAll(half, 0o700))
 		must(t, os.WriteFile(filepath.Join(half, "state.bin"), []byte("half"), 0o600))
 		f.mustRefuse("truncated")
 
 		must(t, os.WriteFile(path, whole, 0o600))
-		damaged := filepath.Join(f.path, snapshotFolder, "2-9-2")
+		damaged := filepath.Join(f.path, snapshotDirectory, "2-9-2")
 		must(t, os.MkdirAll(damaged, 0o700))
 		must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version": 1, "ID": "2-9-2", "Index": 9, "Term": 2}`), 0o600))
 		must(t, os.WriteFile(filepath.Join(damaged, "state.bin"), []byte("damaged"), 0o600))
@@ -117,7 +117,7 @@ func TestRefusedFolderIsNotChanged(t *testing.T) {
 
 // TestTwoDamagedMetaPagesAreRefused: one damaged meta page is what a crash leaves, two are the end.
 func TestTwoDamagedMetaPagesAreRefused(t *testing.T) {
-	f := newUsedFolder(t)
+	f := newUsedDirectory(t)
 	path := f.file(logFile)
 	whole, err := os.ReadFile(path)
 	must(t, err)
@@ -137,7 +137,7 @@ func TestTwoDamagedMetaPagesAreRefused(t *testing.T) {
 // start. bbolt would go back to the other, and with it by one transaction: a vote, or entries that
 // it has acknowledged.
 func TestFlippedBitInNewestMetaPageIsRefused(t *testing.T) {
-	f := newUsedFolder(t)
+	f := newUsedDirectory(t)
 	path := f.file(logFile)
 	whole, err := os.ReadFile(path)
 	must(t, err)
@@ -179,7 +179,7 @@ func TestFlippedBitInNewestMetaPageIsRefused(t *testing.T) {
 // would panic, or make it anew and empty.
 func TestMissingBucketIsRefused(t *testing.T) {
 	for _, name := range []string{"conf", "logs"} {
-		f := newUsedFolder(t)
+		f := newUsedDirectory(t)
 		path := f.file(logFile)
 		db, err := bolt.Open(path, 0o600, nil)
 		must(t, err)
@@ -192,7 +192,7 @@ func TestMissingBucketIsRefused(t *testing.T) {
 // TestDamagedPagesAreAnError: damage anywhere in the file is an error with advice, or it hit a byte
 // that carries nothing. Never a crash, and never a change.
 func TestDamagedPagesAreAnError(t *testing.T) {
-	f := newUsedFolder(t)
+	f := newUsedDirectory(t)
 	path := f.file(logFile)
 	whole, err := os.ReadFile(path)
 	must(t, err)
@@ -207,7 +207,7 @@ func TestDamagedPagesAreAnError(t *testing.T) {
 		before := f.content()
 		if err := checkLogFile(path, true); err != nil {
 			found++
-			if !strings.Contains(err.Error(), "keep this data folder") {
+			if !strings.Contains(err.Error(), "keep this data directory") {
 				t.Errorf("%v gives no advice", err)
 			}
 		}
@@ -220,11 +220,11 @@ func TestDamagedPagesAreAnError(t *testing.T) {
 	}
 }
 
-// TestLogFileInUseIsRefused: two processes on one folder.
+// TestLogFileInUseIsRefused: two processes on one directory.
 func TestLogFileInUseIsRefused(t *testing.T) {
 	withEachLogStore(t, func(t *testing.T, logStore string) {
 		synctest.Test(t, func(t *testing.T) { // it waits a second for the lock
-			f := newUsedFolderWith(t, logStore)
+			f := newUsedDirectoryWith(t, logStore)
 			db, err := bolt.Open(f.file(logFile), 0o600, nil)
 			must(t, err)
 			defer db.Close()
@@ -233,13 +233,13 @@ func TestLogFileInUseIsRefused(t *testing.T) {
 	})
 }
 
-// TestFlippedBitInIdentityIsRefused: whatever single bit of the identity flips, the folder is
+// TestFlippedBitInIdentityIsRefused: whatever single bit of the identity flips, the directory is
 // refused, or says what it said. (Found by the simulator, seed 1745: a peer's disk id was another,
 // so a healthy peer was turned away, and ended itself.)
 func TestFlippedBitInIdentityIsRefused(t *testing.T) {
 	path := memdir.New(t)
 	want := Identity{Cluster: "c", Shard: 1, Node: "a", ShardCount: 2, SlotFunction: "last-byte"}
-	d, err := OpenFolder(path, want)
+	d, err := OpenDirectory(path, want)
 	must(t, err)
 	_, err = d.Learn("b", "0123456789abcdef")
 	must(t, err)
@@ -268,30 +268,30 @@ func TestFlippedBitInIdentityIsRefused(t *testing.T) {
 // TestIdentityIsNeverWrittenInPlace: a crash in the middle would leave neither the old nor the new
 // content. A second name of the file shows whether it was changed.
 func TestIdentityIsNeverWrittenInPlace(t *testing.T) {
-	f := newEmptyFolder(t)
-	folder, err := OpenFolder(f.path, f.identity)
+	f := newEmptyDirectory(t)
+	directory, err := OpenDirectory(f.path, f.identity)
 	must(t, err)
 	old := memdir.New(t) + "/old"
 	must(t, os.Link(f.file(IdentityFile), old))
 	before, err := os.ReadFile(old)
 	must(t, err)
-	must(t, folder.SetFormed())
+	must(t, directory.SetFormed())
 	if after, err := os.ReadFile(old); err != nil || string(after) != string(before) {
 		t.Errorf("the old file has become %s, %v", after, err)
 	}
 }
 
-// TestMakePrivateFollowsNoLinks: what a symbolic link names is not the folder's.
+// TestMakePrivateFollowsNoLinks: what a symbolic link names is not the directory's.
 func TestMakePrivateFollowsNoLinks(t *testing.T) {
-	folder, outside := memdir.New(t), filepath.Join(memdir.New(t), "file")
+	directory, outside := memdir.New(t), filepath.Join(memdir.New(t), "file")
 	must(t, os.WriteFile(outside, []byte("of somebody else"), 0o600))
 	must(t, os.Chmod(outside, 0o644))
-	must(t, os.Symlink(outside, filepath.Join(folder, "link")))
-	must(t, os.Symlink(filepath.Dir(outside), filepath.Join(folder, "folder")))
-	must(t, os.WriteFile(filepath.Join(folder, "ours"), nil, 0o600))
-	must(t, os.Chmod(filepath.Join(folder, "ours"), 0o644))
-	must(t, MakePrivate(folder))
-	for path, want := range map[string]fs.FileMode{filepath.Join(folder, "ours"): 0o600, outside: 0o644} {
+	must(t, os.Symlink(outside, filepath.Join(directory, "link")))
+	must(t, os.Symlink(filepath.Dir(outside), filepath.Join(directory, "directory")))
+	must(t, os.WriteFile(filepath.Join(directory, "ours"), nil, 0o600))
+	must(t, os.Chmod(filepath.Join(directory, "ours"), 0o644))
+	must(t, MakePrivate(directory))
+	for path, want := range map[string]fs.FileMode{filepath.Join(directory, "ours"): 0o600, outside: 0o644} {
 		info, err := os.Stat(path)
 		must(t, err)
 		if info.Mode().Perm() != want {

@@ -13,9 +13,10 @@ import (
 // reportMarker is a file that marks a directory as one that lincheck wrote.
 const reportMarker = ".lincheck"
 
-// checkReportFolder returns an error for a directory with files that lincheck did not write. In the
-// directory of an earlier report the files of the report are replaced, and other files are kept.
-func checkReportFolder(dir string) error {
+// checkReportDirectory returns an error for a directory with files that lincheck did not write. In
+// the directory of an earlier report the files of the report are replaced, and other files are
+// kept.
+func checkReportDirectory(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0:
@@ -34,10 +35,10 @@ func checkReportFolder(dir string) error {
 	return nil
 }
 
-// makeReportFolder creates the directory and a file in it, to find out early whether that is
+// makeReportDirectory creates the directory and a file in it, to find out early whether that is
 // possible.
-func makeReportFolder(dir string) error {
-	if err := checkReportFolder(dir); err != nil {
+func makeReportDirectory(dir string) error {
+	if err := checkReportDirectory(dir); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {

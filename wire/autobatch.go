@@ -1,0 +1,19 @@
+package wire
+
+// AutoBatchQuery is the query string that makes a batch an auto-batch: calls that were made at the
+// same time, each of which is answered as its single request would be, or with CodeSendAlone.
+const AutoBatchQuery = "packed=true"
+
+// MaxAutoBatchValueBytes bounds a value that is read in an auto-batch. A larger one would delay the
+// others.
+const MaxAutoBatchValueBytes = 16 << 10
+
+// Receipt has what the headers Kvorum-Node to Kvorum-Consistency say of a single request.
+type Receipt struct {
+	Node        string `json:"node"`
+	Shard       uint32 `json:"shard"`
+	Epoch       uint64 `json:"epoch"`
+	Term        uint64 `json:"term"`
+	Index       uint64 `json:"index"`
+	Consistency string `json:"consistency"`
+}
