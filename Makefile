@@ -106,7 +106,7 @@ outages: # how long each single fault leaves a shard without service, at leaders
 wasm: # build and vet cmd/kvorum for GOOS=wasip1, as the simulator runs it
 	$(GO) run ./internal/testkit/wasmbuild -vet -o bin/kvorum.wasm
 
-bench: ## compare with etcd (20 minutes); QUICK=1 ONLY=regexp
+bench: ## compare with etcd (25 minutes); QUICK=1 ONLY=regexp
 	$(GO) build -C bench -o ../bin/bench .
 	bin/bench $(if $(QUICK),--quick) --only '$(ONLY)' $(BENCHFLAGS)
 

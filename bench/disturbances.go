@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/bench/cluster"
 	"github.com/kvorum/kvorum/bench/load"
@@ -31,7 +33,8 @@ func writersSaturate(ctx context.Context, r *runner, t timing) (round report.Rou
 		round.Values[report.WriterRate] = float64(writes.Operations) / writes.Elapsed.Seconds()
 		return nil
 	})
-	// Most of the CPU time was for the puts.
+	// Most of the work was for the puts.
+	delete(round.Values, report.Written)
 	delete(round.Values, report.ServerCPU)
 	delete(round.Values, report.GeneratorCPU)
 	return round, err
@@ -41,6 +44,14 @@ func writersSaturate(ctx context.Context, r *runner, t timing) (round report.Rou
 // the p99.
 func snapshotIsWritten(ctx context.Context, r *runner, t timing) (report.Round, error) {
 	return r.measureDuring(ctx, t.warmUp, func() error { return r.cluster.Snapshot(ctx) })
+}
+
+// snapshotHalfway makes sure that a round has a snapshot of each shard, beside those that are due.
+func snapshotHalfway(ctx context.Context, r *runner, t timing) (report.Round, error) {
+	return r.measureDuring(ctx, t.warmUp, func() error {
+		end := time.Now().Add(t.window)
+		return errors.Join(load.Sleep(ctx, t.window/2), r.cluster.Snapshot(ctx), load.Sleep(ctx, time.Until(end)))
+	})
 }
 
 // followerCatchesUp lets a follower miss puts, and measures from its start until it has them.

@@ -1,4 +1,4 @@
-// Command bench measures kvorum beside etcd, Redis and bare servers. Run it in the root of the
+// Command bench measures kvorum beside etcd, Redis and a bare server. Run it in the root of the
 // repository. README.md says what is measured, and how.
 package main
 

@@ -58,10 +58,11 @@ func measureMemory(ctx context.Context, t trial) (values, error) {
 	progress("  loading %d keys into %s", t.keys, t.name())
 	err := t.profiled(func() (err error) {
 		start := time.Now()
-		if err := fill(ctx, t.cluster, t.data); err != nil {
+		stall, err := fill(ctx, t.cluster, t.data)
+		if err != nil {
 			return err
 		}
-		v[report.Loading] = time.Since(start).Seconds()
+		v[report.Loading], v[report.Stall] = time.Since(start).Seconds(), stall.Seconds()
 		if v[report.Resident], _, err = t.settledMegabytes(ctx); err == nil {
 			v[report.Anonymous], err = anonymousMegabytes(t.cluster)
 		}
@@ -92,7 +93,7 @@ func measureMemory(ctx context.Context, t trial) (values, error) {
 // measureIdle spreads the connections over all nodes, as one node takes only half as many as it may
 // open files. Each connection carries one get before it is idle.
 func measureIdle(ctx context.Context, t trial) (values, error) {
-	if err := fill(ctx, t.cluster, t.data); err != nil {
+	if _, err := fill(ctx, t.cluster, t.data); err != nil {
 		return nil, err
 	}
 	_, before, err := t.settledMegabytes(ctx)

@@ -16,12 +16,12 @@ import (
 	"github.com/kvorum/kvorum/bench/report"
 )
 
-const allSystems = "etcd,kvorum,secure,wal,baseline,bare,log,http-log,redis"
+const allSystems = "etcd,kvorum,secure,baseline,bare,redis"
 
 type options struct {
 	only, sides, systems          string
 	kvorum, baseline, etcd, redis string // programs
-	ceiling                       string
+	bare                          string
 	kvorumFlags                   string
 	out, work                     string
 	duration                      time.Duration
@@ -40,7 +40,7 @@ func parseOptions(args []string) (*options, error) {
 	f.DurationVar(&o.duration, "duration", 0, "of one round (default 700ms, quick 500ms)")
 	f.IntVar(&o.rounds, "rounds", 0, "for each side of a scenario (default 9, quick 5)")
 	f.IntVar(&o.keys, "keys", 0, "keys in most scenarios (default 100000, quick 10000)")
-	f.IntVar(&o.sizes.ManyKeys, "many-keys", full.ManyKeys, "keys in the scenarios memory and maintenance")
+	f.IntVar(&o.sizes.ManyKeys, "many-keys", full.ManyKeys, "keys in the scenarios sustained, memory and maintenance")
 	f.IntVar(&o.sizes.ManyClients, "many-clients", full.ManyClients, "clients in the scenario overload")
 	f.IntVar(&o.sizes.IdleConnections, "idle-connections", full.IdleConnections, "connections in the scenario idle")
 	f.StringVar(&o.kvorum, "kvorum", "", "`program` to measure (default: built from this repository)")

@@ -30,7 +30,7 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 	if _, err := exec.LookPath(o.redis); err != nil && needed["redis"] {
 		return fmt.Errorf("install the package redis-server, or leave redis out of --systems: %w", err)
 	}
-	if o.kvorum == "" && (needed["kvorum"] || needed["secure"] || needed["wal"]) {
+	if o.kvorum == "" && (needed["kvorum"] || needed["secure"]) {
 		// In its own module, so that it has its own versions of the libraries that etcd uses too.
 		if o.profile {
 			o.kvorum, err = build(ctx, ".", "kvorum-profiled", "-overlay", "bench/testdata/overlay.json", "./cmd/kvorum")
@@ -41,8 +41,8 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 	if err == nil && o.etcd == "" && needed["etcd"] {
 		o.etcd, err = build(ctx, "bench", "etcd", "go.etcd.io/etcd/server/v3")
 	}
-	if err == nil && (needed["bare"] || needed["log"] || needed["http-log"]) {
-		o.ceiling, err = build(ctx, "bench", "ceiling", "-buildvcs=false", "./ceiling")
+	if err == nil && needed["bare"] {
+		o.bare, err = build(ctx, "bench", "bare", "-buildvcs=false", "./bare")
 	}
 	return err
 }
@@ -67,19 +67,19 @@ func build(ctx context.Context, module, name string, args ...string) (string, er
 // start runs a new, empty cluster for a side.
 func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Cluster, error) {
 	var flags []string
+	if d.shards > 0 {
+		flags = append(flags, fmt.Sprint("--shards=", d.shards))
+	}
 	if d.maxRequests > 0 {
 		flags = append(flags, fmt.Sprint("--max-requests=", d.maxRequests))
 	}
 	systems := map[string]cluster.System{
-		"kvorum":   cluster.Kvorum(o.kvorum, d.shards, append(strings.Fields(o.kvorumFlags), flags...)),
-		"secure":   cluster.SecureKvorum(o.kvorum, strings.Fields(o.kvorumFlags)),
-		"wal":      cluster.Kvorum(o.kvorum, d.shards, append(strings.Fields(o.kvorumFlags), "--log-store=wal")),
-		"baseline": cluster.Kvorum(o.baseline, d.shards, flags),
-		"etcd":     cluster.Etcd(o.etcd, o.etcdConnections),
+		"kvorum":   cluster.Kvorum(o.kvorum, d.roundTrip, append(strings.Fields(o.kvorumFlags), flags...)),
+		"secure":   cluster.SecureKvorum(o.kvorum, append(strings.Fields(o.kvorumFlags), flags...)),
+		"baseline": cluster.Kvorum(o.baseline, d.roundTrip, flags),
+		"etcd":     cluster.Etcd(o.etcd, o.etcdConnections, d.roundTrip),
 		"redis":    cluster.Redis(o.redis),
-		"bare":     cluster.BareHTTP(o.ceiling),
-		"http-log": cluster.BareHTTPLog(o.ceiling),
-		"log":      cluster.BareLog(o.ceiling, d.shards),
+		"bare":     cluster.BareHTTP(o.bare),
 	}
 	return cluster.Start(ctx, systems[d.system], o.work, filepath.Join(o.out, "logs", s.name+"-"+d.name()))
 }

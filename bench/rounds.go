@@ -35,6 +35,11 @@ func inRoundsWithRetries(ctx context.Context, o *options, s scenario) ([]report.
 	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 12 * o.duration, window: 8 * o.duration, reconnect: true})
 }
 
+// forOneMinute includes the work that a system can put off during a short round.
+func forOneMinute(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
+	return o.inTurn(ctx, s, timing{rounds: 1, warmUp: o.duration, window: time.Minute, reconnect: true})
+}
+
 // inTurn starts the clusters of all sides, and puts load on one at a time.
 func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Series, error) {
 	runners, closeAll, err := o.startRunners(ctx, s)
@@ -57,6 +62,9 @@ func (o *options) inTurn(ctx context.Context, s scenario, t timing) ([]report.Se
 	var series []report.Series
 	t.window = 7 * o.duration
 	for _, r := range runners {
+		if r.stall > 0 {
+			r.rounds[0].Values[report.Stall] = r.stall.Seconds()
+		}
 		series = append(series, report.Series{Scenario: s.name, Side: r.name(), Rounds: r.rounds})
 		if o.profiles(r.side) {
 			// In a round that does not count, as the profiler takes time too.
@@ -89,7 +97,7 @@ func (o *options) startRunners(ctx context.Context, s scenario) (runners []*runn
 		r.cluster = owners[r.setup].cluster
 		if err == nil && owners[r.setup] == r {
 			progress("  loading %d keys into %s", r.keys, r.name())
-			if err = fill(ctx, r.cluster, r.data); err == nil {
+			if r.stall, err = fill(ctx, r.cluster, r.data); err == nil {
 				err = r.cluster.AwaitCalm(ctx)
 			}
 		}
@@ -104,8 +112,12 @@ func (o *options) startRunners(ctx context.Context, s scenario) (runners []*runn
 	}, err
 }
 
-func fill(ctx context.Context, c *cluster.Cluster, data *load.Data) error {
-	return withClients(ctx, c, 16, func(clients []load.Client) error { return load.Fill(ctx, clients, data) })
+func fill(ctx context.Context, c *cluster.Cluster, data *load.Data) (stall time.Duration, err error) {
+	err = withClients(ctx, c, 16, func(clients []load.Client) (err error) {
+		stall, err = load.Fill(ctx, clients, data)
+		return err
+	})
+	return stall, err
 }
 
 // withClients calls use with clients of the leaders, and closes them afterwards.

@@ -21,7 +21,8 @@ type runner struct {
 	data     *load.Data
 	leaders  []string // when the pool was opened
 	pool     *driver.Pool
-	connects bool // the pool is new in this round
+	connects bool          // the pool is new in this round
+	stall    time.Duration // the slowest request that loaded keys, if this side did that
 	rounds   []report.Round
 }
 
@@ -74,11 +75,11 @@ func (r *runner) measureFor(ctx context.Context, t timing) (report.Round, error)
 }
 
 func (r *runner) measureDuring(ctx context.Context, warmUp time.Duration, window func() error) (report.Round, error) {
-	var used cpuTime
+	var used usage
 	result, err := load.Run(ctx, load.Plan{Clients: r.pool.Clients, Operation: r.operation, Data: r.data,
-		Connects: r.connects, WarmUp: warmUp,
+		Connects: r.connects, WarmUp: warmUp, Pause: r.pause,
 		Window: func() (err error) {
-			used, err = cpuTimeDuring(r.cluster, window)
+			used, err = usageDuring(r.cluster, window)
 			return err
 		}})
 	if err = errors.Join(err, r.cluster.CheckAlive()); err != nil {
@@ -89,29 +90,40 @@ func (r *runner) measureDuring(ctx context.Context, warmUp time.Duration, window
 	return round, err
 }
 
-type cpuTime struct{ servers, generator, idle time.Duration }
-
-func cpuTimeDuring(c *cluster.Cluster, window func() error) (cpuTime, error) {
-	servers, generator := c.CPU(), cluster.ProcessCPU(os.Getpid())
-	idleBefore, err := cluster.MachineIdle()
-	if err = errors.Join(err, window()); err != nil {
-		return cpuTime{}, err
-	}
-	idle, err := cluster.MachineIdle()
-	return cpuTime{c.CPU() - servers, cluster.ProcessCPU(os.Getpid()) - generator, idle - idleBefore}, err
+// usage is CPU time, and the kilobytes that were written to disk.
+type usage struct {
+	servers, generator, idle time.Duration
+	written                  int
 }
 
-func newRound(result load.Result, used cpuTime) report.Round {
+func readUsage(c *cluster.Cluster) (usage, error) {
+	idle, idleErr := cluster.MachineIdle()
+	written, err := cluster.MachineWritten()
+	return usage{c.CPU(), cluster.ProcessCPU(os.Getpid()), idle, written}, errors.Join(idleErr, err)
+}
+
+func usageDuring(c *cluster.Cluster, window func() error) (usage, error) {
+	a, err := readUsage(c)
+	if err = errors.Join(err, window()); err != nil {
+		return usage{}, err
+	}
+	b, err := readUsage(c)
+	return usage{b.servers - a.servers, b.generator - a.generator, b.idle - a.idle, b.written - a.written}, err
+}
+
+func newRound(result load.Result, used usage) report.Round {
 	operations, machine := float64(result.Operations), float64(result.Elapsed)*float64(runtime.NumCPU())
 	values := map[report.Metric]float64{
-		report.Window: result.Elapsed.Seconds(),
-		report.Rate:   operations / result.Elapsed.Seconds(),
-		report.Median: 1e3 * load.Quantile(result.Latencies, 0.5).Seconds(),
-		report.P99:    1e3 * load.Quantile(result.Latencies, 0.99).Seconds(),
-		report.Idle:   100 * float64(used.idle) / machine,
-		report.Others: max(0, 100-100*float64(used.idle+used.servers+used.generator)/machine),
+		report.Window:  result.Elapsed.Seconds(),
+		report.Rate:    operations / result.Elapsed.Seconds(),
+		report.Median:  1e3 * load.Quantile(result.Latencies, 0.5).Seconds(),
+		report.P99:     1e3 * load.Quantile(result.Latencies, 0.99).Seconds(),
+		report.Slowest: 1e3 * load.Quantile(result.Latencies, 1).Seconds(),
+		report.Idle:    100 * float64(used.idle) / machine,
+		report.Others:  max(0, 100-100*float64(used.idle+used.servers+used.generator)/machine),
 	}
 	if operations > 0 {
+		values[report.Written] = float64(used.written) / operations
 		values[report.ServerCPU] = 1e6 * used.servers.Seconds() / operations
 		values[report.GeneratorCPU] = 1e6 * used.generator.Seconds() / operations
 	}

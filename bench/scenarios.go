@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/bench/load"
 	"github.com/kvorum/kvorum/bench/report"
@@ -24,9 +25,10 @@ type scenario struct {
 
 // setup describes a cluster. Sides of a scenario with the same setup share one.
 type setup struct {
-	system                   string
-	shards, keys, valueBytes int
-	maxRequests              int // of each node of kvorum; 0: its default
+	system              string
+	keys, valueBytes    int
+	shards, maxRequests int           // of kvorum; 0: its default
+	roundTrip           time.Duration // added between the nodes
 }
 
 // side is one load on one system.
@@ -35,8 +37,9 @@ type side struct {
 	variant   string // tells apart the sides of one system
 	operation load.Operation
 	clients   int
-	library   bool // all clients share the system's Go client
-	anyNode   bool // requests do not seek the leader
+	pause     time.Duration // see load.Plan
+	library   bool          // all clients share the system's Go client
+	anyNode   bool          // requests do not seek the leader
 	beside    disturbance
 }
 
@@ -63,6 +66,16 @@ func (o *options) side(operation load.Operation, clients int) side {
 	return side{setup: setup{shards: 1, keys: o.keys, valueBytes: valueBytes}, operation: operation, clients: clients}
 }
 
+// againstEtcd returns this side for kvorum's default settings, etcd, one shard, and other systems.
+func (d side) againstEtcd(others ...string) []side {
+	return slices.Concat(d.withDefaults().on("kvorum"), d.on("etcd", "kvorum"), d.on(others...))
+}
+
+func (d side) withDefaults() side {
+	d.shards = 0
+	return d.as("default")
+}
+
 func (d side) withKeys(keys int) side {
 	d.keys, d.valueBytes = keys, smallValueBytes
 	return d
@@ -86,34 +99,36 @@ func (d side) while(beside disturbance) side {
 func (o *options) scenarios() []scenario {
 	reads, large := o.side(load.Get, 16), o.side(load.Put, 64).withKeys(o.sizes.ManyKeys)
 	return []scenario{
-		{"put-1", inShortRounds, o.side(load.Put, 1).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
-		{"put-64", inShortRounds, o.side(load.Put, 64).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
-		{"put-256", inShortRounds, o.side(load.Put, 256).on("etcd", "kvorum", "secure", "wal", "log", "http-log")},
-		{"get-64", inShortRounds, o.side(load.Get, 64).on("etcd", "kvorum", "secure", "bare")},
-		{"get-256", inShortRounds, o.side(load.Get, 256).on("etcd", "kvorum", "secure", "bare")},
-		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().on("etcd", "kvorum", "secure", "wal")},
-		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().on("etcd", "kvorum", "secure")},
-		{"batch", inShortRounds, slices.Concat(
-			o.side(load.Put, 256).as("single").on("etcd"), o.side(load.Batch, 16).on("etcd", "kvorum", "wal", "log", "http-log"))},
-		o.shardScenario(64), o.shardScenario(256), o.manyShardsScenario(),
+		{"put-1", inShortRounds, o.side(load.Put, 1).againstEtcd("secure")},
+		o.putScenario(64), o.putScenario(256),
+		{"get-64", inShortRounds, o.side(load.Get, 64).againstEtcd("secure", "bare")},
+		{"get-256", inShortRounds, o.side(load.Get, 256).againstEtcd("secure", "bare")},
+		{"client-put", inShortRounds, o.side(load.Put, 256).throughLibrary().againstEtcd("secure")},
+		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().againstEtcd("secure")},
+		{"batch", inShortRounds, slices.Concat(o.side(load.Batch, 16).againstEtcd(), o.side(load.Put, 256).as("single").on("etcd"))},
+		{"sustained", forOneMinute, slices.Concat(large.withDefaults().while(snapshotHalfway).on("kvorum"), large.on("etcd"))},
+		o.regionScenario(), o.manyShardsScenario(),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
-			reads.as("calm").on("etcd", "kvorum", "bare"), reads.while(writersSaturate).on("kvorum", "etcd", "bare"))},
+			reads.as("calm").on("etcd", "kvorum"), reads.while(writersSaturate).on("kvorum", "etcd"))},
 		{"maintenance", inLongRounds, slices.Concat(large.as("snapshot").while(snapshotIsWritten).on("kvorum"),
 			large.as("calm").on("kvorum"), large.as("catch-up").while(followerCatchesUp).on("kvorum"))},
 		o.overloadScenario(), o.refusalScenario(),
-		{"memory", oneByOne(measureMemory), large.on("etcd", "kvorum", "wal", "redis")},
+		{"memory", oneByOne(measureMemory), large.againstEtcd("redis")},
 		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(1).on("kvorum", "secure", "bare")},
 		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
 	}
 }
 
-func (o *options) shardScenario(clients int) scenario {
-	one := o.side(load.Put, clients)
-	three := one.as("3-shards")
-	three.shards = 3
-	forwarded := three.atAnyNode().as("forwarded")
-	return scenario{fmt.Sprint("shards-", clients), inShortRounds,
-		slices.Concat(one.on("kvorum"), three.on("kvorum"), forwarded.on("kvorum"), one.on("log"), three.on("log"))}
+func (o *options) putScenario(clients int) scenario {
+	d := o.side(load.Put, clients)
+	return scenario{fmt.Sprint("put-", clients), inShortRounds,
+		slices.Concat(d.againstEtcd("secure"), d.withDefaults().atAnyNode().as("default-forwarded").on("kvorum"))}
+}
+
+func (o *options) regionScenario() scenario {
+	d := o.side(load.Put, 32)
+	d.keys, d.roundTrip, d.pause = 1000, 60*time.Millisecond, 100*time.Millisecond
+	return scenario{"regions", inShortRounds, d.againstEtcd()}
 }
 
 func (o *options) manyShardsScenario() scenario {

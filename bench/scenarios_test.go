@@ -13,7 +13,7 @@ func TestScenariosMeasureAllGoals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	round := report.Round{Values: values{report.Rate: 1, report.Median: 1, report.P99: 1, report.ServerCPU: 1,
+	round := report.Round{Values: values{report.Rate: 1, report.Median: 1, report.P99: 1, report.ServerCPU: 1, report.Written: 1, report.Stall: 1,
 		report.RefusalP99: 1, report.Connecting: 1, report.Resident: 1, report.Restarted: 1, report.Anonymous: 1, report.AnonymousRestarted: 1, report.Ready: 1, report.Connection: 1}}
 	results := report.Results{Sizes: o.sizes}
 	for _, s := range o.scenarios() {
@@ -21,7 +21,7 @@ func TestScenariosMeasureAllGoals(t *testing.T) {
 			results.Series = append(results.Series, report.Series{Scenario: s.name, Side: d.name(), Rounds: []report.Round{round}})
 		}
 	}
-	const goals = 39
+	const goals = 43
 	table := results.Table()
 	if judged := strings.Count(table, "reached") + strings.Count(table, "missed"); judged != goals {
 		t.Errorf("%d of %d goals are judged:\n%s", judged, goals, table)

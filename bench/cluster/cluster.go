@@ -33,6 +33,7 @@ type Cluster struct {
 	directory, logPrefix string
 	access               driver.Target    // without addresses
 	admins               []*client.Client // of kvorum, one for each node
+	proxies              []net.Listener   // between the nodes
 	// ready fails until clients can use each node.
 	ready func(context.Context) error
 	// leaders returns the Addresses of a driver.Target.
@@ -88,6 +89,9 @@ func (c *Cluster) Close() {
 	c.Kill()
 	for _, admin := range c.admins {
 		_ = admin.Close()
+	}
+	for _, proxy := range c.proxies {
+		_ = proxy.Close()
 	}
 	if err := os.RemoveAll(c.directory); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -167,12 +171,8 @@ func (c *Cluster) healthCheck(path string) func(context.Context) error {
 		// A request that came before the election may wait for longer than the election takes.
 		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 		defer cancel()
-		scheme := "http://"
-		if c.access.TLS != nil {
-			scheme = "https://"
-		}
 		for _, n := range c.Nodes {
-			if _, err := c.fetch(ctx, http.MethodGet, scheme+n.Address+path, ""); err != nil {
+			if _, err := c.fetch(ctx, http.MethodGet, c.access.URL(n.Address)+path, ""); err != nil {
 				return err
 			}
 		}
@@ -184,6 +184,9 @@ func (c *Cluster) fetch(ctx context.Context, method, url, body string) ([]byte, 
 	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return nil, err
+	}
+	if c.access.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+c.access.Token)
 	}
 	reply, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: c.access.TLS}).RoundTrip(request)
 	if err != nil {

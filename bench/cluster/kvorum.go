@@ -8,22 +8,25 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/bench/driver"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Kvorum is three nodes that each hold all of 1 to 3 shards. flags are added to those of serve.
-func Kvorum(program string, shards int, flags []string) System {
+// Kvorum is three nodes that each hold all shards. flags are added to those of serve.
+func Kvorum(program string, roundTrip time.Duration, flags []string) System {
 	return func(_ context.Context, c *Cluster) error {
-		peers := freeAddresses(replicas)
+		listen, peers, err := c.peerAddresses(roundTrip)
+		if err != nil {
+			return err
+		}
 		for i, address := range freeAddresses(replicas) {
 			name := fmt.Sprint("n", i)
 			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.directory, name),
-				"--listen", address, "--peer-listen", peers[i], "--join", strings.Join(peers, ","),
-				"--shards", strconv.Itoa(shards)}, flags...)...)
+				"--listen", address, "--peer-listen", listen[i], "--advertise-peer", peers[i],
+				"--join", strings.Join(peers, ",")}, flags...)...)
 			n.profiler = freeAddresses(1)[0]
 			admin, err := driver.NewKvorumClient(c.AnyOf(n))
 			if err != nil {
@@ -41,7 +44,7 @@ func Kvorum(program string, shards int, flags []string) System {
 func (c *Cluster) kvorumReady(ctx context.Context) error {
 	err := c.healthCheck("/v1/health/ready")(ctx)
 	if err != nil {
-		_, initErr := c.fetch(ctx, http.MethodPost, "http://"+c.Nodes[0].Address+"/v1/cluster/init", "")
+		_, initErr := c.fetch(ctx, http.MethodPost, c.access.URL(c.Nodes[0].Address)+"/v1/cluster/init", "")
 		return errors.Join(err, initErr)
 	}
 	return nil
@@ -73,13 +76,22 @@ func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error
 	return bySlot, nil
 }
 
-// Snapshot returns when all replicas of kvorum's shard 0 have written a snapshot.
+// Snapshot returns when all replicas of kvorum have written a snapshot, one shard after another.
 func (c *Cluster) Snapshot(ctx context.Context) error {
-	reply, err := c.admins[0].Snapshot(ctx, 0)
-	if err == nil && len(reply.Errors) > 0 {
-		err = fmt.Errorf("snapshot: %v", reply.Errors)
+	status, err := c.admins[0].ClusterStatus(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	for _, shard := range status.Shards {
+		reply, err := c.admins[0].Snapshot(ctx, shard.Shard)
+		if err != nil {
+			return err
+		}
+		if len(reply.Errors) > 0 {
+			return fmt.Errorf("snapshot: %v", reply.Errors)
+		}
+	}
+	return nil
 }
 
 // AwaitCatchUp returns when all replicas of kvorum's shard 0 have applied what was committed at the

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"time"
 
@@ -87,6 +88,18 @@ func ProcessCPU(pid int) time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(int32(^pid<<3|2), &t)
 	return time.Duration(t.Nano())
+}
+
+// MachineWritten returns how many kilobytes the host has written to its disks. The counter of a
+// process would leave out what the file system writes for an fsync.
+func MachineWritten() (kilobytes int, err error) {
+	text, err := os.ReadFile("/proc/vmstat")
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(text), "pgpgout ")
+	_, err = fmt.Sscan(rest, &kilobytes)
+	return kilobytes, err
 }
 
 // MachineIdle returns for how long the CPUs have had nothing to do, all added up.

@@ -7,19 +7,22 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/bench/driver"
 )
 
 // Etcd is three members with default settings, except for a larger quota. Its direct clients share
 // this many connections.
-func Etcd(program string, connections int) System {
+func Etcd(program string, connections int, roundTrip time.Duration) System {
 	return func(_ context.Context, c *Cluster) error {
-		peers := freeAddresses(replicas)
+		listen, peers, err := c.peerAddresses(roundTrip)
+		if err != nil {
+			return err
+		}
 		var members []string
 		for i, peer := range peers {
 			members = append(members, fmt.Sprintf("n%d=http://%s", i, peer))
@@ -28,7 +31,7 @@ func Etcd(program string, connections int) System {
 			name := fmt.Sprint("n", i)
 			c.add(address, program, "--name", name, "--data-dir", filepath.Join(c.directory, name),
 				"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
-				"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
+				"--listen-peer-urls", "http://"+listen[i], "--initial-advertise-peer-urls", "http://"+peers[i],
 				"--initial-cluster", strings.Join(members, ","), "--quota-backend-bytes", strconv.Itoa(8<<30),
 				"--log-level", "error") // otherwise it spends time on a warning for each slow request
 		}
@@ -72,53 +75,25 @@ func Redis(program string) System {
 	}
 }
 
-// BareHTTP is one process of the program ceiling: gorilla/mux on a map.
+// BareHTTP is one process of the program bare: gorilla/mux on a map.
 func BareHTTP(program string) System {
 	return func(_ context.Context, c *Cluster) error {
 		address := freeAddresses(1)[0]
-		c.add(address, program, "http", address)
+		c.add(address, program, address)
 		c.servesAt(driver.HTTP, address)
 		return nil
 	}
 }
 
-// BareLog is three processes of the program ceiling, with some Raft groups.
-func BareLog(program string, groups int) System { return bareLog(program, "log", groups, driver.Log) }
-
-// BareHTTPLog is BareLog with one group, behind gorilla/mux.
-func BareHTTPLog(program string) System { return bareLog(program, "http-log", 1, driver.HTTPLog) }
-
-func bareLog(program, command string, groups int, open driver.Open) System {
-	return func(_ context.Context, c *Cluster) error {
-		addresses := freeAddresses(max(groups, replicas))
-		var lists []string
-		for _, leader := range addresses[:groups] {
-			lists = append(lists, leader+","+strings.Join(freeAddresses(replicas), ","))
-		}
-		for i, address := range addresses[:replicas] {
-			directory := filepath.Join(c.directory, fmt.Sprint("n", i))
-			if err := os.Mkdir(directory, 0o700); err != nil {
-				return err
-			}
-			c.add(address, append([]string{program, command, directory, strconv.Itoa(i)}, lists...)...)
-		}
-		c.servesAt(open, addresses[:groups]...)
-		return nil
-	}
-}
-
-// servesAt is for systems whose leaders never change, and which are ready once they listen.
-func (c *Cluster) servesAt(open driver.Open, addresses ...string) {
+// servesAt is for a single process that is ready once it listens.
+func (c *Cluster) servesAt(open driver.Open, address string) {
 	c.Direct = open
-	c.leaders = func(context.Context) ([]string, error) { return addresses, nil }
+	c.leaders = func(context.Context) ([]string, error) { return []string{address}, nil }
 	c.ready = func(ctx context.Context) error {
-		for _, address := range addresses {
-			connection, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-			if err != nil {
-				return err
-			}
-			_ = connection.Close()
+		connection, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
 		}
-		return nil
+		return connection.Close()
 	}
 }

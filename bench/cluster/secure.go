@@ -20,7 +20,7 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// SecureKvorum is Kvorum with one shard and TLS on all connections. Its clients have a token with
+// SecureKvorum is Kvorum with TLS on all connections. Its clients have a token with
 // the right to write a prefix, as an application would.
 func SecureKvorum(program string, flags []string) System {
 	return func(ctx context.Context, c *Cluster) error {
@@ -37,7 +37,7 @@ func SecureKvorum(program string, flags []string) System {
 			return err
 		}
 		all := append([]string{"--secret-file", secret, "--tls-cert", certificate, "--tls-key", certificate}, flags...)
-		if err := Kvorum(program, 1, all)(ctx, c); err != nil {
+		if err := Kvorum(program, 0, all)(ctx, c); err != nil {
 			return err
 		}
 		healthy := c.ready

@@ -13,11 +13,7 @@ import (
 
 // NewKvorumClient returns kvorum's Go client with its default settings, for the first address.
 func NewKvorumClient(target Target) (*client.Client, error) {
-	scheme := "http://"
-	if target.TLS != nil {
-		scheme = "https://"
-	}
-	return client.New(client.Config{Endpoints: []string{scheme + target.Addresses[0]}, TLS: target.TLS, Token: target.Token})
+	return client.New(client.Config{Endpoints: []string{target.URL(target.Addresses[0])}, TLS: target.TLS, Token: target.Token})
 }
 
 // KvorumLibrary lets all clients share one Go client of kvorum. It takes no batches.

@@ -22,6 +22,14 @@ type Target struct {
 	Token     string
 }
 
+// URL returns an address with its scheme.
+func (t Target) URL(address string) string {
+	if t.TLS != nil {
+		return "https://" + address
+	}
+	return "http://" + address
+}
+
 func (t Target) addressFor(key []byte) string {
 	if t.Random {
 		return t.Addresses[rand.IntN(len(t.Addresses))]

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -31,8 +32,7 @@ type Pair struct{ Key, Value []byte }
 type Client interface {
 	// Put stores the pairs with one request, and returns nil only if all are acknowledged.
 	Put(ctx context.Context, pairs []Pair) error
-	// Get returns a value that is valid until the next call. An absent key is ErrWrong. A system
-	// that keeps no values returns errors.ErrUnsupported.
+	// Get returns a value that is valid until the next call. An absent key is ErrWrong.
 	Get(ctx context.Context, key []byte) ([]byte, error)
 }
 
@@ -87,18 +87,17 @@ func (c *caller) readBack(ctx context.Context) error {
 	}
 	last := c.pairs[len(c.pairs)-1]
 	value, err := c.client.Get(ctx, last.Key)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return nil
-	}
 	if err == nil && !bytes.Equal(value, last.Value) {
 		return fmt.Errorf("%w: the put of %s was acknowledged, but it has the value %.40q", ErrWrong, last.Key, value)
 	}
 	return err
 }
 
-// Fill stores all keys in batches. It ends at the first error.
-func Fill(ctx context.Context, clients []Client, data *Data) error {
+// Fill stores all keys in batches, and returns how long the slowest took. It ends at the first
+// error.
+func Fill(ctx context.Context, clients []Client, data *Data) (time.Duration, error) {
 	const size = int(Batch)
+	slowest := make([]time.Duration, len(clients))
 	group, ctx := errgroup.WithContext(ctx)
 	for n, client := range clients {
 		group.Go(func() error {
@@ -108,14 +107,17 @@ func Fill(ctx context.Context, clients []Client, data *Data) error {
 				for i := range pairs {
 					data.set(&pairs[i], first+i, 0)
 				}
+				start := time.Now()
 				if err := client.Put(ctx, pairs); err != nil {
 					return fmt.Errorf("loading keys: %w", err)
 				}
+				slowest[n] = max(slowest[n], time.Since(start))
 			}
 			return ctx.Err()
 		})
 	}
-	return group.Wait()
+	err := group.Wait()
+	return slices.Max(slowest), err
 }
 
 // Verify reads count keys at equal distances, the last key first, and checks their values.

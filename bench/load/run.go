@@ -33,6 +33,9 @@ type Plan struct {
 	// ended its first request, or after Timeout: thousands take seconds to connect.
 	Connects bool
 	WarmUp   time.Duration
+	// Pause is the longest random time between a reply and the client's next request. Without it,
+	// clients that get their replies together also send together, and never wait for each other.
+	Pause time.Duration
 	// Window is called after the warm-up. The run is measured until it returns.
 	Window func() error
 }
@@ -77,7 +80,7 @@ func Run(ctx context.Context, plan Plan) (Result, error) {
 	for _, client := range plan.Clients {
 		c := &caller{client: client, data: plan.Data, stamp: stamp, pairs: make([]Pair, plan.Operation)}
 		callers = append(callers, c)
-		running.Go(func() { r.repeat(requests, c) })
+		running.Go(func() { r.repeat(requests, c, plan.Pause) })
 	}
 	if plan.Connects {
 		r.awaitFirstRequests(len(callers))
@@ -121,7 +124,7 @@ func (r *run) awaitFirstRequests(callers int) {
 	}
 }
 
-func (r *run) repeat(ctx context.Context, c *caller) {
+func (r *run) repeat(ctx context.Context, c *caller, pause time.Duration) {
 	// Each caller has its own context: a shared one would be a shared mutex.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -148,6 +151,9 @@ func (r *run) repeat(ctx context.Context, c *caller) {
 			if phase == measuring {
 				own.Operations += max(1, len(c.pairs))
 			}
+		}
+		if pause > 0 {
+			r.pause(rand.N(pause))
 		}
 	}
 	r.mu.Lock()

@@ -49,7 +49,7 @@ func runOn(t *testing.T, f fake, operation Operation) (result Result, err error)
 	synctest.Test(t, func(t *testing.T) {
 		data := NewData(300, 100)
 		f.values = map[string][]byte{}
-		if err := Fill(t.Context(), []Client{&fake{values: f.values}}, data); err != nil || len(f.values) != data.Keys {
+		if _, err := Fill(t.Context(), []Client{&fake{values: f.values}}, data); err != nil || len(f.values) != data.Keys {
 			t.Fatalf("Fill stored %d keys: %v", len(f.values), err)
 		}
 		result, err = Run(t.Context(), Plan{Clients: []Client{&f}, Operation: operation, Data: data, WarmUp: 25 * time.Millisecond,

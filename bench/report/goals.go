@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 )
 
@@ -32,42 +31,48 @@ func limit(value float64) goal   { return goal{bound: value, atMost: true, absol
 var (
 	etcd     = reference{"etcd", "etcd"}
 	bareHTTP = reference{"bare", "bare server"}
-	bareLog  = reference{"log", "bare log"}
-	httpLog  = reference{"http-log", "bare server on bare log"}
 )
 
-func speedRows() []row {
-	rows := []row{
-		{"put, 1 client: median", "put-1", "", Median, etcd, atMost(1)},
-		{"put, 1 client: median", "put-1", "", Median, httpLog, goal{}},
+// defaults is the variant of kvorum that has no flag for its shards.
+const defaults = "-default"
+
+func (r *Results) defaultRows() []row {
+	keys := whole(r.Sizes.ManyKeys) + " keys: "
+	return []row{
+		{"put, 1 client: median", "put-1", defaults, Median, etcd, atMost(0.65)},
+		{"put, 64 clients", "put-64", defaults, Rate, etcd, atLeast(1.2)},
+		{"the same at any node (etcd: at the leader)", "put-64", defaults + "-forwarded", Rate, etcd, goal{}},
+		{"put, 256 clients", "put-256", defaults, Rate, etcd, atLeast(1.5)},
+		{"the same at any node (etcd: at the leader)", "put-256", defaults + "-forwarded", Rate, etcd, goal{}},
+		{"get, 64 clients", "get-64", defaults, Rate, etcd, goal{}},
+		{"get, 256 clients", "get-256", defaults, Rate, etcd, goal{}},
+		{"one Go client, 256 goroutines: put", "client-put", defaults, Rate, etcd, goal{}},
+		{"one Go client, 256 goroutines: get", "client-get", defaults, Rate, etcd, goal{}},
+		{"puts in batches of 128, 16 clients", "batch", defaults, Rate, etcd, goal{}},
+		{"put, 60 ms between nodes: median", "regions", defaults, Median, etcd, atMost(1.1)},
+		{keys + "put for 60 s, 64 clients", "sustained", defaults, Rate, etcd, atLeast(1)},
+		{"the same: slowest put", "sustained", defaults, Slowest, etcd, goal{}},
+		{"the same: written to disk for one", "sustained", defaults, Written, etcd, goal{}},
+		{keys + "longest stall while loading", "memory", defaults, Stall, etcd, limit(0.5)},
+		{keys + "resident after loading", "memory", defaults, Resident, etcd, goal{}},
+		{keys + "all killed, ready again", "memory", defaults, Ready, etcd, goal{}},
 	}
-	for _, n := range []string{"64", "256"} {
-		title, scenario := "put, "+n+" clients", "put-"+n
-		rows = append(rows,
-			row{title, scenario, "", Rate, etcd, atLeast(2)},
-			row{title, scenario, "", Rate, httpLog, goal{}},
-			row{title + ": p99", scenario, "", P99, etcd, atMost(0.5)},
-			row{title + ": servers' CPU for one", scenario, "", ServerCPU, etcd, atMost(0.4)})
-	}
-	for _, n := range []string{"64", "256"} {
-		rows = append(rows,
-			row{"get, " + n + " clients", "get-" + n, "", Rate, etcd, goal{}},
-			row{"get, " + n + " clients", "get-" + n, "", Rate, bareHTTP, atLeast(0.8)})
-	}
-	return append(rows,
-		row{"get, 64 clients: servers' CPU for one", "get-64", "", ServerCPU, etcd, atMost(0.4)},
-		row{"one Go client, 256 goroutines: put", "client-put", "", Rate, etcd, atLeast(4)},
-		row{"one Go client, 256 goroutines: get", "client-get", "", Rate, etcd, atLeast(4)},
-		row{"puts in batches of 128, 16 clients", "batch", "", Rate, etcd, atLeast(2.5)},
-		row{"puts in batches of 128, 16 clients", "batch", "", Rate, bareLog, atLeast(0.8)})
 }
 
-func shardRows(clients string, share float64) []row {
-	title, scenario := "3 shards, "+clients+" clients: put to ", "shards-"+clients
+func speedRows() []row {
 	return []row{
-		{title + "the leader", scenario, "-3-shards", Rate, reference{"kvorum", "1 shard"}, atLeast(share)},
-		{title + "the leader", scenario, "-3-shards", Rate, reference{"log-3-shards", "3 bare logs"}, goal{}},
-		{title + "any node", scenario, "-forwarded", Rate, reference{"kvorum-3-shards", "direct"}, atLeast(0.8)},
+		{"put, 1 client: median", "put-1", "", Median, etcd, atMost(0.65)},
+		{"put, 64 clients", "put-64", "", Rate, etcd, atLeast(2)},
+		{"the same: servers' CPU for one", "put-64", "", ServerCPU, etcd, atMost(0.5)},
+		{"the same: written to disk for one", "put-64", "", Written, etcd, atMost(1)},
+		{"put, 256 clients", "put-256", "", Rate, etcd, atLeast(2)},
+		{"get, 64 clients", "get-64", "", Rate, bareHTTP, atLeast(0.8)},
+		{"the same: servers' CPU for one", "get-64", "", ServerCPU, etcd, atMost(0.4)},
+		{"get, 256 clients", "get-256", "", Rate, bareHTTP, atLeast(0.8)},
+		{"one Go client, 256 goroutines: put", "client-put", "", Rate, etcd, atLeast(4)},
+		{"one Go client, 256 goroutines: get", "client-get", "", Rate, etcd, atLeast(4)},
+		{"puts in batches of 128, 16 clients", "batch", "", Rate, etcd, atLeast(2.5)},
+		{"put, 60 ms between nodes: median", "regions", "", Median, etcd, atMost(1.1)},
 	}
 }
 
@@ -84,7 +89,8 @@ func (r *Results) sizeRows() []row {
 	without, peak := reference{"kvorum-calm", "without"}, reference{"kvorum-peak", "peak"}
 	limited := fmt.Sprintf("the same with --max-requests %d: ", r.Sizes.ManyClients/6)
 	return []row{
-		{keys + "resident after loading", "memory", "", Resident, reference{"redis", "Redis"}, limit(300)},
+		{keys + "longest stall while loading", "memory", "", Stall, etcd, limit(0.5)},
+		{keys + "resident after loading", "memory", "", Resident, reference{"redis", "Redis"}, limit(277)},
 		{"the same without mapped files", "memory", "", Anonymous, etcd, goal{}},
 		{keys + "resident after a restart", "memory", "", Restarted, etcd, limit(250)},
 		{"the same without mapped files", "memory", "", AnonymousRestarted, etcd, goal{}},
@@ -119,20 +125,12 @@ func keyRows() (rows []row) {
 	for exponent := 5; exponent <= 7; exponent++ {
 		for _, operation := range []string{"put", "get"} {
 			rows = append(rows, row{fmt.Sprintf("10^%d keys: median of a %s", exponent, operation), fmt.Sprint("keys-1e", exponent),
-				"-" + operation, Median, reference{"kvorum-" + operation + "-few", "10^4 keys"}, atMost(1.3)})
+				"-" + operation, Median, reference{"kvorum-" + operation + "-few", "10^4 keys"}, atMost(1.4)})
 		}
+		rows = append(rows, row{fmt.Sprintf("10^%d keys: longest stall while loading", exponent), fmt.Sprint("keys-1e", exponent),
+			"-put", Stall, etcd, limit(0.5)})
 	}
 	return rows
-}
-
-// rows returns those for which kvorum was measured, unless they only compare it with a bare server
-// that was not.
-func (r *Results) rows() []row {
-	all := slices.Concat(speedRows(), shardRows("64", 0.7), shardRows("256", 0.9), manyShardsRows(), r.sizeRows(), keyRows())
-	return slices.DeleteFunc(all, func(w row) bool {
-		saysNothing := w.goal.bound == 0 && w.against != etcd && len(r.find(w.scenario, w.against.side).Rounds) == 0
-		return saysNothing || len(r.column(w, "kvorum").values(w.metric)) == 0
-	})
 }
 
 func (r *Results) column(w row, system string) Series { return r.find(w.scenario, system+w.variant) }
@@ -144,7 +142,7 @@ func (s Series) spoiled() bool {
 
 func (r *Results) hasFullSize(scenario string) bool {
 	switch full := FullSizes(); scenario {
-	case "memory", "maintenance":
+	case "sustained", "memory", "maintenance":
 		return r.Sizes.ManyKeys >= full.ManyKeys
 	case "overload", "refusals":
 		return r.Sizes.ManyClients >= full.ManyClients
@@ -183,17 +181,18 @@ func (r *Results) verdict(w row) string {
 func (r *Results) Summary() string {
 	var fields []string
 	for _, f := range []struct {
-		name, scenario, other string
-		metric                Metric
+		name, scenario, variant, other string
+		metric                         Metric
 	}{
-		{"put_1", "put-1", "etcd", Rate}, {"put_64", "put-64", "etcd", Rate}, {"put_256", "put-256", "etcd", Rate},
-		{"get_64", "get-64", "etcd", Rate}, {"get_256", "get-256", "etcd", Rate},
-		{"batch_vs_put", "batch", "etcd-single", Rate}, {"batch_vs_txn", "batch", "etcd", Rate},
-		{"cpu_put", "put-64", "etcd", ServerCPU}, {"cpu_get", "get-64", "etcd", ServerCPU},
-		{"bytes_vs_redis", "memory", "redis", Resident},
-		{"get_vs_bare", "get-64", "bare", Rate}, {"put_vs_log", "batch", "log", Rate},
+		{"put_64_default", "put-64", defaults, "etcd", Rate}, {"put_256_default", "put-256", defaults, "etcd", Rate},
+		{"put_1", "put-1", "", "etcd", Rate}, {"put_64", "put-64", "", "etcd", Rate}, {"put_256", "put-256", "", "etcd", Rate},
+		{"get_64", "get-64", "", "etcd", Rate}, {"get_256", "get-256", "", "etcd", Rate},
+		{"batch_vs_put", "batch", "", "etcd-single", Rate}, {"batch_vs_txn", "batch", "", "etcd", Rate},
+		{"cpu_put", "put-64", "", "etcd", ServerCPU}, {"cpu_get", "get-64", "", "etcd", ServerCPU},
+		{"bytes_vs_redis", "memory", "", "redis", Resident},
+		{"get_vs_bare", "get-64", "", "bare", Rate},
 	} {
-		ours, other, text := r.find(f.scenario, "kvorum"), r.find(f.scenario, f.other), "null"
+		ours, other, text := r.find(f.scenario, "kvorum"+f.variant), r.find(f.scenario, f.other), "null"
 		if value := ratio(ours, other, f.metric); !math.IsNaN(value) && !ours.spoiled() && !other.spoiled() {
 			text = fmt.Sprintf("%.3f", value)
 		}

@@ -30,8 +30,8 @@ func TestTableSaysWhichGoalsAreReached(t *testing.T) {
 		"| 4.00 × etcd | ≥ 2 × | **errors** |":   {withError(puts("etcd", 1)), puts("kvorum", 4)},
 		"| not judged: the host was busy |":      {puts("etcd", 1), {Scenario: "put-64", Side: "kvorum", Rounds: []Round{{Values: map[Metric]float64{Rate: 3, Others: 70}}}}},
 		"| ≥ 2 × | not judged |":                 {puts("kvorum", 3)},
-		"| 0.60 × etcd | ≤ 0.5 × | **missed** |": {series("put-64", "etcd", P99, 10), series("put-64", "kvorum", P99, 6)},
-		"| ≤ 300 MB | **missed** |":              {series("memory", "redis", Resident, 200), series("memory", "kvorum", Resident, 301)},
+		"| 0.60 × etcd | ≤ 0.5 × | **missed** |": {series("put-64", "etcd", ServerCPU, 10), series("put-64", "kvorum", ServerCPU, 6)},
+		"| ≤ 277 MB | **missed** |":              {series("memory", "redis", Resident, 200), series("memory", "kvorum", Resident, 301)},
 		"| ≤ 20.0 KB | not judged |":             {series("idle", "kvorum", Connection, 5)},
 		"| 0.70 × peak (100/s) |":                {series("overload", "kvorum-1", Rate, 100), series("overload", "kvorum-2", Rate, 80), series("overload", "kvorum", Rate, 70)},
 	} {
@@ -43,10 +43,10 @@ func TestTableSaysWhichGoalsAreReached(t *testing.T) {
 }
 
 func TestSummaryHasNoRatioWithErrors(t *testing.T) {
-	r := Results{Series: []Series{puts("etcd", 2), puts("kvorum", 3),
+	r := Results{Series: []Series{puts("etcd", 2), puts("kvorum", 3), puts("kvorum-default", 5),
 		series("put-1", "etcd", Rate, 1), withError(series("put-1", "kvorum", Rate, 9))}}
 	var got map[string]any
-	if err := json.Unmarshal([]byte(r.Summary()), &got); err != nil || got["put_64"] != 1.5 || got["put_1"] != nil || got["cpu_put"] != nil {
+	if err := json.Unmarshal([]byte(r.Summary()), &got); err != nil || got["put_64"] != 1.5 || got["put_64_default"] != 2.5 || got["put_1"] != nil || got["cpu_put"] != nil {
 		t.Errorf("%s: %v", r.Summary(), err)
 	}
 }

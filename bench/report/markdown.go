@@ -33,9 +33,21 @@ func (r *Results) Write(directory string) error {
 
 // Table returns the goals and what was measured for them, in Markdown.
 func (r *Results) Table() string {
-	text := r.Setup + "\n\n" + header("what", "etcd", "kvorum", "with TLS and token", "ratio", "goal", "result")
-	for _, w := range r.rows() {
+	text := r.Setup + "\n" + r.section("default settings (3 shards)", r.defaultRows()) +
+		r.section("1 shard", slices.Concat(speedRows(), r.sizeRows(), keyRows())) + r.section("many shards", manyShardsRows())
+	for _, failure := range r.Failed {
+		text += "\n**Failed:** " + failure + "\n"
+	}
+	return text
+}
+
+// section returns a table of those rows for which kvorum was measured.
+func (r *Results) section(title string, rows []row) (text string) {
+	for _, w := range rows {
 		ours, secure, other := r.column(w, "kvorum"), r.column(w, "secure"), r.find(w.scenario, w.against.side)
+		if len(ours.values(w.metric)) == 0 {
+			continue
+		}
 		secureCell, ratioCell := secure.cell(w.metric), ""
 		if secureCell != "" {
 			secureCell += fmt.Sprintf(" (%.2f ×)", ratio(secure, ours, w.metric))
@@ -46,12 +58,12 @@ func (r *Results) Table() string {
 				ratioCell += " (" + other.cell(w.metric) + ")"
 			}
 		}
-		text += line(w.title, r.column(w, "etcd").cell(w.metric), ours.cell(w.metric), secureCell, ratioCell, w.goalCell(), r.verdict(w))
+		text += line(w.title, r.find(w.scenario, "etcd").cell(w.metric), ours.cell(w.metric), secureCell, ratioCell, w.goalCell(), r.verdict(w))
 	}
-	for _, failure := range r.Failed {
-		text += "\n**Failed:** " + failure + "\n"
+	if text == "" {
+		return ""
 	}
-	return text
+	return "\n" + header(title, "etcd", "kvorum", "with TLS and token", "ratio", "goal", "result") + text
 }
 
 func (s Series) cell(m Metric) string {
@@ -76,7 +88,7 @@ func (w row) goalCell() string {
 
 // Details returns a line in Markdown for each side that was put under load.
 func (r *Results) Details() string {
-	text := header("scenario", "side", "rate", "least, mean, most", "× kvorum", "median", "p99", "servers' CPU", "generator's CPU", "idle", "others", "refused", "errors")
+	text := header("scenario", "side", "rate", "least, mean, most", "× kvorum", "median", "p99", "slowest", "written", "servers' CPU", "generator's CPU", "idle", "others", "refused", "errors")
 	for _, s := range r.Series {
 		rates := s.values(Rate)
 		if len(rates) == 0 {
@@ -84,7 +96,7 @@ func (r *Results) Details() string {
 		}
 		spread := number(slices.Min(rates)) + "; " + number(sum(rates)/float64(len(rates))) + "; " + number(slices.Max(rates))
 		cells := []string{s.Scenario, s.Side, Rate.Format(median(rates)), spread, number(ratio(s, r.find(s.Scenario, "kvorum"), Rate))}
-		for _, m := range []Metric{Median, P99, ServerCPU, GeneratorCPU, Idle, Others} {
+		for _, m := range []Metric{Median, P99, Slowest, Written, ServerCPU, GeneratorCPU, Idle, Others} {
 			cells = append(cells, m.Format(s.median(m)))
 		}
 		text += line(append(cells, whole(int(sum(s.values(Refused)))), listErrors(s.errors()))...)
@@ -101,7 +113,7 @@ func (r Round) String() string {
 	}{
 		{"", Rate}, {"median ", Median}, {"p99 ", P99}, {"servers ", ServerCPU}, {"generator ", GeneratorCPU}, {"others ", Others},
 		{"refused ", Refused}, {"", Resident}, {"restarted ", Restarted}, {"ready after ", Ready},
-		{"connected after ", Connecting}, {"each connection ", Connection},
+		{"loaded in ", Loading}, {"stall ", Stall}, {"connected after ", Connecting}, {"each connection ", Connection},
 	} {
 		if value, measured := r.Values[v.metric]; measured {
 			parts = append(parts, v.label+v.metric.Format(value))

@@ -9,12 +9,14 @@ import (
 // Metric names a number that was measured, with its unit.
 type Metric string
 
-// CPU times are for one operation. A megabyte has 2^20 bytes.
+// CPU times and Written are for one operation. A megabyte has 2^20 bytes.
 const (
 	Rate         Metric = "operations_per_s"
 	WriterRate   Metric = "puts_beside_per_s"
 	Median       Metric = "median_ms"
 	P99          Metric = "p99_ms"
+	Slowest      Metric = "slowest_ms"
+	Written      Metric = "written_kb" // to disk, by the machine
 	ServerCPU    Metric = "servers_cpu_us"
 	GeneratorCPU Metric = "generator_cpu_us"
 	Idle         Metric = "idle_percent"   // of the machine
@@ -29,6 +31,7 @@ const (
 	Anonymous          Metric = "anonymous_mb"
 	AnonymousRestarted Metric = "anonymous_after_restart_mb"
 	Loading            Metric = "loading_s"
+	Stall              Metric = "stall_s" // the slowest request while keys were loaded
 	Ready              Metric = "ready_s"
 	Connection         Metric = "connection_kb"
 )
