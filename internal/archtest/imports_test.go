@@ -81,7 +81,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/traceviewer": {[]string{"internal/testkit/testrun", "linearizability"}, none},
 		"internal/testkit/wasmbuild":   {[]string{"internal/atomicfile"}, none},
 		"internal/archtest":            {none, none},
-		"internal/atomicfile":          {none, []string{"github.com/google/renameio/v2"}},
+		"internal/atomicfile":          {none, none},
 		// for the command lines of all programs
 		"internal/cli":                 {none, []string{"github.com/alecthomas/kong"}},
 		"internal/budget":              {none, none},

@@ -1,5 +1,6 @@
 // Package atomicfile replaces files as a whole: whoever reads one, also after a crash or a power
-// cut, finds the old content or the new one.
+// cut, finds the old content or the new one. It does not use google/renameio, which does not
+// compile for Windows.
 package atomicfile
 
 import (
@@ -10,8 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/google/renameio/v2"
 )
 
 // ErrNotDurable is wrapped by the error of a write whose content is in place, but may be lost in a
@@ -32,15 +31,22 @@ func Write(path string, content []byte, permissions fs.FileMode) error {
 // WriteFrom is Write for content that write gives piece by piece. Its error leaves the old content.
 func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) error) error {
 	directory := filepath.Dir(path)
-	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(directory), renameio.WithStaticPermissions(permissions))
+	f, err := os.CreateTemp(directory, filepath.Base(path)+".*.tmp") // IsTemporary knows this pattern
 	if err != nil {
 		return err
 	}
-	if err = write(file); err == nil {
-		err = file.CloseAtomicallyReplace()
+	err = write(f)
+	if err == nil {
+		err = f.Chmod(permissions)
+	}
+	if err == nil {
+		err = f.Sync() // before the rename: else a power cut could leave an empty file of this name
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		return errors.Join(err, file.Cleanup())
+		return errors.Join(err, os.Remove(f.Name()))
 	}
 	if err := syncDirectory(directory); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotDurable, err)
@@ -51,11 +57,12 @@ func WriteFrom(path string, permissions fs.FileMode, write func(file io.Writer) 
 // IsTemporary reports whether name, without a directory, is what a Write of path leaves behind if
 // the program is killed during it. Such a file can be deleted.
 func IsTemporary(name, path string) bool {
-	random, found := strings.CutPrefix(name, "."+filepath.Base(path))
-	return found && random != "" && strings.Trim(random, "0123456789") == ""
+	random, found := strings.CutPrefix(name, filepath.Base(path)+".")
+	random, ended := strings.CutSuffix(random, ".tmp")
+	return found && ended && random != "" && strings.Trim(random, "0123456789") == ""
 }
 
-// syncDirectory makes a rename in the directory durable, which renameio does not do.
+// syncDirectory makes a rename in the directory durable.
 func syncDirectory(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

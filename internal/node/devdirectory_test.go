@@ -83,7 +83,7 @@ func TestDevRefusesDirectoryWithOtherFiles(t *testing.T) {
 // a crash.
 func TestDevTakesFreshDirectory(t *testing.T) {
 	directory := memdir.New(t)
-	err := errors.Join(os.Mkdir(filepath.Join(directory, "lost+found"), 0o700), os.WriteFile(filepath.Join(directory, "."+devFile+"123456"), []byte(`{"sha`), 0o600))
+	err := errors.Join(os.Mkdir(filepath.Join(directory, "lost+found"), 0o700), os.WriteFile(filepath.Join(directory, devFile+".123456.tmp"), []byte(`{"sha`), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
