@@ -33,6 +33,7 @@ const (
 
 	// Shard 0 only: the nodes of the cluster; see table_nodes.go.
 	CommandRegisterNode CommandKind = 38
+	CommandCancelDrain  CommandKind = 39
 	// These two take effect only if the nodes in Command.Staying are neither drained nor removed.
 	CommandDrainNode  CommandKind = 46
 	CommandRemoveNode CommandKind = 47
@@ -112,7 +113,7 @@ type Command struct {
 
 	Split *Split // plan split, advance split, split, release split snapshot
 
-	ClusterNode *Node    // register node; drain node: Name and Draining; remove node: Name
+	ClusterNode *Node    // register node; drain, cancel drain: Name and Draining; remove: Name
 	Staying     []string // names of nodes: see CommandDrainNode
 
 	Token *Token // create token; revoke token: Name

@@ -66,7 +66,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = appendMembers(dst, c.Members)
 	case CommandPrepareRestore:
 		dst = binary.AppendUvarint(dst, uint64(c.SlotRevision))
-	case CommandRegisterNode:
+	case CommandRegisterNode, CommandCancelDrain:
 		dst = appendNode(dst, c.ClusterNode)
 	case CommandDrainNode, CommandRemoveNode:
 		dst = appendStrings(appendNode(dst, c.ClusterNode), c.Staying)
@@ -286,7 +286,7 @@ func decodeCommand(c *cursor, cmd *Command) {
 		cmd.SlotRevision = Revision(c.uvarint())
 	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
 		decodeSplitCommand(c, cmd)
-	case CommandRegisterNode:
+	case CommandRegisterNode, CommandCancelDrain:
 		cmd.ClusterNode = new(decodeNode(c))
 	case CommandDrainNode, CommandRemoveNode:
 		cmd.ClusterNode, cmd.Staying = new(decodeNode(c)), decodeStrings(c)

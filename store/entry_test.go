@@ -202,3 +202,15 @@ func TestDecodeEntryLimitsMemory(t *testing.T) {
 		}
 	}
 }
+
+// TestCancelledDrainIsDecoded: data directories have this entry, so its encoding must not change.
+func TestCancelledDrainIsDecoded(t *testing.T) {
+	e, err := DecodeEntry(sealEntry([]byte("\x03\x00\x00\x00\x01\x27\x02n3\x01d\x00\x00\x00\x00")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	drained := Table{Nodes: []Node{{Name: "n3", Disk: "d", Draining: true}}}
+	if next, code := drained.changeNode(&e.Commands[0]); code != OK || next.Nodes[0].Draining {
+		t.Errorf("%v: %+v", code, next.Nodes)
+	}
+}

@@ -22,7 +22,7 @@ var topics = [][]CommandKind{
 	{CommandPrepareRestore, CommandRestore, CommandRestore, CommandRestore, CommandDelete},
 	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
 	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit, CommandRegisterShard},
-	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken},
+	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandCancelDrain, CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken},
 }
 
 // The exported generators are for package store_test.
@@ -153,7 +153,7 @@ func drawAdministration(t *rapid.T, c *Command) {
 	case CommandDrainNode, CommandRemoveNode:
 		c.Staying = pick(t, "staying", nil, nil, []string{"n1"}, []string{"n2"})
 		fallthrough
-	case CommandRegisterNode:
+	case CommandRegisterNode, CommandCancelDrain:
 		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining")}
 	case CommandCreateToken, CommandRevokeToken:
 		prefix := strings.Repeat("p", pick(t, "length", 1, MaxTokenPermissions-17, MaxTokenPermissions-16))

@@ -22,7 +22,7 @@ func (n Node) compare(name string) int { return cmp.Compare(n.Name, name) }
 
 // ChangesNode reports whether the command registers, drains or removes a node.
 func (k CommandKind) ChangesNode() bool {
-	return k == CommandRegisterNode || k == CommandDrainNode || k == CommandRemoveNode
+	return k == CommandRegisterNode || k == CommandDrainNode || k == CommandCancelDrain || k == CommandRemoveNode
 }
 
 // keeps reports whether all these nodes are in the table, and none is drained.
@@ -62,7 +62,7 @@ func (t *Table) withNode(c *Command) *Table {
 		node.Draining = false
 		next.Nodes = slices.Insert(next.Nodes, at, node)
 	case !known || t.Nodes[at].Disk != node.Disk: // another node has taken its place
-	case c.Kind == CommandDrainNode:
+	case c.Kind == CommandDrainNode, c.Kind == CommandCancelDrain:
 		next.Nodes[at].Draining = node.Draining
 	case c.Kind == CommandRemoveNode:
 		next.Removed = append(slices.Clone(t.Removed), t.Nodes[at].Disk)

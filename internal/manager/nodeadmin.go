@@ -55,7 +55,7 @@ func (a *NodeAdmin) SetDraining(ctx context.Context, node wire.Node, draining bo
 	if node.Draining = draining; node.Draining {
 		err = a.letLeave(ctx, store.CommandDrainNode, node)
 	} else {
-		err = kv.FinalError(a.changeNode(ctx, kv.NodeChange{Kind: store.CommandDrainNode, Node: store.Node(node)}))
+		err = kv.FinalError(a.changeNode(ctx, kv.NodeChange{Kind: store.CommandCancelDrain, Node: store.Node(node)}))
 	}
 	if err != nil {
 		return node, err

@@ -62,7 +62,7 @@ func (s *Shard) changeTable(c *store.Command) (r store.Result) {
 		r.Code = t.advanceSplit(c.Split.NewShard, c.Split.State)
 	case store.CommandRegisterNode:
 		r.Code = t.registerNode(*c.ClusterNode)
-	case store.CommandDrainNode, store.CommandRemoveNode:
+	case store.CommandDrainNode, store.CommandCancelDrain, store.CommandRemoveNode:
 		r.Code = t.drainOrRemoveNode(c)
 	case store.CommandCreateToken:
 		r.Code = t.createToken(*c.Token)
@@ -143,7 +143,7 @@ func (t *Table) drainOrRemoveNode(c *store.Command) store.Code {
 	}
 	switch node, isKnown := t.Nodes[c.ClusterNode.Name]; {
 	case !isKnown || node.Disk != c.ClusterNode.Disk: // the command is about an earlier node
-	case c.Kind == store.CommandDrainNode:
+	case c.Kind == store.CommandDrainNode, c.Kind == store.CommandCancelDrain:
 		node.Draining = c.ClusterNode.Draining
 		t.Nodes[node.Name] = node
 	default:
