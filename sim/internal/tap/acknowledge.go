@@ -72,20 +72,41 @@ func (s *shard) auditSuffix(q *request, t *termState, image *nodedisk.Image) {
 	}
 }
 
-// advance commits what a majority has, if the last entry is of the leader's own term.
+// advance records what a majority has, if the last entry is of the leader's own term.
 func (s *shard) advance(t *termState) {
-	have := s.known.majority(t)
-	if have <= t.committed {
-		return
-	}
-	if t.log[have] != t.term {
+	switch have := s.known.majority(t); {
+	case have <= t.replicated:
+	case t.log[have] != t.term:
 		s.report.reach("majority has entries of former terms only, not committed")
-		return
+	default:
+		t.replicated = have
+		leader := s.known.node(t.leader)
+		leader.commitIndex = max(leader.commitIndex, have)
+		s.signalReplicated(t)
 	}
-	t.committed = have
-	leader := s.known.node(t.leader)
-	leader.commitIndex = max(leader.commitIndex, have)
-	s.commitUpTo(have, t)
+	s.commitSynced(t)
+}
+
+// signalReplicated marks the first moment at which the leader may commit entries. Faults aim at it.
+func (s *shard) signalReplicated(t *termState) {
+	for i, term := t.replicated, t.term; ; i-- {
+		k := s.known.entries[i][term]
+		if k == nil || k.isReplicated {
+			return
+		}
+		k.isReplicated, k.committed = true, s.report.now
+		s.signalEntry("committed", k, t.leader)
+		term = k.previous
+	}
+}
+
+// commitSynced commits what a majority has synced, with the leader or without it.
+func (s *shard) commitSynced(t *termState) {
+	have := min(t.replicated, max(t.synced, s.known.majorityOfFollowers(t)))
+	if have > t.committed && t.log[have] == t.term {
+		t.committed = have
+		s.commitUpTo(have, t)
+	}
 }
 
 // commitUpTo commits the entry with this index and all entries before it.
@@ -115,8 +136,6 @@ func (s *shard) commitUpTo(index uint64, t *termState) {
 		if k == nil {
 			break // never sent: the first configuration, or a part of a snapshot
 		}
-		k.committed = s.report.now
-		s.signalEntry("committed", k, t.leader)
 		term = k.previous
 	}
 	s.known.commit = max(s.known.commit, index)

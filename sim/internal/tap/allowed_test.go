@@ -175,6 +175,7 @@ func TestCommittedEntriesAreInOrder(t *testing.T) {
 	p.ack("a", "b", 2)
 	p.send("a", "d", 2, 4, 2, 4, 2, 2)
 	p.ack("a", "d", 2)
+	p.send("a", "d", 2, 6, 2, 6)
 	var data []string
 	for _, e := range p.tap.Committed(0) {
 		data = append(data, string(e.Data))
@@ -280,7 +281,7 @@ func TestUnseenEntriesAreDropped(t *testing.T) {
 	p := newPlay(t, nil)
 	p.begin()
 	p.elect("b", "d", "e", 3, 4, 2)
-	p.send("b", "a", 3, 6, 3, 4, 3)
+	p.sendSynced("b", "a", 3, 6, 3)
 	b := p.tap.shards.get(0).known.node("b")
 	if b.last() != 7 {
 		t.Fatalf("b holds entries up to %d", b.last())

@@ -5,6 +5,7 @@ func (s *shard) termOf(q *request) *termState {
 	t := s.known.terms[q.Term]
 	if t == nil {
 		t = &termState{term: q.Term, log: map[uint64]uint64{}, acknowledged: map[string]uint64{}, contacted: map[string]bool{}, leader: q.from}
+		t.starts = s.known.node(q.from).starts
 		s.known.terms[q.Term] = t
 		s.leaderSeen(t)
 	}
@@ -74,7 +75,7 @@ func (s *shard) append(c *connection, q *request) {
 		s.recordLeaderLog(t, q, e.Index, e.Term)
 		index, term = e.Index, e.Term
 	}
-	s.known.recordLeaderEntries(q)
+	s.recordLeaderEntries(t, q)
 	s.checkCommitIndex(c, t, q)
 }
 
@@ -120,7 +121,7 @@ func (s *shard) recordLeaderLog(t *termState, q *request, index, term uint64) {
 		return
 	}
 	if old, ok := t.log[index]; ok && old != term {
-		if s.known.senderMayHaveNewTerm(q) {
+		if s.known.mayHaveLeft(q.from, q.Term) {
 			return
 		}
 		s.fail("raft-append-only", "%s, which leads in term %d, had an entry of term %d at index %d and has one of term %d: %s", q.from, q.Term, old, index, term, q)
@@ -159,6 +160,7 @@ func (s *shard) checkCommitIndex(c *connection, t *termState, q *request) {
 		return
 	}
 	s.recordCommitIndex(told)
+	s.announced(t, told)
 	if c.commit.term == q.Term && told < c.commit.index {
 		s.fail("raft-commit", "the commit index goes back from %d: %s", c.commit.index, q)
 	}

@@ -10,12 +10,13 @@ import (
 
 // sentEntry is an entry that any node has sent.
 type sentEntry struct {
-	commands  []string // see commandsOf
-	entry     logEntry
-	previous  uint64 // term of the entry before it
-	by        string
-	at        timeline.Time // when it was first sent
-	committed timeline.Time
+	commands     []string // see commandsOf
+	entry        logEntry
+	previous     uint64 // term of the entry before it
+	by           string
+	at           timeline.Time // when it was first sent
+	committed    timeline.Time // when isReplicated was set
+	isReplicated bool          // see termState.replicated
 }
 
 // Entry is a committed log entry.
@@ -29,8 +30,12 @@ type Entry struct {
 	ChangesMembers, HasLearners bool
 }
 
-// CommitIndex is the highest index that a majority is known to have acknowledged.
-func (t *Tap) CommitIndex(shard uint32) uint64 { return t.shards.get(shard).known.commit }
+// CommitIndex is the highest index that a majority has synced.
+func (t *Tap) CommitIndex(shard uint32) uint64 {
+	s := t.shards.get(shard)
+	s.readLeaderDisks()
+	return s.known.commit
+}
 
 // commitIndexAt is the highest commit index that any leader had sent up to a certain time.
 type commitIndexAt struct {
@@ -75,6 +80,7 @@ func (t *Tap) Leader(shard uint32) string {
 // replica.
 func (t *Tap) Committed(shard uint32) []Entry {
 	s := t.shards.get(shard)
+	s.readLeaderDisks()
 	indexes := make([]uint64, 0, len(s.known.committed))
 	for i, d := range s.known.committed {
 		if s.known.entries[i][d.term] != nil {

@@ -41,6 +41,7 @@ func (s *shard) checkReadIndex(leader, follower string, term, index uint64) {
 		s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, and may know that of %d only", leader, term, follower, index, told)
 	}
 	if t != nil {
+		s.announced(t, index)
 		if have, ok := t.log[index]; ok && have != term {
 			s.fail("raft-commit", "%s, which leads in term %d, tells %s for a read that %d is committed, where its entry is of term %d", leader, term, follower, index, have)
 		}

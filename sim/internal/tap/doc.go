@@ -8,10 +8,10 @@
 //
 // Two terms are used everywhere:
 //
-//   - An entry is committed when a majority has acknowledged it to a leader of the entry's own
-//     term. A committed entry never changes.
+//   - An entry is committed when a majority has synced it in the entry's own term. A follower
+//     shows that by its reply; for the leader see leaderdisk.go. A committed entry never changes.
 //   - A promise is what a node must have stored, because others rely on it: the terms that it sent,
-//     its votes, and the entries that it acknowledged or sent as leader.
+//     its votes, and the entries that it acknowledged or announced as committed.
 //
 // Start reading at Tap. Oracles and Probes list what is checked and what is counted.
 package tap

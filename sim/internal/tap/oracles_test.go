@@ -87,21 +87,21 @@ func violations() map[string]func(p *play) {
 			p.send("b", "c", 3, 3, 2, 4, 3)
 		},
 		"raft-committed-changed: entry 5 of term 2 was committed in term 2, and the leader of term 3": func(p *play) {
-			p.send("a", "b", 2, 4, 2, 4, 2)
-			p.send("a", "c", 2, 4, 2, 4, 2)
+			p.sendSynced("a", "b", 2, 4, 2)
+			p.sendSynced("a", "c", 2, 4, 2)
 			p.elect("d", "e", "b", 3, 4, 2)
-			p.send("d", "e", 3, 4, 2, 0, 3)
+			p.sendSynced("d", "e", 3, 4, 2)
 			// their replies were only late
 			p.tap.shards.get(0).known.node("b").repliedTerm, p.tap.shards.get(0).known.node("c").repliedTerm = 0, 0
 			p.ack("a", "c", 2)
 			p.ack("a", "b", 2)
 		},
 		"raft-committed-changed: was committed in term 3, and is now replaced by one of term 2": func(p *play) {
-			p.send("a", "b", 2, 4, 2, 4, 2)
-			p.send("a", "c", 2, 4, 2, 4, 2)
+			p.sendSynced("a", "b", 2, 4, 2)
+			p.sendSynced("a", "c", 2, 4, 2)
 			p.elect("d", "e", "c", 3, 4, 2)
 			for _, to := range []string{"e", "c"} {
-				p.send("d", to, 3, 4, 2, 0, 3)
+				p.sendSynced("d", to, 3, 4, 2)
 				p.ack("d", to, 3)
 			}
 			p.ack("a", "b", 2)

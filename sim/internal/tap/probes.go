@@ -92,7 +92,7 @@ func Oracles() []Doc {
 		{"move-caught-up", "a learner gets a vote only after it was sent all entries that were committed before it was added"},
 		{"move-keeps-voters", "a voter is removed only if three others stay, or if the disk of its node was damaged"},
 		{"raft-wrong-disk", "nodes do not exchange messages with a node whose disk was emptied or belongs to another node"},
-		{"durable-promise", "what a node has promised (its term, its vote, acknowledged entries) is durable on its disk. Checked after crashes and at random acknowledgements"},
+		{"durable-promise", "what a node has promised (its term, its vote, entries that it acknowledged or, as leader, announced as committed) is durable on its disk. Checked after crashes and at random acknowledgements"},
 	}
 }
 

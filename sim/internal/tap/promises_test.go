@@ -80,7 +80,7 @@ func TestDiskIsReadAtEachAcknowledgement(t *testing.T) {
 		return promisesKept(), nil
 	})
 	p.begin()
-	if len(p.found) > 0 || !maps.Equal(asked, map[string]int{"b": 2, "c": 2}) {
+	if len(p.found) > 0 || !maps.Equal(asked, map[string]int{"a": 1, "b": 2, "c": 2}) {
 		t.Fatalf("asked %v, found %q", asked, p.found)
 	}
 	p.send("a", "b", 2, 4, 2, 4, 2)
@@ -127,5 +127,40 @@ func TestOldSuffixOnDiskIsReported(t *testing.T) {
 				t.Errorf("fired %q after %d looks: %q", got, asked, p.found)
 			}
 		})
+	}
+}
+
+// TestCommittedMeansSyncedOnAMajority: a leads five voters, and has sent entry 5.
+func TestCommittedMeansSyncedOnAMajority(t *testing.T) {
+	for name, c := range map[string]struct {
+		followers           []string // that acknowledge it
+		isSynced, announces bool     // at the leader
+		committed           uint64
+		want                []string
+	}{
+		"lost by the leader":   {[]string{"b", "c"}, false, false, 4, nil},
+		"synced by the leader": {[]string{"b", "c"}, true, false, 5, nil},
+		"followers alone":      {[]string{"b", "c", "d"}, false, false, 5, nil},
+		"minority":             {[]string{"b"}, true, false, 4, nil},
+		"announced":            {[]string{"b", "c"}, true, true, 5, nil},
+		"announced too early":  {[]string{"b", "c"}, false, true, 5, []string{"durable-promise"}},
+	} {
+		p, disk := newPlay(t, nil), promisesKept()
+		p.begin()
+		for _, to := range c.followers {
+			p.send("a", to, 2, 4, 2, 4, 2)
+			p.ack("a", to, 2)
+		}
+		if c.isSynced {
+			disk.Entries, disk.Last = append(disk.Entries, nodedisk.Entry{Index: 5, Term: 2}), 5
+		}
+		p.tap.report.config.Durable = func(uint32, string) (nodedisk.Image, error) { return disk, nil }
+		if c.announces {
+			p.readIndex("a", "b", 2, 5)
+		}
+		p.tap.Audit(0, "a", disk)
+		if got := p.tap.CommitIndex(0); got != c.committed || !slices.Equal(p.oracles(), c.want) {
+			t.Errorf("%s: committed up to %d, found %q", name, got, p.found)
+		}
 	}
 }

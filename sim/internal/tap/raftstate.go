@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/sim/internal/timeline"
-) // raftState is what the messages have shown of one Raft group. It reports nothing.
+)
+
+// raftState is what the messages have shown of one Raft group. It reports nothing.
 type raftState struct {
 	nodes map[string]*node // by id of the replica
 
@@ -39,6 +41,9 @@ type termState struct {
 	log          map[uint64]uint64 // terms of the entries that its leader sent, by index
 	acknowledged map[string]uint64 // by follower: the last index that it acknowledged
 	contacted    map[string]bool   // by follower: whether the leader has sent it something
+	starts       int               // of the leader's node, when the term began
+	replicated   uint64            // last index that a majority has, if the leader has synced it
+	synced       uint64            // last index that the leader is known to have synced
 	committed    uint64            // last index committed in this term
 	deposed      bool              // a later leader has sent something
 	lastSent     uint64            // highest index in log
@@ -48,6 +53,15 @@ type termState struct {
 func (s *raftState) majority(t *termState) uint64 {
 	c := s.configurationOf(t)
 	return s.acknowledgedBy(t, c, c.quorum())
+}
+
+// majorityOfFollowers is like majority, but the leader does not count.
+func (s *raftState) majorityOfFollowers(t *termState) uint64 {
+	c := s.configurationOf(t)
+	if slices.Contains(c.voters, t.leader) {
+		return s.acknowledgedBy(t, c, c.quorum()+1)
+	}
+	return s.majority(t)
 }
 
 // acknowledgedBy is the highest index that this number of voters has acknowledged in the term. The
@@ -70,28 +84,12 @@ func (s *raftState) acknowledgedBy(t *termState, c *configuration, need int) uin
 	return acks[need-1]
 }
 
-// recordLeaderEntries: a leader stores entries before it sends them, and counts itself for the
-// majority.
-func (s *raftState) recordLeaderEntries(q *request) {
-	n := s.node(q.from)
-	if s.senderMayHaveNewTerm(q) {
-		return
-	}
-	for _, e := range q.Entries {
-		if e.Term == q.Term {
-			n.hold(e.Index, e.Term, q.Term)
-		} else if e.Term < q.Term {
-			n.hold(e.Index, e.Term, q.Term-1) // it had the entry when it was elected
-		}
-	}
-}
-
-// senderMayHaveNewTerm reports whether the sender may know a later term. Then the entries in its
-// message may already come from a later leader, see isNewerThanMessage.
-func (s *raftState) senderMayHaveNewTerm(q *request) bool {
-	n := s.node(q.from)
-	later := func(asked *request) bool { return asked.Term > q.Term }
-	return n.repliedTerm > q.Term || slices.ContainsFunc(n.pending, later) || slices.ContainsFunc(n.orphans, later)
+// mayHaveLeft reports whether a leader may know a later term. Then the entries in its messages may
+// already come from a later leader, see isNewerThanMessage.
+func (s *raftState) mayHaveLeft(leader string, term uint64) bool {
+	n := s.node(leader)
+	later := func(asked *request) bool { return asked.Term > term }
+	return n.repliedTerm > term || slices.ContainsFunc(n.pending, later) || slices.ContainsFunc(n.orphans, later)
 }
 
 // commitsAfterChange reports whether an entry is committed if the leader has removed a voter or

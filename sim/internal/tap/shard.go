@@ -2,6 +2,7 @@ package tap
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/kvorum/kvorum/sim/internal/timeline"
@@ -36,6 +37,7 @@ func (s *shard) fail(oracle, format string, a ...any) {
 
 func (s *shard) started(name string) {
 	n := s.known.node(name)
+	s.readLeaderDisks()
 	if n.starts > 0 {
 		s.report.reach("node restarted")
 		if t := s.known.terms[s.known.highest]; t != nil && t.leader == name {
@@ -138,7 +140,9 @@ func (ss *shardSet) firstVoters(number uint32) []string {
 	if voters, first := ss.report.config.Voters[number]; first {
 		return slices.Clone(voters)
 	}
-	for _, parent := range ss.byNumber {
+	for _, other := range slices.Sorted(maps.Keys(ss.byNumber)) {
+		parent := ss.byNumber[other]
+		parent.readLeaderDisks()
 		if index := parent.known.splitInto(number); index > 0 {
 			return slices.Clone(parent.known.committedConfigurationBefore(index).voters)
 		}

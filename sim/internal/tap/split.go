@@ -33,7 +33,7 @@ func (s *shard) firstState() uint64 {
 func (s *raftState) splitInto(number uint32) (index uint64) {
 	for i, c := range s.committed {
 		sent := s.entries[i][c.term]
-		if sent == nil || sent.entry.Type != 0 || index > 0 && i > index {
+		if sent == nil || sent.entry.Type != commandEntry || index > 0 && i > index {
 			continue // only the first one is executed
 		}
 		decoded, err := store.DecodeEntry(sent.entry.Data)

@@ -161,6 +161,7 @@ func (t *Tap) Removed(shard uint32, replica string) {
 
 // Audit checks that a disk has everything that the replica has promised, for example after a crash.
 func (t *Tap) Audit(shard uint32, replica string, image nodedisk.Image) {
+	t.shards.get(shard).readLeaderDisks() // before a fault damages this one
 	t.shards.get(shard).audit(replica, image)
 }
 

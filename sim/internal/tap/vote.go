@@ -112,6 +112,7 @@ func (s *shard) preVoted(q *request, a *reply) {
 func (s *shard) install(q *request) {
 	t := s.termOf(q)
 	s.report.reach("InstallSnapshot sent")
+	s.announced(t, q.LastLogIndex)
 	if q.LastLogIndex > s.known.commit {
 		s.advance(t) // see checkCommitIndex
 	}
