@@ -22,7 +22,7 @@ func TestG1HeartbeatWaitsForTheMainLoop(t *testing.T) {
 		term := r.CurrentTerm()
 
 		s.logs[leader].hold()
-		write := s.nodes[leader].Start(put("k", "v"))
+		write := r.Barrier(0) // a command would be written beside the main loop
 		eventually(t, "the write to hang in the log", func() bool { return s.logs[leader].waiting.Load() > 0 })
 
 		answered := make(chan error, 1)
@@ -44,7 +44,7 @@ func TestG1HeartbeatWaitsForTheMainLoop(t *testing.T) {
 		if now := r.CurrentTerm(); now < term+5 {
 			t.Fatalf("term is %d after the heartbeat of term %d", now, term+5)
 		}
-		<-write.done
+		_ = write.Error()
 		s.mustPut("after", "all")
 	})
 }

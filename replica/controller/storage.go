@@ -86,7 +86,6 @@ func (c *Controller) openStorage() (err error) {
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()
-			c.guard.Traffic.LogWritten()
 		},
 		OnDelete: func() { c.fsm.snapshots.freed.Store(true) },
 	})

@@ -29,7 +29,7 @@ func (t *transport) checkOldEntries(request *raft.AppendEntriesRequest) error {
 	if r := t.raft.Load(); r != nil && r.CurrentTerm() != request.Term {
 		return errTermOver
 	}
-	if end := t.cfg.Stores.Log.Stored(); end != 0 && end < request.PrevLogEntry {
+	if end := t.logEnd(); end != 0 && end < request.PrevLogEntry {
 		return errLogBeforeSnapshot
 	}
 	return nil
@@ -40,7 +40,7 @@ func (t *transport) checkOldEntries(request *raft.AppendEntriesRequest) error {
 // the end of the follower's log, where entries of a deposed leader may still be.
 func limitCommitIndex(rpc raft.RPC) {
 	if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-		request.LeaderCommitIndex = min(request.LeaderCommitIndex, request.PrevLogEntry+uint64(len(request.Entries)))
+		request.LeaderCommitIndex = min(request.LeaderCommitIndex, lastIndexOf(request))
 	}
 }
 

@@ -51,9 +51,6 @@ func (t *Traffic) StayAwake() (end func()) {
 	return func() { t.transfers.Add(-1) }
 }
 
-// LogWritten must be called after each write to the log. It wakes the pipelines.
-func (t *Traffic) LogWritten() { t.idleEnded.Fire() }
-
 // isIdle reports whether the follower was sent all entries, and knows that all are committed.
 func (p *pipeline) isIdle(args *raft.AppendEntriesRequest) bool {
 	return args.LeaderCommitIndex == args.PrevLogEntry && p.t.traffic.transfers.Load() == 0 && p.t.contacts.repeats(p.to, args)
@@ -64,7 +61,7 @@ func (p *pipeline) isIdle(args *raft.AppendEntriesRequest) bool {
 func (p *pipeline) repeatWhileIdle(args *raft.AppendEntriesRequest) error {
 	for {
 		woken := p.t.traffic.idleEnded.Wait()
-		if p.t.cfg.Stores.Log.Stored() > args.PrevLogEntry || p.t.traffic.transfers.Load() > 0 {
+		if p.t.logEnd() > args.PrevLogEntry || p.t.traffic.transfers.Load() > 0 {
 			return nil
 		}
 		select {

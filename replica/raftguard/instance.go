@@ -22,7 +22,7 @@ const keptConnections = 3
 type Instance struct {
 	transport *transport
 	log       *memberCheckedLog
-	relay     sync.WaitGroup // the goroutine that runs transport.relay
+	tasks     sync.WaitGroup // transport.relay and earlyLog.run
 	closing   sync.Once
 	ended     chan struct{} // closed when all goroutines have ended and closeErr is set
 	closeErr  error
@@ -41,9 +41,10 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 	if !s.Snapshots.OnDisk() && cfg.HasFirstState {
 		config.NoSnapshotRestoreOnStart = true // the state machine has the first state, or a later one
 	}
-	checked := &memberCheckedLog{LogStore: cfg.Log, raft: started}
+	early := newEarlyLog(cfg.Log, started, &h.Traffic.idleEnded)
+	checked := &memberCheckedLog{LogStore: early, raft: started}
 	log := newGuardedLog(h.ctx, cfg, checked, started)
-	t := newTransport(cfg, &h.Traffic, log, started)
+	t := newTransport(cfg, &h.Traffic, log, early, started)
 	if err := bootstrap(cfg, &config, t); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
@@ -55,7 +56,8 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 	h.observeLeader(r)
 	started.Store(r)
 	in := &Instance{transport: t, log: checked, ended: make(chan struct{})}
-	in.relay.Go(t.relay) // last: its guards ask raft
+	in.tasks.Go(func() { early.run(t.stop) })
+	in.tasks.Go(t.relay) // last: its guards ask raft
 	return in, nil
 }
 
@@ -178,7 +180,7 @@ func (in *Instance) Close(ctx context.Context) error {
 			_ = in.transport.Close()
 			in.closeErr = stopped.Error()
 			close(in.transport.stop)
-			in.relay.Wait()
+			in.tasks.Wait()
 			close(in.ended)
 		}()
 	})

@@ -104,6 +104,7 @@ func (p *pipeline) relay() {
 		case <-p.closed:
 			return
 		}
+		p.t.early.holdReply(answer.Request(), answer.Response()) // raft counts it even with an error
 		last := answer.Error() != nil || !answer.Response().Success || answer.Response().Term > answer.Request().Term
 		if !last {
 			p.t.contacts.answered(p.to, answer.Request(), answer.Start())

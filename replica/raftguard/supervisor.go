@@ -94,8 +94,8 @@ func (s *Supervisor) halfTruncated() bool {
 	if r == nil {
 		return false
 	}
-	believed := r.LastIndex() // read first: an append is stored before raft believes in it
-	stored, err := s.cfg.Stores.Log.LastIndex()
+	believed := r.LastIndex() // read first: an entry is stored or pending before raft believes in it
+	stored, err := s.handle.Instance().log.LastIndex()
 	if err != nil || stored >= believed || s.endsWithSnapshot(r, believed) {
 		s.missingEntriesSince = time.Time{}
 		return false
@@ -144,6 +144,9 @@ func (s *Supervisor) restoredOverConflict() bool {
 	restores, _ := s.cfg.FSM.Restores()
 	if restores == s.restoresChecked {
 		return false
+	}
+	if in := s.handle.Instance(); in != nil && in.transport.early.lastPending() != 0 {
+		return false // the entry that contradicts the snapshot may not be stored yet (R6)
 	}
 	conflict, err := s.snapshotConflict()
 	if err == nil {

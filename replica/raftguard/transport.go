@@ -21,7 +21,7 @@ type Traffic struct {
 	ReceivedBytes atomic.Uint64 // of raft's requests
 	SentSnapshots SentSnapshots
 
-	idleEnded await.Broadcast // fires after each write to the log, and when a transfer begins
+	idleEnded await.Broadcast // fires when the log has new entries, and when a transfer begins
 	transfers atomic.Int32    // of leadership, under way
 }
 
@@ -36,6 +36,7 @@ type transport struct {
 	traffic  *Traffic
 	raft     *lateRaft
 	log      guardedLog
+	early    *earlyLog // inside log
 	stream   *streamLayer
 	stop     chan struct{} // closed when raft has stopped
 	inbound  chan raft.RPC
@@ -45,13 +46,13 @@ type transport struct {
 
 const replicateRetry = 50 * time.Millisecond
 
-func newTransport(cfg *Config, traffic *Traffic, log guardedLog, started *lateRaft) *transport {
+func newTransport(cfg *Config, traffic *Traffic, log guardedLog, early *earlyLog, started *lateRaft) *transport {
 	stream := newStreamLayer(cfg, &traffic.ReceivedBytes)
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: stream, MaxPool: keptConnections, MaxRPCsInFlight: cfg.MaxRPCsInFlight, Timeout: cfg.RPCTimeout, Logger: NewLogger(cfg.Logger).Named("transport"),
 	})
 	return &transport{
-		NetworkTransport: inner, cfg: cfg, traffic: traffic, raft: started, log: log, stream: stream,
+		NetworkTransport: inner, cfg: cfg, traffic: traffic, raft: started, log: log, early: early, stream: stream,
 		stop: make(chan struct{}), inbound: make(chan raft.RPC), contacts: newContacts(cfg.Raft.LeaderLeaseTimeout),
 	}
 }
@@ -73,7 +74,7 @@ func (t *transport) relay() {
 		case <-t.stop:
 			return
 		case rpc := <-inner:
-			if t.refuseNonsense(rpc) || t.cfg.Refuse(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
+			if t.refuseNonsense(rpc) || t.cfg.Refuse(rpc) || t.early.refuseUnsynced(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
@@ -114,6 +115,10 @@ func answerUnread(rpc raft.RPC, response any, err error) {
 	}()
 }
 
+// logEnd is the index of the last entry, pending or stored (R6). An entry is stored before it stops
+// being pending, so the order of the calls matters.
+func (t *transport) logEnd() uint64 { return max(t.early.lastPending(), t.cfg.Stores.Log.Stored()) }
+
 // checkDisk lets no message out while the disk is full or stalled, so that the others elect a new
 // leader. The one exception is Instance.SendTimeoutNow.
 func (t *transport) checkDisk() error {
@@ -136,6 +141,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 			*resp = raft.AppendEntriesResponse{}
 			sent := time.Now()
 			err = t.NetworkTransport.AppendEntries(id, target, args, resp)
+			t.early.holdReply(args, resp)
 			if err == nil && resp.Success && !isHeartbeat(args) {
 				t.contacts.answered(id, args, sent)
 			}
