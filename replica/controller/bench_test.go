@@ -93,7 +93,7 @@ func divide(n int, operation func()) {
 }
 
 // bareRaft packs operations into entries by the same rule as the proposer: up to BatchOperations or
-// BatchBytes an entry, up to BatchesInFlight, of which at most pipelineDepth are not full.
+// BatchBytes an entry, and one in flight unless the next is full.
 type bareRaft struct {
 	raft     *raft.Raft
 	tuning   Tuning
@@ -121,7 +121,7 @@ func (l *bareRaft) apply(payload []byte) error {
 }
 
 func (l *bareRaft) mayPropose() bool {
-	return len(l.queue) > 0 && (l.inFlight < pipelineDepth || (l.inFlight < l.tuning.BatchesInFlight && len(l.queue) >= l.tuning.BatchOperations))
+	return len(l.queue) > 0 && (l.inFlight == 0 || (l.inFlight <= extraEntries && len(l.queue) >= l.tuning.BatchOperations))
 }
 
 func (l *bareRaft) run() {

@@ -151,7 +151,7 @@ func (c *Controller) newRaftConfig() raftguard.Config {
 		Raft: *config, FSM: c.fsm, Members: initialServers(c.cfg.Members), Joins: c.cfg.Joins, HasFirstState: c.fromSplit,
 		DataDir: c.cfg.DataDir, Stores: c.stores, Log: timedLog{c.stores.Log, &c.fsm.stopwatch}, Disk: c.disk, DiskStallTimeout: t.DiskStallTimeout,
 		Dial: c.dialer.dialRaft, Refuse: c.slowLeader.refuse, RPCTimeout: t.RPCTimeout, RetryWindow: t.HeartbeatTimeout / staggerDivisor,
-		MaxRPCsInFlight: t.MaxRPCsInFlight, MaxMessageBytes: spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,
+		MessagesInFlight: c.queue.meter.messagesInFlight, MaxMessageBytes: spareMessageBytes + int64(t.BatchBytes) + c.cfg.MaxValueBytes,
 		Fail: c.life.fail, Logger: c.log, LateSnapshots: c.metrics.lateSnapshots, Repairs: c.metrics.repairs,
 	}
 }

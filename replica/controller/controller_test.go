@@ -241,14 +241,15 @@ func TestCloseDoesNotWaitForASilentFollower(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 			neverElects(cfg)
-			// without the pipeline, Raft waits for each reply
-			cfg.Tuning.RPCTimeout, cfg.Tuning.MaxRPCsInFlight = time.Hour, 1
+			cfg.Tuning.RPCTimeout = time.Hour
 		})
 		s.electFirst(0)
 		s.mustPut("x", "1")
 		s.allSee("x", "1")
 		s.links[0][2].hold(forward)
-		s.mustPut("x", "2")
+		for range 3 { // the pipeline is full, so Raft waits for a reply
+			s.mustPut("x", "2")
+		}
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		if err := s.nodes[0].Close(ctx); err != nil || ctx.Err() != nil {

@@ -226,7 +226,6 @@ func (s *testShard) sameLogs(a, b int, index uint64) {
 func TestG8HalfDoneTruncationIsRepaired(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newLinkedShard(t, 3, func(i int, cfg *Config) {
-			cfg.Tuning.BatchOperations, cfg.Tuning.BatchesInFlight = 1, 32
 			if i == 0 {
 				neverElects(cfg)
 			}
@@ -239,9 +238,9 @@ func TestG8HalfDoneTruncationIsRepaired(t *testing.T) {
 		c := s.nodes[0]
 		last := c.raft().LastIndex()
 		for n := range 20 { // stored by n0 alone
-			c.Start(put("never", fmt.Sprint("acknowledged", n)))
+			c.raft().Apply(store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{put("never", fmt.Sprint(n))}}), 0)
 		}
-		eventually(t, "n0 to store what nobody else has", func() bool { return c.raft().LastIndex() >= last+20 })
+		eventually(t, "n0 to store what nobody else has", func() bool { return c.stores.Log.Stored() >= last+20 })
 		s.mustPutAt(s.leader(0), "meanwhile", "2")
 		s.fillDisk(0)
 		s.heal()

@@ -20,7 +20,6 @@ func TestG10HangingEntryIsUnknown(t *testing.T) {
 			neverElects(cfg)
 			cfg.Tuning.ProposalTimeout = 300 * time.Millisecond
 			cfg.Tuning.DiskStallTimeout = time.Minute
-			cfg.Tuning.BatchesInFlight = 1
 		})
 		s.electFirst(0)
 		s.allReady()
@@ -44,7 +43,7 @@ func TestG10CloseEndsWhatIsUnderWay(t *testing.T) {
 		s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 			neverElects(cfg)
 			cfg.Tuning.DiskStallTimeout = time.Minute
-			cfg.Tuning.BatchesInFlight, cfg.Tuning.BatchOperations = 2, 1
+			cfg.Tuning.BatchOperations = 1
 		})
 		s.electFirst(0)
 		s.allReady()
@@ -54,7 +53,7 @@ func TestG10CloseEndsWhatIsUnderWay(t *testing.T) {
 		for n := range 10 {
 			writes = append(writes, c.Start(put(fmt.Sprint("k", n), "v")))
 		}
-		eventually(t, "the window to be full", func() bool { return c.queue.inFlight() == 2 && s.logs[0].waiting.Load() > 0 })
+		eventually(t, "the window to be full", func() bool { return c.queue.inFlight() == 4 && s.logs[0].waiting.Load() > 0 })
 		ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 		defer cancel()
 		within(t, 3*time.Second, "Close to keep its deadline", func() {
@@ -73,8 +72,8 @@ func TestG10CloseEndsWhatIsUnderWay(t *testing.T) {
 				}
 			}
 		})
-		if count[wire.Unknown] != 2 || count[wire.NotApplied] != 8 {
-			t.Fatalf("outcomes %v, want 2 unknown (proposed) and 8 not applied", count)
+		if count[wire.Unknown] != 4 || count[wire.NotApplied] != 6 {
+			t.Fatalf("outcomes %v, want 4 unknown (proposed) and 6 not applied", count)
 		}
 		s.logs[0].release()
 		eventually(t, "raft to end", func() bool { return c.raft().State() == raft.Shutdown })

@@ -137,7 +137,7 @@ func testLeaderWithDamagedEntry(t *testing.T, logStore string) {
 	s.allReady()
 	s.stop(2)
 	// The leader repeats its first messages to n2 without reading the log again.
-	for n := range 2 * s.nodes[0].cfg.Tuning.MaxRPCsInFlight {
+	for n := range 4 {
 		s.mustPut(fmt.Sprint("before", n), "v")
 	}
 	index := s.mustPut("k", damagedValue).Index

@@ -16,12 +16,11 @@ import (
 )
 
 // newHeldShard is a shard led by n0, whose disk hangs until released, with one entry in flight. No
-// second one may be proposed.
+// second one may be proposed unless it is full.
 func newHeldShard(t *testing.T, change func(cfg *Config)) *linkedShard {
 	s := newLinkedShard(t, 3, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.DiskStallTimeout = time.Minute
-		cfg.Tuning.BatchesInFlight = 1
 		if change != nil {
 			change(cfg)
 		}
@@ -91,7 +90,7 @@ func TestCancelledWriteIsNotApplied(t *testing.T) {
 // effect, and here it does.
 func TestWriteUnderWayIsUnknown(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.BatchesInFlight = 2 })
+		s := newHeldShard(t, func(cfg *Config) { cfg.Tuning.BatchOperations = 1 })
 		c := s.nodes[0]
 		p := c.Start(put("under way", "1"))
 		eventually(t, "the write to be proposed", func() bool { return p.state.Load() == proposalProposed })

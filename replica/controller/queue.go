@@ -14,14 +14,16 @@ import (
 // order: writes that one goroutine starts one after the other are applied in that order.
 type proposalQueue struct {
 	*env
+	meter windowMeter
 
 	mu struct {
 		sync.Mutex
 		queue []*Proposal
 		// What ends transactions: it comes first, and is not held back, as others wait for it.
 		urgent   []*Proposal
-		bytes    int // of both
-		inFlight int // entries proposed and not yet ended
+		bytes    int  // of both
+		inFlight int  // entries proposed and not yet ended
+		inGap    bool // the window's gap after the last entry is not over
 		closed   bool
 		hold     hold
 		pauses   int // see pauseForTransfer
@@ -30,14 +32,10 @@ type proposalQueue struct {
 	due await.Signal // an entry may be due: the proposer then calls take
 }
 
-// pipelineDepth is how many entries may be in flight before the next one waits until it is full.
-// Two are enough to keep all disks busy: the leader writes one while the followers write another.
-// With more entries in flight each would have fewer writes.
-const pipelineDepth = 2
-
 // mayPropose reports whether the next entry is due. The caller holds mu.
 func (q *proposalQueue) mayPropose() bool {
-	if q.mu.inFlight >= q.cfg.Tuning.BatchesInFlight || q.mu.pauses > 0 {
+	window := q.meter.window()
+	if q.mu.inFlight >= window.entries+extraEntries || q.mu.pauses > 0 {
 		return false
 	}
 	if len(q.mu.urgent) > 0 {
@@ -46,7 +44,8 @@ func (q *proposalQueue) mayPropose() bool {
 	if len(q.mu.queue) == 0 || q.mu.hold.id != "" {
 		return false
 	}
-	return q.isFull() || q.mu.inFlight < pipelineDepth && !q.mu.turn.waits
+	hasSpace := q.mu.inFlight == 0 || q.mu.inFlight < window.entries && !q.mu.inGap
+	return q.isFull() || hasSpace && !q.mu.turn.waits
 }
 
 // isFull reports whether an entry would not hold more writes than wait now. The caller holds mu.
@@ -141,7 +140,7 @@ func (q *proposalQueue) takeFromQueue() []*Proposal {
 	if !q.mayPropose() {
 		return nil
 	}
-	if len(q.mu.urgent) == 0 && !q.isFull() && !q.takeTurn() {
+	if len(q.mu.urgent) == 0 && !q.isFull() && q.meter.window().entries == 1 && !q.takeTurn() {
 		return nil
 	}
 	batch := make([]*Proposal, 0, min(len(q.mu.urgent)+len(q.mu.queue), t.BatchOperations))
@@ -169,10 +168,27 @@ func (q *proposalQueue) takeFromQueue() []*Proposal {
 	}
 	if len(batch) > 0 {
 		q.mu.inFlight++
+		q.beginGap()
 	} else {
 		q.signal() // all of them were cancelled: look at the rest
 	}
 	return batch
+}
+
+// beginGap makes the next entry wait, unless it waits for the end of this one anyway. The caller
+// holds mu.
+func (q *proposalQueue) beginGap() {
+	window := q.meter.window()
+	if window.entries == 1 || q.mu.inGap {
+		return
+	}
+	q.mu.inGap = true
+	time.AfterFunc(window.gap, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.mu.inGap = false
+		q.signal()
+	})
 }
 
 // close answers all writes that were not proposed as not applied.

@@ -107,7 +107,7 @@ func TestQuotaHoldsInBursts(t *testing.T) {
 		memnet.Run(t, name, func(t *testing.T) {
 			s := newHeldShard(t, func(cfg *Config) {
 				cfg.MemoryQuota = quota
-				cfg.Tuning.BatchesInFlight, cfg.Tuning.BatchBytes = 8, 512<<10
+				cfg.Tuning.BatchBytes = 512 << 10
 				cfg.Tuning.LogCacheBytes = 256 << 10
 				// the whole burst is stored in it, on a slow machine too
 				cfg.Tuning.ProposalTimeout = time.Minute

@@ -11,6 +11,8 @@ import (
 // many shards writes fewer and larger entries: with 12 shards on three nodes that gave half as many
 // puts again.
 //
+// Leaders with a window of several entries take no turns: they would wait for the network.
+//
 // It is only about speed. No leader waits longer than turnWait, however many others there are and
 // however long their entries take. The zero value is ready to use.
 type ProposalScheduler struct {

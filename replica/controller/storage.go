@@ -86,6 +86,7 @@ func (c *Controller) openStorage() (err error) {
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()
+			c.queue.meter.noteWrite(took)
 		},
 		OnDelete: func() { c.fsm.snapshots.freed.Store(true) },
 	})

@@ -16,7 +16,6 @@ type Tuning struct {
 	CommitTimeout      time.Duration `name:"commit-timeout" default:"100ms" hidden:"" help:"How soon an idle leader tells followers the newest commit index. Linearizable reads at a follower do not wait for it."`
 	RPCTimeout         time.Duration `name:"rpc-timeout" default:"5s" hidden:"" help:"I/O deadline of one Raft message; snapshots get more, depending on their size."`
 	MaxAppendEntries   int           `name:"max-append-entries" default:"0" hidden:"" help:"Log entries in one Raft message, 1-1024. 0: 4 to 64, depending on the available memory."`
-	MaxRPCsInFlight    int           `name:"max-rpcs-in-flight" default:"2" hidden:"" help:"Raft messages on the way to one follower. More was measured to be slower."`
 
 	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" hidden:"" help:"How often to check whether a snapshot is due (one to two times this, at random)."`
 	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" hidden:"" help:"A snapshot is due after this many new log entries. In a large shard it is multiplied by the number of full 256 MiB of data."`
@@ -29,7 +28,6 @@ type Tuning struct {
 
 	BatchOperations int           `name:"batch-operations" default:"512" hidden:"" help:"Operations in one log entry."`
 	BatchBytes      int           `name:"batch-bytes" default:"262144" hidden:"" help:"Bytes of operations in one log entry (a larger single operation goes alone)."`
-	BatchesInFlight int           `name:"batches-in-flight" default:"4" hidden:"" help:"Log entries proposed and not yet applied."`
 	QueueOperations int           `name:"queue-operations" default:"16384" hidden:"" help:"Writes waiting to be proposed; more are refused with 429."`
 	QueueBytes      int           `name:"queue-bytes" default:"67108864" hidden:"" help:"Bytes of writes waiting to be proposed; more are refused with 429."`
 	ProposalTimeout time.Duration `name:"proposal-timeout" default:"10s" hidden:"" help:"A proposed entry that is not applied by then is reported as unknown."`
@@ -49,10 +47,10 @@ type Tuning struct {
 func DefaultTuning() Tuning {
 	return Tuning{
 		HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLeaseTimeout: time.Second,
-		CommitTimeout: 100 * time.Millisecond, RPCTimeout: 5 * time.Second, MaxRPCsInFlight: 2,
+		CommitTimeout: 100 * time.Millisecond, RPCTimeout: 5 * time.Second,
 		SnapshotInterval: 30 * time.Second, SnapshotThreshold: 8192, SnapshotBytes: 128 << 20, LogLeastBytes: 16 << 20, SnapshotRetain: 2,
 		TrailingLogs: 10240, TrailingBytes: 64 << 20,
-		BatchOperations: 512, BatchBytes: 256 << 10, BatchesInFlight: 4, QueueOperations: 16384, QueueBytes: 64 << 20,
+		BatchOperations: 512, BatchBytes: 256 << 10, QueueOperations: 16384, QueueBytes: 64 << 20,
 		ProposalTimeout: 10 * time.Second, ReadRoundsInFlight: 1, ConfirmTimeout: time.Second, WatchHistoryBytes: 8 << 20,
 		DiskStallTimeout: 2 * time.Second, DiskProbeInterval: 500 * time.Millisecond, DiskReserveBytes: 4 << 20, LogStore: "bolt",
 	}
@@ -85,13 +83,12 @@ func (t Tuning) Validate() error {
 	refuse(t.CommitTimeout < time.Millisecond, "commit-timeout %v is below 1ms", t.CommitTimeout)
 	refuse(t.RPCTimeout <= 0, "rpc-timeout %v is not positive", t.RPCTimeout)
 	refuse(t.MaxAppendEntries < 0 || t.MaxAppendEntries > 1024, "max-append-entries %d is not between 0 and 1024", t.MaxAppendEntries)
-	refuse(t.MaxRPCsInFlight < 1, "max-rpcs-in-flight %d is below 1", t.MaxRPCsInFlight)
 	refuse(t.SnapshotInterval < 5*time.Millisecond, "snapshot-interval %v is below 5ms", t.SnapshotInterval)
 	refuse(t.SnapshotThreshold < 1, "snapshot-threshold is 0")
 	refuse(t.SnapshotBytes < 1<<16, "snapshot-bytes %d is below 65536", t.SnapshotBytes)
 	refuse(t.SnapshotRetain < 1, "snapshot-retain %d is below 1", t.SnapshotRetain)
 	refuse(t.TrailingLogs < 1, "trailing-logs is 0: a follower could never catch up without a snapshot")
-	refuse(t.BatchOperations < 1 || t.BatchBytes < 1 || t.BatchesInFlight < 1, "batch-operations, batch-bytes and batches-in-flight must be at least 1")
+	refuse(t.BatchOperations < 1 || t.BatchBytes < 1, "batch-operations and batch-bytes must be at least 1")
 	refuse(t.QueueOperations < 1 || t.QueueBytes < 1, "queue-operations and queue-bytes must be at least 1")
 	refuse(t.ProposalTimeout <= 0 || t.ConfirmTimeout <= 0, "proposal-timeout and confirm-timeout must be positive")
 	refuse(t.ReadRoundsInFlight < 1, "read-rounds-in-flight %d is below 1", t.ReadRoundsInFlight)

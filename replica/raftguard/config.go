@@ -44,8 +44,9 @@ type Config struct {
 	Refuse          func(raft.RPC) bool
 	RPCTimeout      time.Duration
 	RetryWindow     time.Duration // a message of an election is repeated if it fails within this time
-	MaxRPCsInFlight int
-	MaxMessageBytes int64 // snapshots may be longer, as they go to the disk
+	MaxMessageBytes int64         // snapshots may be longer, as they go to the disk
+	// MessagesInFlight is how many replication messages to a member may be unanswered now.
+	MessagesInFlight func(id string) int
 
 	Fail                   func(error) // gets errors after which the node must end
 	Logger                 *slog.Logger

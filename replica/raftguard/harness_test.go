@@ -45,6 +45,7 @@ func newFollower(t *testing.T) (s *follower, term, last uint64) {
 	s.Supervisor, err = Start(NewHandle(t.Context(), logger), Config{
 		Raft: *config, FSM: new(indexFSM), Members: members(raft.Voter).Servers, DataDir: path, Stores: stores, Log: s.log, Disk: disk,
 		Dial:             func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed },
+		MessagesInFlight: func(string) int { return 2 },
 		Refuse:           func(raft.RPC) bool { return false },
 		DiskStallTimeout: time.Second, RPCTimeout: 5 * time.Second, RetryWindow: time.Second, MaxMessageBytes: testMessageBytes,
 		Fail: func(err error) { t.Error(err) }, Logger: logger, LateSnapshots: counter, Repairs: counter,

@@ -79,7 +79,7 @@ func (p *pipeline) repeatWhileIdle(args *raft.AppendEntriesRequest) error {
 		if err := p.t.checkDisk(); err != nil {
 			return err
 		}
-		if _, err := p.AppendPipeline.AppendEntries(args, &raft.AppendEntriesResponse{}); err != nil {
+		if _, err := p.send(args, &raft.AppendEntriesResponse{}); err != nil {
 			return err
 		}
 	}

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/await"
 )
 
 // pipeline is raft's pipeline of replication messages to one follower, with three guards:
@@ -27,11 +30,15 @@ type pipeline struct {
 	once    sync.Once
 	closed  chan struct{}
 	ended   chan struct{} // closed when relay has ended
+
+	inFlight atomic.Int32 // messages without an answer
+	answered await.Signal
 }
 
 // newPipeline starts one goroutine. Owner: raft's replicate, which ends it by Close.
 func newPipeline(t *transport, to raft.ServerID, inner raft.AppendPipeline) *pipeline {
 	p := &pipeline{AppendPipeline: inner, t: t, to: to, answers: make(chan raft.AppendFuture), closed: make(chan struct{}), ended: make(chan struct{})}
+	p.answered = await.NewSignal()
 	go p.relay()
 	return p
 }
@@ -48,7 +55,25 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if p.isIdle(args) {
 		return nil, p.repeatWhileIdle(args) // raft does not use the future
 	}
-	return p.AppendPipeline.AppendEntries(args, resp)
+	return p.send(args, resp)
+}
+
+// maxMessagesInFlight is raft's own limit. It cannot change, so send applies a lower one.
+const maxMessagesInFlight = 32
+
+// send sends a message, and waits until the next one may follow. Raft makes that one afterwards, so
+// it has all entries that came meanwhile.
+func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	p.inFlight.Add(1)
+	future, err := p.AppendPipeline.AppendEntries(args, resp)
+	for err == nil && int(p.inFlight.Load()) >= p.t.cfg.MessagesInFlight(string(p.to)) {
+		select {
+		case <-p.answered:
+		case <-p.ended:
+			err = raft.ErrPipelineShutdown
+		}
+	}
+	return future, err
 }
 
 // messageBytes is the most data in one replication message, in bytes; a larger entry is sent alone.
@@ -104,6 +129,8 @@ func (p *pipeline) relay() {
 		case <-p.closed:
 			return
 		}
+		p.inFlight.Add(-1)
+		p.answered.Send()
 		p.t.early.holdReply(answer.Request(), answer.Response()) // raft counts it even with an error
 		last := answer.Error() != nil || !answer.Response().Success || answer.Response().Term > answer.Request().Term
 		if !last {

@@ -49,7 +49,7 @@ const replicateRetry = 50 * time.Millisecond
 func newTransport(cfg *Config, traffic *Traffic, log guardedLog, early *earlyLog, started *lateRaft) *transport {
 	stream := newStreamLayer(cfg, &traffic.ReceivedBytes)
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream, MaxPool: keptConnections, MaxRPCsInFlight: cfg.MaxRPCsInFlight, Timeout: cfg.RPCTimeout, Logger: NewLogger(cfg.Logger).Named("transport"),
+		Stream: stream, MaxPool: keptConnections, MaxRPCsInFlight: maxMessagesInFlight, Timeout: cfg.RPCTimeout, Logger: NewLogger(cfg.Logger).Named("transport"),
 	})
 	return &transport{
 		NetworkTransport: inner, cfg: cfg, traffic: traffic, raft: started, log: log, early: early, stream: stream,

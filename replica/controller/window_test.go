@@ -1,0 +1,137 @@
+package controller
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+)
+
+type slowLog struct {
+	raft.LogStore
+	takes time.Duration
+}
+
+func (l slowLog) StoreLogs(entries []*raft.Log) error {
+	time.Sleep(l.takes)
+	return l.LogStore.StoreLogs(entries)
+}
+
+// newDistantLeader returns the leader of a shard with the given times of network and disks.
+func newDistantLeader(t *testing.T, scheduler *ProposalScheduler, roundTrip, write time.Duration) *Controller {
+	s, shaper := newUnstartedShard(t, 3), new(memnet.Shaper)
+	shaper.Set("far", memnet.Link{Delay: roundTrip / 2})
+	s.change = func(_ int, cfg *Config) {
+		neverElects(cfg)
+		cfg.Tuning.CommitTimeout = DefaultTuning().CommitTimeout
+		cfg.Scheduler = scheduler
+		cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := dialFor(t)(ctx, address)
+			if err != nil {
+				return nil, err
+			}
+			return shaper.Shape(conn, "near", "far"), nil
+		}
+	}
+	s.prepared = func(_ int, c *Controller) { c.stores.Log.LogStore = slowLog{c.stores.Log.LogStore, write} }
+	s.startAll()
+	s.electFirst(0)
+	return s.nodes[0]
+}
+
+// medianPut is the latency for 32 clients that pause between their puts.
+func medianPut(t *testing.T, leaders []*Controller) time.Duration {
+	const clients, puts = 32, 20
+	all := make(samples, clients*puts)
+	var running sync.WaitGroup
+	for client := range clients {
+		running.Go(func() {
+			for n := range puts {
+				time.Sleep(rand.N(40 * time.Millisecond))
+				began := time.Now()
+				if _, err := leaders[client%len(leaders)].Propose(t.Context(), put("k", "v")); err != nil {
+					t.Error(err)
+				}
+				all[client*puts+n] = time.Since(began)
+			}
+		})
+	}
+	running.Wait()
+	return all.median()
+}
+
+func TestPutTakesOneRoundTripAndOneWrite(t *testing.T) {
+	const roundTrip = 60 * time.Millisecond
+	for name, c := range map[string]struct {
+		shards         int
+		write, mayWait time.Duration
+	}{
+		"one shard":    {1, time.Millisecond, 3 * time.Millisecond},
+		"three shards": {3, time.Millisecond, 3 * time.Millisecond},
+		"slow disks":   {1, 10 * time.Millisecond, 10 * time.Millisecond},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			var leaders []*Controller
+			scheduler := new(ProposalScheduler)
+			for range c.shards {
+				leaders = append(leaders, newDistantLeader(t, scheduler, roundTrip, c.write))
+			}
+			median := medianPut(t, leaders)
+			if t.Log(median); median > roundTrip+c.write+c.mayWait {
+				t.Error("the median is too high")
+			}
+		})
+	}
+}
+
+func TestWindowFollowsTheNearestMajority(t *testing.T) {
+	const near, far = 200 * time.Microsecond, 60 * time.Millisecond
+	var m windowMeter
+	m.beginPings([]*controlPeer{{id: "a"}, {id: "b"}})
+	for _, step := range []struct {
+		what, id          string
+		pings             int
+		took              time.Duration // 0: they fail
+		entries, messages int
+	}{
+		{"a near voter", "a", 1, near, 1, 2},
+		{"a far voter that is not needed", "b", 1, far, 1, 18},
+		{"a busy CPU", "a", keptSamples - 1, far, 1, 2},
+		{"a longer link", "a", 1, far, 17, 18},
+		{"a shorter link", "a", 1, near, 1, 2},
+		{"the near voter is down", "a", 1, 0, 17, 2},
+	} {
+		for range step.pings {
+			m.notePing(step.id, step.took, step.took > 0)
+		}
+		if entries, messages := m.window().entries, m.messagesInFlight(step.id); entries != step.entries || messages != step.messages {
+			t.Errorf("%+v: %d entries, %d messages", step, entries, messages)
+		}
+	}
+}
+
+// TestSlowFollowerGetsLargerMessages: with a sync for each entry it would stay far behind.
+func TestSlowFollowerGetsLargerMessages(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const write = 100 * time.Millisecond
+		s := newUnstartedShard(t, 3)
+		s.change = func(_ int, cfg *Config) { neverElects(cfg) }
+		s.prepared = func(i int, c *Controller) {
+			c.stores.Log.LogStore = slowLog{c.stores.Log.LogStore, []time.Duration{1, 1, write}[i]}
+		}
+		s.startAll()
+		s.electFirst(0)
+		s.allReady()
+		for range 20 {
+			s.mustPutAt(0, "k", "v")
+		}
+		s.mustPutAt(0, "k", "last")
+		within(t, 5*write, "the follower to catch up", func() { s.allSee("k", "last") })
+	})
+}
