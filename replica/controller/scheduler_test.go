@@ -88,6 +88,7 @@ func TestWaitForTurnIsBounded(t *testing.T) {
 				if !woken(other) || len(other.take()) != 1 {
 					t.Fatalf("round %d: leader %d still waits", round, i)
 				}
+				other.mu.inFlight = 0 // or the next entry would wait for this one
 			}
 		}
 	})

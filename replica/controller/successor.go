@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/wire"
@@ -68,12 +69,17 @@ func (s *successors) sendTimeoutNowIf(isNeeded func() bool) {
 	go s.tellBest(instance, term, isNeeded)
 }
 
+// lastEntryTime lets followers store the last entry before their logs are compared. It was sent
+// while its write failed, so perhaps only to one of them, and then only that one can win.
+const lastEntryTime = 20 * time.Millisecond
+
 func (s *successors) tellBest(instance *raftguard.Instance, term uint64, isNeeded func() bool) {
 	start := time.Now()
 	// after that the first follower times out by itself
 	soon := s.cfg.Tuning.HeartbeatTimeout / staggerDivisor
 	ctx, cancel := context.WithTimeout(s.ctx, soon)
 	defer cancel()
+	await.Sleep(ctx, min(soon/4, lastEntryTime))
 	to, err := s.best(ctx, term)
 	if !isNeeded() {
 		s.timeoutNowTerm.CompareAndSwap(term, term-1) // the next slow write may need it

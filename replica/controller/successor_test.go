@@ -18,8 +18,8 @@ import (
 // one by itself.
 func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 	for name, breakDisk := range map[string]func(l *gate){
-		"stalled": func(l *gate) { l.hold() },
-		"failed":  func(l *gate) { l.fail(syscall.EIO) },
+		"stalled": func(*gate) {},
+		"failed":  func(l *gate) { l.fail(syscall.EIO); l.release() },
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
@@ -28,8 +28,8 @@ func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 			s.mustPut("before", "1")
 			s.nodes[1].StartDraining() // unfit
 			eventually(t, "the leader to have led for long enough", func() bool { return s.nodes[0].role.ledFor() > 2*s.nodes[0].cfg.Tuning.DiskStallTimeout })
+			lost := s.startPending(1, 2)
 			breakDisk(s.logs[0])
-			lost := s.nodes[0].Start(put("lost", "1"))
 			eventually(t, "the fit node to lead", func() bool { return s.nodes[2].Leading() })
 			s.mustPutAt(2, "meanwhile", "2")
 			if value, err := s.get(2, "before", wire.Linearizable); err != nil || value != "1" {

@@ -74,7 +74,10 @@ func (t *transport) relay() {
 		case <-t.stop:
 			return
 		case rpc := <-inner:
-			if t.refuseNonsense(rpc) || t.cfg.Refuse(rpc) || t.early.refuseUnsynced(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
+			if t.early.refuseUnsynced(rpc) {
+				continue
+			}
+			if t.refuseNonsense(rpc) || t.cfg.Refuse(rpc) || t.answerLateSnapshot(rpc) || t.refusePreVote(rpc) || t.rejectTimeoutNow(rpc) || refuseLaterTerm(rpc) || t.refuseEntriesAtCandidate(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
