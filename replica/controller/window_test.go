@@ -26,7 +26,7 @@ func (l slowLog) StoreLogs(entries []*raft.Log) error {
 // newDistantLeader returns the leader of a shard with the given times of network and disks.
 func newDistantLeader(t *testing.T, scheduler *ProposalScheduler, roundTrip, write time.Duration) *Controller {
 	s, shaper := newUnstartedShard(t, 3), new(memnet.Shaper)
-	shaper.Set("far", memnet.Link{Delay: roundTrip / 2})
+	shaper.Set("far", memnet.Link{Delay: (roundTrip - time.Millisecond) / 2}) // memnet adds the rest
 	s.change = func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.CommitTimeout = DefaultTuning().CommitTimeout
