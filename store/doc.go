@@ -13,7 +13,7 @@
 // One goroutine calls Apply, Advance, Configure and Restore. Any goroutine can call View, which
 // returns the state machine as it was after some entry. Reading a View takes no lock, and later
 // writes never change it: rows are immutable, and the trees of each slot are copied on write. Rows
-// are in a B-tree (rowTree), one allocation for each, without pointers. Idempotency rows are small
+// are in a B+ tree (rowTree), one allocation for each, without pointers. Idempotency rows are small
 // and many, so they are stored side by side in the leaves of a tree of their own (idempotencyTree).
 // A View is also the snapshot, in O(1); holding one costs the memory of the rows that were replaced
 // since.

@@ -1,38 +1,21 @@
 package store
 
-import "bytes"
+import "slices"
 
-// rowTree is the ordered map of a slot's rows: a B-tree that is copied on write by generations.
+// rowTree is the ordered map of a slot's rows: a B+ tree that is copied on write by generations.
 // Only the state machine sees the nodes of the current generation, so it changes them in place; it
 // copies older nodes first. freeze starts a new generation. So a node is copied at most once for
 // each published view, however many writes change it.
 //
-// A node is one allocation that contains the slice headers of its rows, and a row contains its key.
-// So the CPU and the garbage collector follow one pointer for each row. Only the state
-// machine changes a tree; the result of freeze is read only.
+// Rows are in the leaves only, so that the copy of an inner node is small: these copies are most of
+// the garbage of a put. Only the state machine changes a tree; the result of freeze is read only.
 type rowTree struct {
 	root       *rowNode
 	rows       int
 	generation uint64
-	// finger is the leaf of this generation that got the last row, or nil. Keys that are written
-	// together are often neighbours, and then no search from the root is needed (finger search).
-	finger       *rowNode
-	fingerIsLast bool // of all leaves, so that all greater keys belong in it
-}
-
-// Number of rows in a node. The root and the last nodes after writes in ascending order can have
-// fewer than minRows. With larger nodes the tree has fewer levels, with smaller ones a write copies
-// less; 15 rows fill the allocator's size class of 384 bytes.
-const (
-	maxRows = 15
-	minRows = maxRows / 2
-)
-
-type rowNode struct {
-	generation uint64
-	count      int // of rows; an inner node has one more child
-	rows       [maxRows]row
-	children   *[maxRows + 1]*rowNode // nil in a leaf
+	// tail is the last leaf if it got the last row in this generation, else nil. So rows in
+	// ascending order, as from a snapshot, need no search.
+	tail *rowNode
 }
 
 // Len returns the number of rows.
@@ -40,7 +23,7 @@ func (t *rowTree) Len() int { return t.rows }
 
 // freeze returns an immutable copy of the tree, in O(1).
 func (t *rowTree) freeze() rowTree {
-	t.finger = nil
+	t.tail = nil
 	frozen := *t
 	t.generation++
 	return frozen
@@ -56,15 +39,15 @@ func (t *rowTree) fork() rowTree {
 
 // get returns the row of key, nil if there is none.
 func (t *rowTree) get(key []byte) row {
-	for n := t.root; n != nil; {
-		i, found := n.search(key)
-		if found {
-			return n.rows[i]
-		}
-		if n.children == nil {
-			return nil
-		}
-		n = n.children[i]
+	n := t.root
+	if n == nil {
+		return nil
+	}
+	for !n.isLeaf() {
+		n = n.children[n.bounds.search(key)]
+	}
+	if i, found := n.search(key); found {
+		return n.rows[i]
 	}
 	return nil
 }
@@ -75,7 +58,7 @@ func (t *rowTree) first() row {
 	if n == nil {
 		return nil
 	}
-	for n.children != nil {
+	for !n.isLeaf() {
 		n = n.children[0]
 	}
 	return n.rows[0]
@@ -87,52 +70,22 @@ func (t *rowTree) last() row {
 	if n == nil {
 		return nil
 	}
-	for n.children != nil {
-		n = n.children[n.count]
+	for !n.isLeaf() {
+		n = n.children[n.count-1]
 	}
 	return n.rows[n.count-1]
-}
-
-// search returns the index of the row of key, or of the child in which it belongs.
-func (n *rowNode) search(key []byte) (i int, found bool) {
-	n.prefetch()
-	low, high := 0, n.count
-	for low < high {
-		middle := int(uint(low+high) / 2)
-		switch c := bytes.Compare(key, n.rows[middle].key()); {
-		case c > 0:
-			low = middle + 1
-		case c < 0:
-			high = middle
-		default:
-			return middle, true
-		}
-	}
-	return low, false
-}
-
-// prefetch reads a byte of each key. The CPU waits for these at the same time, whereas a
-// binary search waits for one row after the other. If it were inlined, the compiler would leave it
-// out.
-//
-//go:noinline
-func (n *rowNode) prefetch() (unused byte) {
-	for _, r := range n.rows[:n.count] {
-		unused |= r[rowHead-1]
-	}
-	return unused
 }
 
 // writable makes *p a node that the current generation may change, and returns it.
 func (t *rowTree) writable(p **rowNode) *rowNode {
 	if n := *p; n.generation != t.generation {
-		c := *n
-		c.generation = t.generation
-		if n.children != nil {
-			children := *n.children
-			c.children = &children
+		c := newRowNode(t.generation, n.isLeaf())
+		if c.count = n.count; n.isLeaf() {
+			*c.rows = *n.rows
+		} else {
+			*c.branches = *n.branches
 		}
-		*p = &c
+		*p = c
 	}
 	return *p
 }
@@ -140,57 +93,31 @@ func (t *rowTree) writable(p **rowNode) *rowNode {
 // locate returns where the row of key is stored; there is nil if the key is new. The caller must
 // store a row with this key there before it uses the tree again.
 func (t *rowTree) locate(key []byte) *row {
-	if place := t.locateInFinger(key); place != nil {
-		return place
+	if n := t.tail; n != nil && n.count < maxCount && n.endsBefore(key) {
+		return t.insert(n, n.count)
 	}
 	if t.root == nil {
-		t.root = &rowNode{generation: t.generation}
+		t.root = newRowNode(t.generation, true)
+	} else if full := t.root; full.count == maxCount {
+		t.root = newRowNode(t.generation, false)
+		t.root.count, t.root.bounds, t.root.children[0] = 1, lowestBound, full
 	}
-	if n := t.writable(&t.root); n.count == maxRows {
-		t.root = &rowNode{generation: t.generation, children: &[maxRows + 1]*rowNode{n}}
-		t.split(t.root, 0, key)
-	}
-	t.finger = nil // its leaf may be split
-	for n, isLast := t.root, true; ; {
-		i, found := n.search(key)
-		if n.children == nil {
-			t.finger, t.fingerIsLast = n, isLast
-		}
-		if found {
-			return &n.rows[i]
-		}
-		if n.children == nil {
-			return t.insert(n, i)
-		}
-		child := t.writable(&n.children[i])
-		if child.count == maxRows {
-			// full nodes are split on the way down, so that the parent always has space for one
-			// more row
+	n, isLast := t.writable(&t.root), true
+	for !n.isLeaf() {
+		i := n.bounds.search(key)
+		// Full nodes are split on the way down, so that the parent has space for one more child.
+		if child := t.writable(&n.children[i]); child.count == maxCount {
 			t.split(n, i, key)
-			continue
+		} else {
+			n, isLast = child, isLast && i == n.count-1
 		}
-		n, isLast = child, isLast && i == n.count
 	}
-}
-
-// locateInFinger is locate for a key that belongs in the finger and fits. Otherwise it returns nil.
-func (t *rowTree) locateInFinger(key []byte) *row {
-	n := t.finger
-	if n == nil {
-		return nil
+	if t.tail = nil; isLast {
+		t.tail = n
 	}
-	i, found := n.count, false
-	if bytes.Compare(key, n.rows[n.count-1].key()) > 0 {
-		if !t.fingerIsLast {
-			return nil
-		}
-	} else if bytes.Compare(key, n.rows[0].key()) < 0 {
-		return nil
-	} else if i, found = n.search(key); found {
+	i, found := n.search(key)
+	if found {
 		return &n.rows[i]
-	}
-	if n.count == maxRows {
-		return nil
 	}
 	return t.insert(n, i)
 }
@@ -207,24 +134,63 @@ func (t *rowTree) insert(n *rowNode, i int) *row {
 // split divides the full child i of n, because key must be added. Both nodes are of this
 // generation. After keys in ascending order the left node stays almost full instead of half full.
 func (t *rowTree) split(n *rowNode, i int, key []byte) {
-	left := n.children[i]
-	middle := minRows
-	if bytes.Compare(key, left.rows[maxRows-1].key()) > 0 {
-		middle = maxRows - 2
+	left, count := n.children[i], maxCount/2
+	switch {
+	case left.isLeaf() && left.endsBefore(key):
+		count = maxCount - 1
+	case !left.isLeaf() && left.bounds.search(key) == maxCount-1:
+		count = maxCount - 2 // rebalance needs a neighbour for each child
 	}
-	right := &rowNode{generation: t.generation, count: maxRows - middle - 1}
-	copy(right.rows[:], left.rows[middle+1:])
-	if left.children != nil {
-		right.children = new([maxRows + 1]*rowNode)
-		copy(right.children[:], left.children[middle+1:])
-		clear(left.children[middle+1:])
-	}
-	up := left.rows[middle]
-	clear(left.rows[middle:])
-	left.count = middle
-
-	copy(n.rows[i+1:n.count+1], n.rows[i:])
-	copy(n.children[i+2:n.count+2], n.children[i+1:])
-	n.rows[i], n.children[i+1] = up, right
+	right := newRowNode(t.generation, left.isLeaf())
+	before, after := n.bounds.cut(i + 1)
+	n.bounds = before + left.share(right, count) + after
+	copy(n.children[i+2:], n.children[i+1:])
+	n.children[i+1] = right
 	n.count++
+}
+
+// delete removes the row of key and returns it. If there is none, it returns nil and copies
+// nothing.
+func (t *rowTree) delete(key []byte) row {
+	old := t.get(key)
+	if old == nil {
+		return nil
+	}
+	t.tail = nil // it may be merged with another leaf
+	t.remove(&t.root, key)
+	if t.rows--; t.rows == 0 {
+		t.root = nil
+	} else if !t.root.isLeaf() && t.root.count == 1 {
+		t.root = t.root.children[0]
+	}
+	return old
+}
+
+// remove removes the row of key, which must be in the subtree of *p.
+func (t *rowTree) remove(p **rowNode, key []byte) {
+	n := t.writable(p)
+	if n.isLeaf() {
+		i, _ := n.search(key)
+		n.count = len(slices.Delete(n.rows[:n.count], i, i+1))
+		return
+	}
+	i := n.bounds.search(key)
+	if t.remove(&n.children[i], key); n.children[i].count < minCount {
+		t.rebalance(n, max(i, 1))
+	}
+}
+
+// rebalance merges the children i-1 and i of n, or gives each a half if they have too much for one.
+func (t *rowTree) rebalance(n *rowNode, i int) {
+	left, right := t.writable(&n.children[i-1]), t.writable(&n.children[i])
+	count := left.count + right.count
+	if count >= maxCount {
+		count /= 2
+	}
+	before, after := n.bounds.cut(i)
+	_, after = after.next()
+	n.bounds = before + left.share(right, count) + after
+	if right.count == 0 {
+		n.count = len(slices.Delete(n.children[:n.count], i, i+1))
+	}
 }

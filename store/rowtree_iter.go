@@ -7,7 +7,7 @@ type rowIter struct {
 	path []rowStep // from the root to the current row
 }
 
-// rowStep is a position in a node: row i, or the child before it.
+// rowStep is a position in a node: row or child i.
 type rowStep struct {
 	n *rowNode
 	i int
@@ -18,46 +18,34 @@ func (t *rowTree) iter() rowIter { return rowIter{root: t.root} }
 
 // seek moves to the first row whose key is not less than start. It reports false if there is none.
 func (it *rowIter) seek(start []byte) bool {
-	it.path = it.path[:0]
-	for n := it.root; n != nil; {
-		i, found := n.search(start)
-		it.path = append(it.path, rowStep{n, i})
-		if found {
-			return true
-		}
-		if n.children == nil {
-			break
-		}
-		n = n.children[i]
+	n := it.root
+	if n == nil {
+		return false
 	}
-	return it.ascend()
+	for it.path = it.path[:0]; !n.isLeaf(); {
+		i := n.bounds.search(start)
+		it.path, n = append(it.path, rowStep{n, i}), n.children[i]
+	}
+	i, _ := n.search(start)
+	it.path = append(it.path, rowStep{n, i - 1})
+	return it.next()
 }
 
 // next moves to the next row. It reports false if there is none.
 func (it *rowIter) next() bool {
-	at := &it.path[len(it.path)-1]
-	at.i++
-	if at.n.children == nil {
-		return it.ascend()
+	level := len(it.path) - 1
+	for it.path[level].i+1 == it.path[level].n.count {
+		if level--; level < 0 {
+			return false
+		}
 	}
-	for n := at.n.children[at.i]; ; n = n.children[0] {
-		it.path = append(it.path, rowStep{n, 0})
-		if n.children == nil {
+	for it.path[level].i++; level+1 < len(it.path); level++ {
+		n := it.path[level].n.children[it.path[level].i]
+		if it.path[level+1] = (rowStep{n, 0}); n.isLeaf() {
 			n.prefetch()
-			return true
 		}
 	}
-}
-
-// ascend leaves the nodes without further rows. It reports false at the end of the tree.
-func (it *rowIter) ascend() bool {
-	for len(it.path) > 0 {
-		if at := it.path[len(it.path)-1]; at.i < at.n.count {
-			return true
-		}
-		it.path = it.path[:len(it.path)-1]
-	}
-	return false
+	return true
 }
 
 // row returns the current row. The last seek or next must have returned true.

@@ -102,19 +102,20 @@ func checkTree(t testingT, tree *rowTree, model map[string]Revision) {
 // that are empty, too full, or newer than the tree, and references that should have been cleared.
 func checkNode(t testingT, n *rowNode, generation uint64) (depth int) {
 	t.Helper()
-	if n.count < 1 || n.count > maxRows || n.generation > generation {
+	if n.count < 1 || n.count > maxCount || n.generation > generation {
 		t.Fatalf("a node of %d rows and generation %d in a tree of generation %d", n.count, n.generation, generation)
 	}
-	for _, r := range n.rows[n.count:] {
-		if r != nil {
+	if n.isLeaf() {
+		if slices.ContainsFunc(n.rows[n.count:], func(r row) bool { return r != nil }) {
 			t.Fatalf("a node keeps a row that is not in it")
 		}
-	}
-	if n.children == nil {
 		return 1
 	}
+	if _, rest := n.bounds.cut(n.count); rest != "" || n.count < 2 {
+		t.Fatalf("a node of %d children has the bounds %q", n.count, n.bounds)
+	}
 	for i, child := range n.children {
-		if (child != nil) != (i <= n.count) {
+		if (child != nil) != (i < n.count) {
 			t.Fatalf("child %d of a node of %d rows: %v", i, n.count, child)
 		}
 		if child == nil {
@@ -155,16 +156,15 @@ func TestRowTreeAgainstModel(t *testing.T) {
 	})
 }
 
-// It always deletes the first row of the root, which is then replaced by the greatest row of the
-// left subtree.
+// It deletes rows all over the tree, so that nodes are merged at each level.
 func TestRowTreeDeletesEveryRow(t *testing.T) {
 	r := &treeTest{model: map[string]Revision{}}
 	for i := range 700 {
 		r.put(t, fmt.Sprintf("%03d", i*3%700))
 	}
 	r.view()
-	for r.tree.root != nil {
-		r.delete(t, string(r.tree.root.rows[0].key()))
+	for i := range 700 {
+		r.delete(t, fmt.Sprintf("%03d", i*11%700))
 		checkTree(t, &r.tree, r.model)
 	}
 	r.check(t)
@@ -218,7 +218,7 @@ func TestRowTreeCopiesOncePerView(t *testing.T) {
 		_ = r.tree.freeze()
 		*r.tree.locate(row.key()) = row
 	})
-	if fresh < 3 || fresh > 6 {
-		t.Errorf("the first put after a view allocates %v times, not once for the leaf and twice for each node above it", fresh)
+	if fresh != 3 {
+		t.Errorf("the first put after a view allocates %v times, not once for each level", fresh)
 	}
 }

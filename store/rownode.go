@@ -1,0 +1,149 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// Number of rows in a leaf, and of children in an inner node. The root, and nodes that were split
+// for keys in ascending order, can have fewer than minCount. With larger nodes the tree has fewer
+// levels, with smaller ones a write copies less. Both kinds fill a size class of the allocator.
+const (
+	maxCount = 16
+	minCount = maxCount/2 - 1
+)
+
+// rowNode is a node of a rowTree. It is in one allocation with its rows or branches.
+type rowNode struct {
+	generation uint64
+	count      int            // of rows or children
+	rows       *[maxCount]row // nil in an inner node
+	*branches                 // nil in a leaf
+}
+
+type branches struct {
+	bounds   bounds
+	children [maxCount]*rowNode
+}
+
+func newRowNode(generation uint64, isLeaf bool) *rowNode {
+	if isLeaf {
+		n := new(struct {
+			node rowNode
+			rows [maxCount]row
+		})
+		n.node.generation, n.node.rows = generation, &n.rows
+		return &n.node
+	}
+	n := new(struct {
+		node     rowNode
+		branches branches
+	})
+	n.node.generation, n.node.branches = generation, &n.branches
+	return &n.node
+}
+
+func (n *rowNode) isLeaf() bool { return n.rows != nil }
+
+// search returns the index that the row of key has in a leaf, or would have.
+func (n *rowNode) search(key []byte) (i int, found bool) {
+	n.prefetch()
+	low, high := 0, n.count
+	for low < high {
+		middle := int(uint(low+high) / 2)
+		switch c := bytes.Compare(key, n.rows[middle].key()); {
+		case c > 0:
+			low = middle + 1
+		case c < 0:
+			high = middle
+		default:
+			return middle, true
+		}
+	}
+	return low, false
+}
+
+// prefetch reads a byte of each key of a leaf. The CPU waits for these at the same time, whereas a
+// binary search waits for one row after the other. If it were inlined, the compiler would leave it
+// out.
+//
+//go:noinline
+func (n *rowNode) prefetch() (unused byte) {
+	for _, r := range n.rows[:n.count] {
+		unused |= r[rowHead-1]
+	}
+	return unused
+}
+
+// endsBefore reports whether key is greater than all keys of a leaf.
+func (n *rowNode) endsBefore(key []byte) bool {
+	return bytes.Compare(key, n.rows[n.count-1].key()) > 0
+}
+
+// share moves rows or children between n and its right neighbour, so that n has count of them. It
+// returns the new bound of the neighbour; none if that is empty now.
+func (n *rowNode) share(right *rowNode, count int) (bound bounds) {
+	rest := n.count + right.count - count
+	if n.isLeaf() {
+		divide(n.rows, right.rows, n.count, count)
+		if rest > 0 {
+			bound = boundBetween(n.rows[count-1].key(), right.rows[0].key())
+		}
+	} else {
+		divide(&n.children, &right.children, n.count, count)
+		n.bounds, right.bounds = (n.bounds + right.bounds).cut(count)
+		bound, _ = right.bounds.cut(min(rest, 1))
+	}
+	n.count, right.count = count, rest
+	return bound
+}
+
+// divide changes the number of elements in left, and keeps the order. Unused elements are zero.
+func divide[T any](left, right *[maxCount]T, before, after int) {
+	var all [2 * maxCount]T
+	copy(all[:], left[:before])
+	copy(all[before:], right[:])
+	clear(left[copy(left[:], all[:after]):])
+	copy(right[:], all[after:])
+}
+
+// bounds has a lower bound for the keys of each child, each after its length in 4 bytes. The first
+// is the bound of the node itself. Copies of a node share the string, and a search reads no row.
+type bounds string
+
+const lowestBound bounds = "\x00\x00\x00\x00"
+
+// boundBetween returns the shortest bound that is greater than low, and not greater than high.
+func boundBetween(low, high []byte) bounds {
+	same := 0
+	for same < len(low) && low[same] == high[same] {
+		same++
+	}
+	var length [4]byte
+	binary.LittleEndian.PutUint32(length[:], uint32(same+1))
+	return bounds(length[:]) + bounds(high[:same+1])
+}
+
+func (b bounds) next() (key string, rest bounds) {
+	end := 4 + binary.LittleEndian.Uint32([]byte(b[:4]))
+	return string(b[4:end]), b[end:]
+}
+
+// cut returns the first count bounds, and the others.
+func (b bounds) cut(count int) (first, rest bounds) {
+	for rest = b; count > 0; count-- {
+		_, rest = rest.next()
+	}
+	return b[:len(b)-len(rest)], rest
+}
+
+// search returns the index of the child in which key belongs.
+func (b bounds) search(key []byte) (i int) {
+	for _, b = b.next(); b != ""; i++ {
+		var bound string
+		if bound, b = b.next(); string(key) < bound {
+			break
+		}
+	}
+	return i
+}
