@@ -31,7 +31,7 @@ type cluster struct {
 func startCluster(t *testing.T, config node.Config) *cluster {
 	config.Cluster, config.Version, config.Listen, config.PeerListen = "demo", "test", "127.0.0.1:0", "127.0.0.1:0"
 	config.DrainTime, config.Tuning = 1, controller.DefaultTuning()
-	config.Tuning.DiskReserveBytes = 64 << 10
+	config.Tuning.DiskReserveBytes, config.Tuning.JournalBytes = 64<<10, 1<<20
 	c := &cluster{t: t, config: config, nodes: map[string]*node.Node{}}
 	c.config.DataDir = memdir.New(t)
 	c.start("n1") // it creates the cluster

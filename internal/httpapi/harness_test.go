@@ -130,7 +130,7 @@ func openCluster(t *testing.T, directory string, shards, replicas int, tuning co
 
 func openClusterOn(t *testing.T, on node.Network, directory string, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
-	tuning.DiskReserveBytes = 64 << 10
+	tuning.DiskReserveBytes, tuning.JournalBytes = 64<<10, 1<<20
 	dev, err := node.OpenDev(context.Background(), node.DevConfig{
 		Listen: "127.0.0.1:0", DataDir: directory, Shards: shards, Nodes: shards * replicas, Tuning: tuning, Version: "test", Network: on,
 	})

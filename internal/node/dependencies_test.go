@@ -167,11 +167,11 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 		damage func(string) error
 	}{
 		"deleted": {"", os.RemoveAll}, "replaced": {"", replaceByCopy}, "record": {"node.json", os.Remove},
-		"replica replaced": {"shard-1", replaceByCopy}, "log": {"shard-1/raft.db", os.Remove}, "segments": {"shard-1/wal", os.RemoveAll},
+		"replica replaced": {"shard-1", replaceByCopy}, "log": {"shard-1/raft.db", os.Remove}, "journal": {"journal", os.Remove},
 		"identity": {"shard-1/identity.json", os.Remove}, "snapshots": {"shard-1/snapshots", os.RemoveAll},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			c := newChangedCluster(t, Security{Insecure: true}, threeMachines[:1], func(_ string, cfg *Config) { cfg.Tuning.LogStore = "wal" })
+			c := newChangedCluster(t, Security{Insecure: true}, threeMachines[:1], func(string, *Config) {})
 			kv := c.connect(client.Config{})
 			_, err := kv.Put(t.Context(), "a", nil)
 			c.must(err)

@@ -17,7 +17,7 @@ import (
 func devTuning() controller.Tuning {
 	t := controller.DefaultTuning()
 	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 1500*time.Millisecond, 1500*time.Millisecond, 1500*time.Millisecond
-	t.DiskReserveBytes = 64 << 10
+	t.DiskReserveBytes, t.JournalBytes = 64<<10, 1<<20
 	return t
 }
 

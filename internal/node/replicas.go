@@ -40,6 +40,12 @@ type replicaHost struct {
 
 // openAll opens the node's replicas, and creates those that a new cluster begins with.
 func (h *replicaHost) openAll() error {
+	// Before any replica writes: the journal would drop the entries of one whose directory is gone.
+	for _, made := range h.member.Replicas() {
+		if err := h.checkDirectory(made.Shard); err != nil && !made.Removed {
+			return err
+		}
+	}
 	for _, first := range h.member.FirstReplicas() {
 		if h.member.HasMade(first.Shard, first.ID) {
 			continue
@@ -105,8 +111,8 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 		cfg.SplitSnapshot, cfg.SplitAt = first.snapshot, first.since
 	}
 	if h.member.HasMade(made.Shard, made.ID) {
-		if !raftstore.HasIdentity(cfg.DataDir) {
-			return fmt.Errorf("this node has a replica of shard %d, but %s is gone: bring it back, or %s", made.Shard, cfg.DataDir, raftstore.DamageAdvice)
+		if err := h.checkDirectory(made.Shard); err != nil {
+			return err
 		}
 		return h.openReplica(cfg)
 	}
@@ -123,6 +129,13 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 		return err
 	}
 	return h.openReplica(cfg)
+}
+
+func (h *replicaHost) checkDirectory(shard uint32) error {
+	if path := h.dirs.path(shard); !raftstore.HasIdentity(path) {
+		return fmt.Errorf("this node has a replica of shard %d, but %s is gone: bring it back, or %s", shard, path, raftstore.DamageAdvice)
+	}
+	return nil
 }
 
 // leadFirst has this node's replica call the first election of a new shard.

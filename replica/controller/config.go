@@ -51,8 +51,9 @@ type Config struct {
 	// snapshot: see store.View.SplitSnapshots. It must not block.
 	SplitsChanged func()
 	DataDir       string
-	Disk          *raftstore.Disk // that of DataDir, shared by all replicas of the node
-	MemoryQuota   uint64          // bytes, see MemoryUsed; puts beyond it get memory-quota; 0 = none
+	Disk          *raftstore.Disk    // that of DataDir, shared by all replicas of the node
+	Journal       *raftstore.Journal // shared, too
+	MemoryQuota   uint64             // bytes, see MemoryUsed; puts beyond it get memory-quota; 0 = none
 	// MemoryElsewhere is what the other replicas of the node use of the same quota; nil: there are
 	// none.
 	MemoryElsewhere func() uint64
@@ -71,7 +72,7 @@ type Config struct {
 
 func (cfg *Config) validate() error {
 	var errs []error
-	if cfg.Cluster == "" || cfg.Node == "" || cfg.DataDir == "" || cfg.Disk == nil {
+	if cfg.Cluster == "" || cfg.Node == "" || cfg.DataDir == "" || cfg.Disk == nil || cfg.Journal == nil {
 		errs = append(errs, errors.New("cluster, node, data and disk must be given"))
 	}
 	if cfg.ShardCount < 1 || cfg.ShardCount > store.SlotCount {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -59,7 +60,7 @@ func fastTuning() Tuning {
 	t.HeartbeatTimeout, t.ElectionTimeout, t.LeaderLeaseTimeout = 250*time.Millisecond, 250*time.Millisecond, 250*time.Millisecond
 	t.CommitTimeout = 5 * time.Millisecond
 	t.DiskStallTimeout, t.DiskProbeInterval = 500*time.Millisecond, 50*time.Millisecond
-	t.DiskReserveBytes = 64 << 10
+	t.DiskReserveBytes, t.JournalBytes = 64<<10, 1<<20
 	t.ConfirmTimeout = 500 * time.Millisecond
 	return t
 }
@@ -95,6 +96,7 @@ func (s *testShard) config(i int) Config {
 		s.change(i, &cfg)
 	}
 	cfg.Disk = raftstore.NewDisk(cfg.DataDir, cfg.Tuning.DiskReserveBytes, cfg.Tuning.DiskStallTimeout)
+	cfg.Journal = raftstore.NewJournal(cfg.DataDir, cfg.Tuning.JournalBytes, cfg.Disk)
 	return cfg
 }
 
@@ -134,7 +136,7 @@ func (s *testShard) stop(i int) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	if err := s.nodes[i].Close(ctx); err != nil {
+	if err := errors.Join(s.nodes[i].Close(ctx), s.nodes[i].cfg.Journal.Close(ctx)); err != nil {
 		s.t.Logf("close n%d: %v", i, err)
 	}
 	if err := s.ports[i].Close(); err != nil {

@@ -34,7 +34,7 @@ func flipFieldType(file []byte, _ uint64) []byte {
 	return bytes.ReplaceAll(file, []byte("\x86\xaaAppendedAt"), []byte("\xc1\xaaAppendedAt"))
 }
 
-// zeroPages leaves only the two meta pages of bbolt, or the mark of a segment.
+// zeroPages leaves only the two meta pages of bbolt.
 func zeroPages(kept int) logDamage {
 	return func(file []byte, _ uint64) []byte {
 		clear(file[kept:])
@@ -45,12 +45,8 @@ func zeroPages(kept int) logDamage {
 // damageLog changes the files in place, so that the running replica sees it.
 func (s *testShard) damageLog(i int, index uint64, damage logDamage) {
 	s.t.Helper()
-	paths, err := filepath.Glob(filepath.Join(s.directories[i], "wal", "*.wal"))
-	must(s.t, err)
-	if len(paths) == 0 {
-		paths = []string{filepath.Join(s.directories[i], "raft.db")}
-	}
-	for _, path := range paths {
+	for _, name := range []string{"raft.db", "journal"} {
+		path := filepath.Join(s.directories[i], name)
 		content, err := os.ReadFile(path)
 		must(s.t, err)
 		file, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -79,25 +75,22 @@ func (s *testShard) mustEndWithAdvice(i int) {
 // TestDamageOfAnEntryThatIsNotAppliedYet: raft panics if it cannot read a committed entry.
 func TestDamageOfAnEntryThatIsNotAppliedYet(t *testing.T) {
 	for _, test := range []struct {
-		name, logStore string
-		damage         logDamage
+		name   string
+		damage logDamage
 	}{
-		{"value", "bolt", flipValue},
-		{"key", "bolt", flipKey},
-		{"encoding", "bolt", flipFieldType},
-		{"pages", "bolt", zeroPages(2 * os.Getpagesize())},
-		{"value", "wal", flipValue},
-		{"pages", "wal", zeroPages(4096)},
+		{"value", flipValue},
+		{"key", flipKey},
+		{"encoding", flipFieldType},
+		{"pages", zeroPages(2 * os.Getpagesize())},
 	} {
-		t.Run(test.logStore+" "+test.name, func(t *testing.T) {
-			memnet.Test(t, func(t *testing.T) { testDamageBeforeApply(t, test.logStore, test.damage) })
+		t.Run(test.name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) { testDamageBeforeApply(t, test.damage) })
 		})
 	}
 }
 
-func testDamageBeforeApply(t *testing.T, logStore string, damage logDamage) {
+func testDamageBeforeApply(t *testing.T, damage logDamage) {
 	s := newTestShard(t, 3, func(i int, cfg *Config) {
-		cfg.Tuning.LogStore = logStore
 		if i == 0 {
 			neverElects(cfg)
 		}
@@ -123,16 +116,10 @@ func testDamageBeforeApply(t *testing.T, logStore string, damage logDamage) {
 }
 
 // TestLeaderWithDamagedEntryEnds: raft would try for ever to send the entry to a follower.
-func TestLeaderWithDamagedEntryEnds(t *testing.T) {
-	for _, logStore := range []string{"bolt", "wal"} {
-		t.Run(logStore, func(t *testing.T) {
-			memnet.Test(t, func(t *testing.T) { testLeaderWithDamagedEntry(t, logStore) })
-		})
-	}
-}
+func TestLeaderWithDamagedEntryEnds(t *testing.T) { memnet.Test(t, testLeaderWithDamagedEntry) }
 
-func testLeaderWithDamagedEntry(t *testing.T, logStore string) {
-	s := newTestShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.LogStore, cfg.Tuning.LogCacheBytes = logStore, 1 })
+func testLeaderWithDamagedEntry(t *testing.T) {
+	s := newTestShard(t, 3, func(_ int, cfg *Config) { cfg.Tuning.LogCacheBytes = 1 })
 	s.lead(0)
 	s.allReady()
 	s.stop(2)

@@ -22,9 +22,6 @@ func (cfg *Config) directoryIdentity() raftstore.Identity {
 	if id.Node == "" {
 		id.Node = cfg.Node
 	}
-	if cfg.Tuning.LogStore == raftstore.LogStoreWAL {
-		id.LogStore = raftstore.LogStoreWAL
-	}
 	if cfg.Disks != nil {
 		id.Disk, id.Peers = cfg.Disks[cfg.Node], map[string]string{}
 		for _, m := range cfg.Members {
@@ -60,7 +57,7 @@ func Prepare(cfg Config) error {
 		return err
 	}
 	stores, err := raftstore.Open(directory, raftstore.Options{
-		Disk: cfg.Disk, SizeStep: 1, SnapshotRetain: cfg.Tuning.SnapshotRetain, Logger: hclog.NewNullLogger(),
+		Disk: cfg.Disk, Journal: cfg.Journal, SizeStep: 1, SnapshotRetain: cfg.Tuning.SnapshotRetain, Logger: hclog.NewNullLogger(),
 	})
 	if err != nil {
 		return err
@@ -75,14 +72,10 @@ func Prepare(cfg Config) error {
 // openStorage checks and opens the stores in the data directory.
 func (c *Controller) openStorage() (err error) {
 	t := &c.cfg.Tuning
-	const walLimit = raftstore.MaxWALEntryBytes - spareMessageBytes
-	if c.dialer.directory.Identity().LogStore == raftstore.LogStoreWAL && c.cfg.MaxValueBytes+int64(t.BatchBytes) > walLimit {
-		return fmt.Errorf("data directory %s has the log store wal: lower --max-value-bytes and --batch-bytes to %d MiB together", c.cfg.DataDir, walLimit>>20)
-	}
 	c.unobserve = c.disk.Observe(c.health.diskFailed)
 	c.stores, err = raftstore.Open(c.dialer.directory, raftstore.Options{
-		Disk: c.disk, Closed: c.ctx.Done(), CacheBytes: c.cfg.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
-		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.SplitSnapshot), Logger: raftguard.NewLogger(c.log).Named("snapshot"),
+		Disk: c.disk, Journal: c.cfg.Journal, Closed: c.ctx.Done(), CacheBytes: c.cfg.logCacheBytes, SizeStep: min(t.LogLeastBytes, t.TrailingBytes) / 32,
+		SnapshotRetain: t.SnapshotRetain, First: firstState(c.cfg.SplitSnapshot), Logger: raftguard.NewLogger(c.log).Named("storage"),
 		OnWrite: func(took time.Duration) {
 			c.metrics.logWrite.Observe(took.Seconds())
 			c.commits.stored()

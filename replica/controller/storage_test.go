@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 	"weak"
 
 	"github.com/hashicorp/go-hclog"
@@ -44,8 +43,8 @@ func (s *testShard) directory(i int) *raftstore.Directory {
 // openStopped opens the stores of node i, which does not run. The caller closes them.
 func (s *testShard) openStopped(i int) *raftstore.Store {
 	s.t.Helper()
-	disk := raftstore.NewDisk(s.directories[i], 0, time.Hour)
-	store, err := raftstore.Open(s.directory(i), raftstore.Options{Disk: disk, SnapshotRetain: 1, Logger: hclog.NewNullLogger()})
+	cfg := s.config(i)
+	store, err := raftstore.Open(s.directory(i), raftstore.Options{Disk: cfg.Disk, Journal: cfg.Journal, SnapshotRetain: 1, Logger: hclog.NewNullLogger()})
 	must(s.t, err)
 	return store
 }
@@ -124,31 +123,6 @@ func TestCrashDuringBootstrapIsRepaired(t *testing.T) {
 		s.leader()
 		s.mustPut("k", "v")
 	})
-}
-
-func TestLogStoreFlagChoosesTheStoreOfNewDirectories(t *testing.T) {
-	cfg := Config{Tuning: DefaultTuning()}
-	if got := cfg.directoryIdentity().LogStore; got != "" {
-		t.Errorf("the default is %q", got)
-	}
-	cfg.Tuning.LogStore = "wal"
-	if got := cfg.directoryIdentity().LogStore; got != raftstore.LogStoreWAL {
-		t.Errorf("wal gives %q", got)
-	}
-	cfg.Tuning.LogStore = "WAL"
-	if cfg.Tuning.Validate() == nil {
-		t.Error("an unknown store is accepted")
-	}
-}
-
-// TestValuesTooLargeForWALAreRefused: it is the store of the directory that counts, not the flag.
-func TestValuesTooLargeForWALAreRefused(t *testing.T) {
-	directory, err := raftstore.OpenDirectory(memdir.New(t), raftstore.Identity{LogStore: raftstore.LogStoreWAL})
-	must(t, err)
-	c := newController(Config{Tuning: DefaultTuning(), MaxValueBytes: 48 << 20}.withDefaults(), directory)
-	if err := c.openStorage(); err == nil || !strings.Contains(err.Error(), "--max-value-bytes") {
-		t.Error(err)
-	}
 }
 
 // othersMay lists what in the directory, and whether the directory itself, gives any permission to

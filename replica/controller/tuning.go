@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/kvorum/kvorum/replica/internal/journal"
 )
 
 // Tuning holds every knob of Raft and of ours. The struct tags are the flags of `kvorum serve`:
@@ -40,7 +42,7 @@ type Tuning struct {
 	DiskStallTimeout  time.Duration `name:"disk-stall-timeout" default:"2s" hidden:"" help:"Time limit for a log write. After half of it a leader hands over; after all of it the node sends nothing until the write ends."`
 	DiskProbeInterval time.Duration `name:"disk-probe-interval" default:"500ms" hidden:"" help:"How often a full disk is tried again."`
 	DiskReserveBytes  int64         `name:"disk-reserve-bytes" default:"4194304" hidden:"" help:"Kept in a file and freed when the disk is full, so that votes and terms can still be stored."`
-	LogStore          string        `name:"log-store" default:"bolt" group:"raft" help:"Log of new replicas: bolt, or wal (faster, but tested less)."`
+	JournalBytes      uint64        `name:"journal-bytes" default:"67108864" hidden:"" help:"Size of a new journal, which has the newest log entries of all replicas of the node."`
 }
 
 // DefaultTuning is what the flags default to.
@@ -52,7 +54,7 @@ func DefaultTuning() Tuning {
 		TrailingLogs: 10240, TrailingBytes: 64 << 20,
 		BatchOperations: 512, BatchBytes: 256 << 10, QueueOperations: 16384, QueueBytes: 64 << 20,
 		ProposalTimeout: 10 * time.Second, ReadRoundsInFlight: 1, ConfirmTimeout: time.Second, WatchHistoryBytes: 8 << 20,
-		DiskStallTimeout: 2 * time.Second, DiskProbeInterval: 500 * time.Millisecond, DiskReserveBytes: 4 << 20, LogStore: "bolt",
+		DiskStallTimeout: 2 * time.Second, DiskProbeInterval: 500 * time.Millisecond, DiskReserveBytes: 4 << 20, JournalBytes: 64 << 20,
 	}
 }
 
@@ -93,6 +95,6 @@ func (t Tuning) Validate() error {
 	refuse(t.ProposalTimeout <= 0 || t.ConfirmTimeout <= 0, "proposal-timeout and confirm-timeout must be positive")
 	refuse(t.ReadRoundsInFlight < 1, "read-rounds-in-flight %d is below 1", t.ReadRoundsInFlight)
 	refuse(t.DiskStallTimeout <= 0 || t.DiskProbeInterval <= 0 || t.DiskReserveBytes < 0, "disk-stall-timeout and disk-probe-interval must be positive, disk-reserve-bytes not negative")
-	refuse(t.LogStore != "bolt" && t.LogStore != "wal", "log-store %q is neither bolt nor wal", t.LogStore)
+	refuse(t.JournalBytes < journal.MinBytes || t.JournalBytes > journal.MaxBytes, "journal-bytes %d is not between 64KiB and 4GiB", t.JournalBytes)
 	return errors.Join(errs...)
 }

@@ -38,6 +38,11 @@ func (f *raftFile) damage() error {
 	return nil
 }
 
-// Damage returns an error once a read or write has met a page of raft.db that is damaged or cannot
-// be read. The file is not used any more then, and the node must end.
-func (s *Store) Damage() error { return s.file.damage() }
+// Damage returns an error once a part of raft.db or of the journal was found damaged, or could not
+// be read. The node must end then.
+func (s *Store) Damage() error {
+	if err := s.journal.loaded.Damage(); err != nil {
+		return s.journal.readError(err)
+	}
+	return s.file.damage()
+}

@@ -23,7 +23,7 @@ type Directory struct {
 }
 
 // OpenDirectory opens the data directory of the replica that want describes, or makes a new one;
-// want.Disk, want.Peers and want.LogStore are for a new one. It returns an error, and changes
+// want.Disk and want.Peers are for a new one. It returns an error, and changes
 // nothing, if the directory belongs to another node or to another program.
 func OpenDirectory(path string, want Identity) (*Directory, error) {
 	if err := MakeDirectory(path); err != nil {
@@ -140,6 +140,19 @@ func (d *Directory) SetFormed() error {
 	}
 	d.mu.identity.Formed = true
 	return d.save(d.mu.identity)
+}
+
+// setJournal records, durably, where the newest log entries are.
+func (d *Directory) setJournal(journal, stream uint64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	id := d.mu.identity
+	id.Journal, id.Stream = journal, stream
+	if err := d.save(id); err != nil {
+		return err
+	}
+	d.mu.identity = id
+	return nil
 }
 
 func (d *Directory) save(id Identity) error {

@@ -56,11 +56,9 @@ func TestForeignOrDamagedDirectoryIsRefused(t *testing.T) {
 
 // TestDirectoryWithoutIdentityIsRefused: a directory that lost its identity is not adopted.
 func TestDirectoryWithoutIdentityIsRefused(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedDirectoryWith(t, logStore)
-		must(t, os.Remove(f.file(IdentityFile)))
-		f.mustRefuse("lost its identity")
-	})
+	f := newUsedDirectory(t)
+	must(t, os.Remove(f.file(IdentityFile)))
+	f.mustRefuse("lost its identity")
 }
 
 // TestTruncatedLogFileIsRefused: any length but the whole is refused before bolt maps the file,
@@ -86,33 +84,31 @@ func TestTruncatedLogFileIsRefused(t *testing.T) {
 // TestRefusedDirectoryIsNotChanged: a refused directory gains no reserve, and keeps what a crash
 // left among the snapshots.
 func TestRefusedDirectoryIsNotChanged(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedDirectoryWith(t, logStore)
-		path := f.file(logFile)
-		whole, err := os.ReadFile(path)
-		must(t, err)
-		must(t, os.Remove(f.file(reserveFile)))
-		must(t, os.WriteFile(path, whole[:len(whole)/2+1], 0o600))
-		f.mustRefuse("truncated")
+	f := newUsedDirectory(t)
+	path := f.file(logFile)
+	whole, err := os.ReadFile(path)
+	must(t, err)
+	must(t, os.Remove(f.file(reserveFile)))
+	must(t, os.WriteFile(path, whole[:len(whole)/2+1], 0o600))
+	f.mustRefuse("truncated")
 
-		half := filepath.Join(f.path, snapshotDirectory, "2-9-1.tmp")
-		must(t, os.MkdirAll(half, 0o700))
-		must(t, os.WriteFile(filepath.Join(half, "state.bin"), []byte("half"), 0o600))
-		f.mustRefuse("truncated")
+	half := filepath.Join(f.path, snapshotDirectory, "2-9-1.tmp")
+	must(t, os.MkdirAll(half, 0o700))
+	must(t, os.WriteFile(filepath.Join(half, "state.bin"), []byte("half"), 0o600))
+	f.mustRefuse("truncated")
 
-		must(t, os.WriteFile(path, whole, 0o600))
-		damaged := filepath.Join(f.path, snapshotDirectory, "2-9-2")
-		must(t, os.MkdirAll(damaged, 0o700))
-		must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version": 1, "ID": "2-9-2", "Index": 9, "Term": 2}`), 0o600))
-		must(t, os.WriteFile(filepath.Join(damaged, "state.bin"), []byte("damaged"), 0o600))
-		f.mustRefuse("newest snapshot is corrupt")
+	must(t, os.WriteFile(path, whole, 0o600))
+	damaged := filepath.Join(f.path, snapshotDirectory, "2-9-2")
+	must(t, os.MkdirAll(damaged, 0o700))
+	must(t, os.WriteFile(filepath.Join(damaged, "meta.json"), []byte(`{"Version": 1, "ID": "2-9-2", "Index": 9, "Term": 2}`), 0o600))
+	must(t, os.WriteFile(filepath.Join(damaged, "state.bin"), []byte("damaged"), 0o600))
+	f.mustRefuse("newest snapshot is corrupt")
 
-		must(t, os.RemoveAll(damaged))
-		f.mustOpen()
-		if _, err := os.Stat(half); !os.IsNotExist(err) {
-			t.Errorf("the half snapshot is still there: %v", err)
-		}
-	})
+	must(t, os.RemoveAll(damaged))
+	f.mustOpen()
+	if _, err := os.Stat(half); !os.IsNotExist(err) {
+		t.Errorf("the half snapshot is still there: %v", err)
+	}
 }
 
 // TestTwoDamagedMetaPagesAreRefused: one damaged meta page is what a crash leaves, two are the end.
@@ -222,14 +218,12 @@ func TestDamagedPagesAreAnError(t *testing.T) {
 
 // TestLogFileInUseIsRefused: two processes on one directory.
 func TestLogFileInUseIsRefused(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		synctest.Test(t, func(t *testing.T) { // it waits a second for the lock
-			f := newUsedDirectoryWith(t, logStore)
-			db, err := bolt.Open(f.file(logFile), 0o600, nil)
-			must(t, err)
-			defer db.Close()
-			f.mustRefuse("in use by another process", "--data")
-		})
+	synctest.Test(t, func(t *testing.T) { // it waits a second for the lock
+		f := newUsedDirectory(t)
+		db, err := bolt.Open(f.file(logFile), 0o600, nil)
+		must(t, err)
+		defer db.Close()
+		f.mustRefuse("in use by another process", "--data")
 	})
 }
 

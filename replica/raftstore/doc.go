@@ -2,11 +2,11 @@
 // its snapshots, and whose data directory it is.
 //
 // Where does a log entry become durable? Raft calls Log.StoreLogs (log.go), which returns once the
-// entry is in the file raft.db and the file was synced. A follower acknowledges an entry only after
+// entry is synced in the node's journal. A follower acknowledges an entry only after
 // that, and a leader counts itself only after that.
 //
 // README.md beside this file lists the files of a data directory, and says what a crash leaves in
-// each. WAL.md describes the optional store that keeps log entries in segment files.
+// each.
 //
 // Open checks all of them before it writes anything (boltfile.go, logcheck.go, snapshotcheck.go).
 // It refuses a damaged directory, and leaves it as it is.

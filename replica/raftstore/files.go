@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -38,9 +39,18 @@ func MakeDirectory(path string) error {
 
 // ReplaceFile is atomic and durable: after a crash the file has the old content or the new. Unlike
 // internal/atomicfile it has one name for the temporary file, so that crashes never leave many.
-func ReplaceFile(path string, content []byte) error {
+func ReplaceFile(path string, content []byte) error { return replaceFile(path, writerOf(content)) }
+
+func writerOf(content []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(content)
+		return err
+	}
+}
+
+func replaceFile(path string, write func(io.Writer) error) error {
 	temporary := path + ".tmp"
-	if err := writeSynced(temporary, content); err != nil {
+	if err := createSynced(temporary, write); err != nil {
 		return err
 	}
 	if err := os.Rename(temporary, path); err != nil {
@@ -49,12 +59,14 @@ func ReplaceFile(path string, content []byte) error {
 	return syncDirectory(filepath.Dir(path))
 }
 
-func writeSynced(path string, content []byte) error {
+func writeSynced(path string, content []byte) error { return createSynced(path, writerOf(content)) }
+
+func createSynced(path string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
+	err = write(f)
 	if err == nil {
 		err = f.Sync()
 	}

@@ -6,9 +6,11 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 )
 
-// IdentityFile is the first file in a new directory. Later it only gains the disk ids of peers.
+// IdentityFile is the first file in a new directory. Later it only gains fields.
 const IdentityFile = "identity.json"
 
 // Identity says which node a data directory belongs to. A node whose flags disagree does not start:
@@ -26,19 +28,24 @@ type Identity struct {
 	Peers map[string]string `json:"peers"`
 	// Raft has been started here once: log, term and vote must be there
 	Formed bool `json:"formed"`
-	// LogStoreWAL, or empty if the log is in raft.db. It never changes. A kvorum that does not know
-	// this field computes another checksum, and so refuses the directory.
-	LogStore string `json:"log_store,omitempty"`
+	// The id of the node's journal, and the random id of this log in it; 0 until the first Open.
+	Journal uint64 `json:"journal,omitempty,string"`
+	Stream  uint64 `json:"stream,omitempty,string"`
 	// of all other fields
 	Checksum string `json:"checksum"`
 }
 
-// LogStoreWAL is the Identity.LogStore of a directory whose log entries are in segment files.
-const LogStoreWAL = "wal"
-
-// identityVersion is the version of the whole directory. Older ones had one directory for each
-// node.
+// identityVersion is the version of the whole directory.
 const identityVersion = 3
+
+func readIdentity(directory string) (Identity, error) {
+	raw, err := os.ReadFile(filepath.Join(directory, IdentityFile))
+	id, ok := decodeIdentity(raw)
+	if err == nil && !ok {
+		err = fmt.Errorf("%s is corrupt or of another version", filepath.Join(directory, IdentityFile))
+	}
+	return id, err
+}
 
 // decodeIdentity reads an identity file. ok is false if it is damaged or of a later version.
 func decodeIdentity(raw []byte) (id Identity, ok bool) {
@@ -67,8 +74,7 @@ func (have Identity) sum() (string, error) {
 // peer would make this node refuse that peer for ever.
 func (have Identity) isValid() bool {
 	sum, err := have.sum()
-	isKnownStore := have.LogStore == "" || have.LogStore == LogStoreWAL
-	return err == nil && isKnownStore && have.Version == identityVersion && sum == have.Checksum
+	return err == nil && have.Version == identityVersion && sum == have.Checksum
 }
 
 // checkFlags returns an error if the directory is not the one that the node wants there.

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 )
 
@@ -35,8 +34,8 @@ func (s *Store) CheckInPlace() error {
 	if err == nil {
 		err = s.Snapshots.checkInPlace()
 	}
-	if err == nil && s.wal != nil {
-		err = s.wal.checkInPlace()
+	if err == nil {
+		err = CheckInPlace(s.journal.path, s.journal.opened)
 	}
 	return err
 }
@@ -65,22 +64,6 @@ func (s *Snapshots) checkInPlace() error {
 	entries, err := os.ReadDir(s.directory)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
 		return errNotInPlace(s.directory)
-	}
-	return nil
-}
-
-func (w *walLog) checkInPlace() error {
-	listed := func() []walSpan {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return slices.Clone(w.list.Segments)
-	}
-	for _, span := range listed() {
-		// A segment leaves the list before its file is deleted.
-		err := CheckInPlace(filepath.Join(w.path, span.fileName()), nil)
-		if err != nil && slices.ContainsFunc(listed(), func(s walSpan) bool { return s.ID == span.ID }) {
-			return err
-		}
 	}
 	return nil
 }

@@ -238,44 +238,47 @@ func TestEntryWithAnotherIndexIsRefused(t *testing.T) {
 // Found by the simulator, seed 9214: a leader sent an entry from before a gap, which was never
 // committed, to a new replica.
 func TestEntriesBeforeAGapAreDeleted(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		s := newUsedDirectoryWith(t, logStore).mustOpen()
-		defer func() { must(t, s.Close(t.Context())) }()
-		log, old := s.Log, s.Log.Stored()
-		log.snapshotted = func(index uint64) bool { return index <= old+10 }
-		must(t, log.StoreLog(&raft.Log{Index: old + 11, Term: 99}))
-		if err := log.GetLog(old, new(raft.Log)); old == 0 || err != raft.ErrLogNotFound {
-			t.Errorf("entry %d, before the gap: %v", old, err)
-		}
-		if first, err := log.FirstIndex(); err != nil || first != old+11 {
-			t.Errorf("the log begins at %d (%v), want %d", first, err, old+11)
-		}
-	})
+	s := newUsedDirectory(t).mustOpen()
+	defer func() { must(t, s.Close(t.Context())) }()
+	log, old := s.Log, s.Log.Stored()
+	log.snapshotted = func(index uint64) bool { return index <= old+10 }
+	must(t, log.StoreLog(&raft.Log{Index: old + 11, Term: 99}))
+	if err := log.GetLog(old, new(raft.Log)); old == 0 || err != raft.ErrLogNotFound {
+		t.Errorf("entry %d, before the gap: %v", old, err)
+	}
+	if first, err := log.FirstIndex(); err != nil || first != old+11 {
+		t.Errorf("the log begins at %d (%v), want %d", first, err, old+11)
+	}
 }
 
 func TestGapWithoutASnapshotIsRefused(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		log := newUsedDirectoryWith(t, logStore).mustOpen().Log
-		old := log.Stored()
-		if err := log.StoreLog(&raft.Log{Index: old + 11, Term: 2}); err != errGap || log.Stored() != old {
-			t.Errorf("%v; the log ends at %d, want %d", err, log.Stored(), old)
-		}
-	})
+	log := newUsedDirectory(t).mustOpen().Log
+	old := log.Stored()
+	if err := log.StoreLog(&raft.Log{Index: old + 11, Term: 2}); err != errGap || log.Stored() != old {
+		t.Errorf("%v; the log ends at %d, want %d", err, log.Stored(), old)
+	}
+}
+
+// Raft still believes in deleted entries if it could not store those that replace them.
+func TestGapAfterTheWholeLogWasDeletedIsRefused(t *testing.T) {
+	log := newUsedDirectory(t).mustOpen().Log
+	must(t, log.DeleteRange(1, 30))
+	if err := log.StoreLog(&raft.Log{Index: 31, Term: 2}); err != errGap {
+		t.Error(err)
+	}
 }
 
 func TestGapBeforeASnapshotIsDamage(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedDirectoryWith(t, logStore)
-		s := f.mustOpen()
-		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 50, 2, raft.Configuration{}, 1, &raft.InmemTransport{})
-		must(t, err)
-		must(t, sink.Close())
-		for _, index := range []uint64{41, 42, 51, 52} { // two gaps
-			must(t, s.Log.LogStore.StoreLog(seal(&raft.Log{Index: index, Term: 2})))
-		}
-		must(t, s.Close(t.Context()))
-		f.mustRefuse("entry 31 is damaged", DamageAdvice)
-	})
+	f := newUsedDirectory(t)
+	s := f.mustOpen()
+	sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 50, 2, raft.Configuration{}, 1, &raft.InmemTransport{})
+	must(t, err)
+	must(t, sink.Close())
+	for _, index := range []uint64{41, 42, 51, 52} { // two gaps
+		must(t, s.file.StoreLog(seal(&raft.Log{Index: index, Term: 2})))
+	}
+	must(t, s.Close(t.Context()))
+	f.mustRefuse("entry 31 is damaged", DamageAdvice)
 }
 
 // TestLogSizeIsExactToOneStep holds the sums against the entries one by one.

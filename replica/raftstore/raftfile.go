@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -71,14 +70,9 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	return store, nil
 }
 
-// Close closes the store after a copy that is being made has ended. If ctx ends first, or the file
-// is damaged, it stays open.
-func (f *raftFile) Close(ctx context.Context) error {
-	select {
-	case f.busy <- struct{}{}:
-	case <-ctx.Done():
-		return fmt.Errorf("%s is still being copied: %w", f.path, ctx.Err())
-	}
+// Close closes the store after a copy that is being made has ended. A damaged file stays open.
+func (f *raftFile) Close() error {
+	f.busy <- struct{}{}
 	if f.damage() != nil {
 		return nil // bbolt could wait for ever for a lock
 	}

@@ -118,7 +118,7 @@ func TestShrinkWhileWriting(t *testing.T) {
 			t.Fatalf("the vote is %v, %v", got, err)
 		}
 	}
-	must(t, f.Close(t.Context()))
+	must(t, f.Close())
 	again, err := openRaftFile(f.path)
 	must(t, err)
 	m.check(again)

@@ -286,7 +286,7 @@ func (s *syncingSink) Write(p []byte) (int, error) {
 	if err != nil {
 		return n, err
 	}
-	return n, errors.Join(syncData(f), f.Close())
+	return n, errors.Join(f.Sync(), f.Close())
 }
 
 // Close implements raft.SnapshotSink.

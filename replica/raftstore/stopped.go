@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/replica/internal/journal"
 )
 
 // Stopped is the directory of a replica that does not run. Its methods only read.
@@ -19,19 +21,15 @@ type Stopped struct {
 	SnapshotIndex, SnapshotTerm uint64
 
 	directory *Directory
-	wal       *walLog
+	journal   *journal.Journal
 }
 
 // CheckStopped checks the directory of a replica for damage, as Open does. first is as in Options;
 // only its Index is used.
-func CheckStopped(path string, first *FirstState) (*Stopped, error) {
-	raw, err := os.ReadFile(filepath.Join(path, IdentityFile))
+func CheckStopped(path string, shared *Journal, first *FirstState) (*Stopped, error) {
+	identity, err := readIdentity(path)
 	if err != nil {
 		return nil, err
-	}
-	identity, ok := decodeIdentity(raw)
-	if !ok {
-		return nil, fmt.Errorf("%s is corrupt or of another version", IdentityFile)
 	}
 	s := &Stopped{Identity: identity, directory: &Directory{path: path}}
 	s.directory.mu.identity = identity
@@ -41,10 +39,12 @@ func CheckStopped(path string, first *FirstState) (*Stopped, error) {
 	if err := checkLogFile(filepath.Join(path, logFile), true); err != nil {
 		return nil, err
 	}
-	if s.wal, err = checkWAL(s.directory); err != nil {
-		return nil, err
+	if identity.Journal != 0 {
+		if s.journal, err = shared.load(identity.Journal); err != nil {
+			return nil, err
+		}
 	}
-	checked, err := checkLog(s.directory, s.wal, first, &LogSize{step: 1 << 30})
+	checked, err := checkLog(s.directory, s.journal, first, &LogSize{step: 1 << 30})
 	if checked.snapshotTerm > 0 {
 		s.SnapshotIndex, s.SnapshotTerm = checked.snapshot, checked.snapshotTerm
 	}
@@ -56,32 +56,16 @@ func (s *Stopped) Entries(each func(*raft.Log) bool) error {
 	if !s.Identity.Formed {
 		return nil
 	}
-	path := filepath.Join(s.directory.path, logFile)
-	file, err := openBoltToRead(path)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	defer file.Close()
-	var log raft.LogStore = file
-	if s.wal != nil {
-		log = s.wal
-		defer s.wal.closeIdle()
-	}
-	last, err := log.LastIndex()
-	for index := max(s.SnapshotIndex, 1); err == nil && index <= last; index++ {
-		var entry raft.Log
-		if err = log.GetLog(index, &entry); err == raft.ErrLogNotFound && index == max(s.SnapshotIndex, 1) {
-			err = nil // the log begins after the snapshot or the first state
-			continue
+	return s.directory.readLog(s.journal, func(log *Log, _ raft.StableStore) error {
+		first, err := log.FirstIndex() // it may be after the snapshot or the first state
+		for index := max(s.SnapshotIndex, first, 1); err == nil && index <= log.Stored(); index++ {
+			var entry raft.Log
+			if err = log.GetLog(index, &entry); err == nil && !each(&entry) {
+				break
+			}
 		}
-		if err == nil {
-			err = unseal(&entry)
-		}
-		if err == nil && !each(&entry) {
-			break
-		}
-	}
-	return err
+		return err
+	})
 }
 
 // CheckNothingAfter returns an error if the name of a snapshot has a higher index. Its description

@@ -32,6 +32,7 @@ type testDirectory struct {
 	t        *testing.T
 	path     string
 	identity Identity // the node's flags
+	journal  *Journal // of the last open
 }
 
 func newEmptyDirectory(t *testing.T) *testDirectory {
@@ -40,17 +41,8 @@ func newEmptyDirectory(t *testing.T) *testDirectory {
 
 // newUsedDirectory has the log entries 1 to 30 of term 2, and this node's vote for itself in term
 // 2.
-func newUsedDirectory(t *testing.T) *testDirectory { return newUsedDirectoryWith(t, "") }
-
-// withEachLogStore runs test for each value of Identity.LogStore.
-func withEachLogStore(t *testing.T, test func(t *testing.T, logStore string)) {
-	t.Run("bolt", func(t *testing.T) { test(t, "") })
-	t.Run("wal", func(t *testing.T) { test(t, LogStoreWAL) })
-}
-
-func newUsedDirectoryWith(t *testing.T, logStore string) *testDirectory {
+func newUsedDirectory(t *testing.T) *testDirectory {
 	f := newEmptyDirectory(t)
-	f.identity.LogStore = logStore
 	directory, err := OpenDirectory(f.path, f.identity)
 	must(t, err)
 	s, err := f.openStore(directory)
@@ -63,6 +55,7 @@ func newUsedDirectoryWith(t *testing.T, logStore string) *testDirectory {
 		must(t, s.Log.StoreLog(&raft.Log{Index: i + 1, Term: 2, Data: []byte(strings.Repeat("value ", 200))}))
 	}
 	must(t, s.Close(t.Context()))
+	f.closeJournal()
 	return f
 }
 
@@ -77,7 +70,16 @@ func (f *testDirectory) open() (*Store, error) {
 }
 
 func (f *testDirectory) openStore(directory *Directory) (*Store, error) {
-	return Open(directory, Options{Disk: newTestDisk(f.path), CacheBytes: fixedBytes(1 << 20), SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
+	f.closeJournal()
+	disk := newTestDisk(f.path)
+	f.journal = NewJournal(f.file(".."), 64<<10, disk)
+	return Open(directory, Options{Disk: disk, Journal: f.journal, CacheBytes: fixedBytes(1 << 20), SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
+}
+
+func (f *testDirectory) closeJournal() {
+	if f.journal != nil {
+		must(f.t, f.journal.Close(context.Background()))
+	}
 }
 
 // mustOpen opens the directory, and closes it when the test ends, if the test has not.
@@ -85,11 +87,7 @@ func (f *testDirectory) mustOpen() *Store {
 	f.t.Helper()
 	s, err := f.open()
 	must(f.t, err)
-	f.t.Cleanup(func() {
-		ctx, cancel := context.WithCancel(context.Background())
-		cancel()
-		_ = s.Close(ctx)
-	})
+	f.t.Cleanup(func() { _ = s.Close(context.Background()) })
 	return s
 }
 
@@ -97,6 +95,7 @@ func (f *testDirectory) mustOpen() *Store {
 // before.
 func (f *testDirectory) mustRefuse(parts ...string) {
 	f.t.Helper()
+	f.closeJournal()
 	before := f.content()
 	s, err := f.open()
 	if err == nil {
@@ -109,16 +108,16 @@ func (f *testDirectory) mustRefuse(parts ...string) {
 			f.t.Errorf("%q does not say %q", err, part)
 		}
 	}
-	if !maps.Equal(f.content(), before) {
+	if f.closeJournal(); !maps.Equal(f.content(), before) {
 		f.t.Error("the refused directory was changed")
 	}
 }
 
-// content is what is in each file of the directory.
+// content is what is in each file of the node.
 func (f *testDirectory) content() map[string]string {
 	f.t.Helper()
 	files := map[string]string{}
-	must(f.t, filepath.WalkDir(f.path, func(path string, entry fs.DirEntry, err error) error {
+	must(f.t, filepath.WalkDir(f.file(".."), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}

@@ -58,48 +58,44 @@ func FuzzDecodeHardState(f *testing.F) {
 // or in its value, refuses to start. Before the record had a checksum such a node went on with a
 // term or a vote that never was.
 func TestFlippedBitInTermOrVoteIsRefused(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		f := newUsedDirectoryWith(t, logStore)
-		file, h := f.file(logFile), usedHardState
-		whole, err := os.ReadFile(file)
-		must(t, err)
-		record := append(bytes.Clone(keyHardState), h.encode()...)
-		places := bytes.Count(whole, record)
-		if places == 0 {
-			t.Fatalf("the record %x is not in the file", record)
-		}
-		for _, at := range []int{0, len(keyHardState) - 1, len(keyHardState) + 7, len(keyHardState) + 15, len(record) - 1} {
-			bad := bytes.Clone(record)
-			bad[at] ^= 1
-			must(t, os.WriteFile(file, bytes.ReplaceAll(whole, record, bad), 0o600))
-			f.mustRefuse("damaged", DamageAdvice)
-		}
-		must(t, os.WriteFile(file, whole, 0o600))
-		f.mustOpen()
-	})
+	f := newUsedDirectory(t)
+	file, h := f.file(logFile), usedHardState
+	whole, err := os.ReadFile(file)
+	must(t, err)
+	record := append(bytes.Clone(keyHardState), h.encode()...)
+	places := bytes.Count(whole, record)
+	if places == 0 {
+		t.Fatalf("the record %x is not in the file", record)
+	}
+	for _, at := range []int{0, len(keyHardState) - 1, len(keyHardState) + 7, len(keyHardState) + 15, len(record) - 1} {
+		bad := bytes.Clone(record)
+		bad[at] ^= 1
+		must(t, os.WriteFile(file, bytes.ReplaceAll(whole, record, bad), 0o600))
+		f.mustRefuse("damaged", DamageAdvice)
+	}
+	must(t, os.WriteFile(file, whole, 0o600))
+	f.mustOpen()
 }
 
 // TestTermOlderThanLogIsRefused: a log whose term is gone, or is older than its entries, is
 // refused.
 func TestTermOlderThanLogIsRefused(t *testing.T) {
-	withEachLogStore(t, func(t *testing.T, logStore string) {
-		for name, h := range map[string]struct {
-			state hardState
-			want  string
-		}{
-			"older than an entry": {hardState{term: 1}, "an entry of term"},
-			"older than the vote": {hardState{term: 50, voteTerm: 51, candidate: []byte("n0")}, "a vote of term 51"},
-		} {
-			t.Run(name, func(t *testing.T) {
-				f := newUsedDirectoryWith(t, logStore)
-				b, err := raftboltdb.New(raftboltdb.Options{Path: f.file(logFile)})
-				must(t, err)
-				must(t, b.Set(keyHardState, h.state.encode()))
-				must(t, b.Close())
-				f.mustRefuse("damaged", h.want, DamageAdvice)
-			})
-		}
-	})
+	for name, h := range map[string]struct {
+		state hardState
+		want  string
+	}{
+		"older than an entry": {hardState{term: 1}, "an entry of term"},
+		"older than the vote": {hardState{term: 50, voteTerm: 51, candidate: []byte("n0")}, "a vote of term 51"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newUsedDirectory(t)
+			b, err := raftboltdb.New(raftboltdb.Options{Path: f.file(logFile)})
+			must(t, err)
+			must(t, b.Set(keyHardState, h.state.encode()))
+			must(t, b.Close())
+			f.mustRefuse("damaged", h.want, DamageAdvice)
+		})
+	}
 }
 
 // withVotes opens the term and vote in directory, calls f, and closes them. If f writes only a

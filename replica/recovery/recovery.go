@@ -35,6 +35,7 @@ func Read(ctx context.Context, directories []string, observer Observer) (*Backup
 	nodes, err := lockNodes(directories)
 	for _, node := range nodes {
 		defer node.unlock()
+		defer node.journal.Close(ctx)
 	}
 	if err != nil {
 		return nil, err

@@ -70,14 +70,16 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (r testReplica) write(t *testing.T, node *stoppedNode, logStore string) {
+func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 	made, path := membership.Replica{Shard: r.shard, ID: r.node}, node.replicaDirectory(r.shard)
 	options := raftstore.Options{Disk: raftstore.NewDisk(node.directory, 1, time.Minute), SizeStep: 1, SnapshotRetain: 1, Logger: hclog.NewNullLogger()}
+	options.Journal = raftstore.NewJournal(node.directory, 1<<20, options.Disk)
+	node.journal = raftstore.NewJournal(node.directory, 0, nil)
 	if r.shard == 2 {
 		made.Parent, options.First = new(uint32(1)), &raftstore.FirstState{Index: 1, Term: 1}
 	}
 	node.Replicas = append(node.Replicas, made)
-	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{Cluster: "test", Shard: r.shard, Node: r.node, Disk: node.Disk, LogStore: logStore})
+	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{Cluster: "test", Shard: r.shard, Node: r.node, Disk: node.Disk})
 	must(t, err)
 	files, err := raftstore.Open(directory, options)
 	must(t, err)
@@ -94,7 +96,10 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, logStore string) {
 		must(t, err)
 		must(t, errors.Join(state.machine.View().WriteSnapshot(sink), sink.Close()))
 	}
-	must(t, files.Close(t.Context()))
+	if hasCrashed { // the entries stay in the journal
+		_ = options.Disk.Watch(func() error { return io.ErrShortWrite })
+	}
+	must(t, errors.Join(files.Close(t.Context()), options.Journal.Close(t.Context())))
 	if r.damage != "" {
 		names, _ := filepath.Glob(filepath.Join(path, r.damage))
 		must(t, os.Truncate(names[0], 10))
@@ -107,7 +112,7 @@ func (*damageCount) Reading(string)  {}
 func (n *damageCount) Damaged(error) { *n++ }
 
 // recoverFrom returns the rows and the claims of a recovery in one line.
-func recoverFrom(t *testing.T, replicas []testReplica, logStore string) string {
+func recoverFrom(t *testing.T, replicas []testReplica, hasCrashed bool) string {
 	var nodes []*stoppedNode
 	for _, r := range replicas {
 		at := slices.IndexFunc(nodes, func(n *stoppedNode) bool { return n.Disk == r.node })
@@ -115,7 +120,7 @@ func recoverFrom(t *testing.T, replicas []testReplica, logStore string) string {
 			record := membership.Stopped{Cluster: "test", Disk: r.node, Plan: membership.Plan{Settings: membership.Settings{ShardCount: 2}}}
 			at, nodes = len(nodes), append(nodes, &stoppedNode{Stopped: record, directory: memdir.New(t)})
 		}
-		r.write(t, nodes[at], logStore)
+		r.write(t, nodes[at], hasCrashed)
 	}
 	var damaged damageCount
 	backup, err := readNodes(t.Context(), nodes, &damaged)
@@ -148,9 +153,9 @@ type recoveryCase struct {
 func runCases(t *testing.T, cases map[string]recoveryCase) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			for _, logStore := range []string{"", raftstore.LogStoreWAL} {
-				if got := recoverFrom(t, c.replicas, logStore); got != c.want {
-					t.Errorf("log store %q:\n got %s\nwant %s", logStore, got, c.want)
+			for _, hasCrashed := range []bool{false, true} {
+				if got := recoverFrom(t, c.replicas, hasCrashed); got != c.want {
+					t.Errorf("after a crash: %t:\n got %s\nwant %s", hasCrashed, got, c.want)
 				}
 				slices.Reverse(c.replicas) // the order of the directories must not matter
 			}

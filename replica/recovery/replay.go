@@ -51,7 +51,7 @@ func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raf
 	if made.Parent != nil {
 		first = &raftstore.FirstState{Index: 1}
 	}
-	files, err := raftstore.CheckStopped(path, first)
+	files, err := raftstore.CheckStopped(path, node.journal, first)
 	if err != nil {
 		return nil, err
 	}

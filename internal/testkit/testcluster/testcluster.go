@@ -51,7 +51,7 @@ func Open(on node.Network) (config client.Config, stop func() error, err error) 
 	}
 	tuning := controller.DefaultTuning()
 	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
-	tuning.DiskReserveBytes = 64 << 10
+	tuning.DiskReserveBytes, tuning.JournalBytes = 64<<10, 1<<20
 	dev, err := node.OpenDev(context.Background(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: data, Shards: 2, Nodes: 1, Tuning: tuning, Version: "test", Network: on})
 	if err != nil {
 		return config, nil, errors.Join(err, os.RemoveAll(data))

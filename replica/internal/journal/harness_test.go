@@ -1,0 +1,201 @@
+package journal
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/hashicorp/raft"
+)
+
+type tester interface {
+	Helper()
+	Fatalf(string, ...any)
+}
+
+func must(t tester, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%v", err)
+	}
+}
+
+// fault is what becomes of a write. All but the first return an error.
+type fault int
+
+const (
+	succeeds fault = iota
+	isLost
+	isDurable
+	isOnlyCached
+	isOnlyOnDisk
+	isTorn
+)
+
+// testNode is a journal with two logs, on a disk in memory. It implements File.
+type testNode struct {
+	t        tester
+	journal  *Journal
+	logs     [2]*Log // nil: closed
+	archives [2]*testArchive
+
+	mu              sync.Mutex
+	cached, durable []byte
+	faults          []fault // of the next writes
+	hasCrashed      bool
+	beforeIO        func() // may be nil
+}
+
+func newTestNode(t tester) *testNode {
+	var file bytes.Buffer
+	must(t, Format(&file, MinBytes))
+	n := &testNode{t: t, cached: file.Bytes(), durable: bytes.Clone(file.Bytes())}
+	for i := range n.archives {
+		n.archives[i] = &testArchive{n, map[uint64]*raft.Log{}}
+	}
+	must(t, n.start())
+	return n
+}
+
+func (n *testNode) start() (err error) {
+	n.hasCrashed, n.faults = false, nil
+	n.journal, err = Load(n, func(id uint64, use func(Archive) error) error { return use(n.archives[id]) })
+	if err != nil {
+		return err
+	}
+	n.open(0)
+	n.open(1)
+	return n.journal.Start()
+}
+
+func (n *testNode) open(i int) {
+	var err error
+	n.logs[i], err = n.journal.Open(uint64(i), func() (Archive, error) { return n.archives[i], nil })
+	must(n.t, err)
+}
+
+func (n *testNode) crash(losesPower bool) {
+	n.locked(func() { n.hasCrashed = true })
+	_ = n.journal.Close(false)
+	if losesPower {
+		n.cached = bytes.Clone(n.durable)
+	}
+}
+
+func (n *testNode) locked(do func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	do()
+}
+
+func (n *testNode) write(do func(fault)) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f := succeeds
+	if n.hasCrashed {
+		f = isLost
+	} else if len(n.faults) > 0 {
+		f, n.faults = n.faults[0], n.faults[1:]
+	}
+	if f != isLost {
+		do(f)
+	}
+	if f != succeeds {
+		return syscall.EIO
+	}
+	return nil
+}
+
+func (n *testNode) WriteAt(b []byte, offset int64) (int, error) {
+	if n.beforeIO != nil {
+		n.beforeIO()
+	}
+	return len(b), n.write(func(f fault) {
+		if f == isTorn {
+			b = b[:512]
+		}
+		if f != isOnlyOnDisk {
+			copy(n.cached[offset:], b)
+		}
+		if f != isOnlyCached {
+			copy(n.durable[offset:], b)
+		}
+	})
+}
+
+func (n *testNode) ReadAt(b []byte, offset int64) (count int, err error) {
+	if n.beforeIO != nil {
+		n.beforeIO()
+	}
+	n.locked(func() { count, err = bytes.NewReader(n.cached).ReadAt(b, offset) })
+	return count, err
+}
+
+func (n *testNode) Close() error { return nil }
+
+type testArchive struct {
+	disk    *testNode
+	entries map[uint64]*raft.Log
+}
+
+func (a *testArchive) Settle() error               { return nil }
+func (a *testArchive) StoreLog(e *raft.Log) error  { return a.StoreLogs([]*raft.Log{e}) }
+func (a *testArchive) FirstIndex() (uint64, error) { return a.edge(slices.Min), nil }
+func (a *testArchive) LastIndex() (uint64, error)  { return a.edge(slices.Max), nil }
+
+func (a *testArchive) edge(of func([]uint64) uint64) (index uint64) {
+	a.disk.locked(func() {
+		if len(a.entries) > 0 {
+			index = of(slices.Collect(maps.Keys(a.entries)))
+		}
+	})
+	return index
+}
+
+func (a *testArchive) StoreLogs(entries []*raft.Log) error {
+	return a.disk.write(func(fault) {
+		for _, e := range entries {
+			a.entries[e.Index] = e
+		}
+	})
+}
+
+func (a *testArchive) DeleteRange(low, high uint64) error {
+	return a.disk.write(func(fault) {
+		maps.DeleteFunc(a.entries, func(index uint64, _ *raft.Log) bool { return low <= index && index <= high })
+	})
+}
+
+func (a *testArchive) GetLog(index uint64, out *raft.Log) error {
+	var e *raft.Log
+	if a.disk.locked(func() { e = a.entries[index] }); e == nil {
+		return raft.ErrLogNotFound
+	}
+	*out = *e
+	return nil
+}
+
+func newEntries(first, term uint64, count, size int) (entries []*raft.Log) {
+	for i := range uint64(count) {
+		entries = append(entries, &raft.Log{Index: first + i, Term: term, Data: bytes.Repeat([]byte{byte(term) | 128}, size)})
+	}
+	return entries
+}
+
+// termsOf reads a whole log, and returns its terms by index.
+func termsOf(t tester, log raft.LogStore) map[uint64]uint64 {
+	t.Helper()
+	s, err := spanOf(log)
+	must(t, err)
+	terms := map[uint64]uint64{}
+	for index := s.first; s.has(index); index++ {
+		var e raft.Log
+		if err := log.GetLog(index, &e); err != nil || e.Index != index || bytes.Count(e.Data, []byte{byte(e.Term) | 128}) != len(e.Data) {
+			t.Fatalf("entry %d of %v is wrong (%v)", index, s, err)
+		}
+		terms[index] = e.Term
+	}
+	return terms
+}

@@ -1,0 +1,235 @@
+// Package journal stores the newest Raft log entries of all replicas of a node in one ring file,
+// with one synchronous write for all that wait. Older entries move to an Archive of each replica.
+// README.md has the rules J1 to J6, and the format.
+package journal
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	markAfterIdle = 100 * time.Millisecond
+	markUnderLoad = time.Second
+)
+
+var errClosed = errors.New("the journal is closed")
+
+// Journal is safe for concurrent use. It has no goroutine for writes: a caller writes its own
+// record together with those that wait.
+type Journal struct {
+	ring       ring
+	openClosed OpenClosed
+	damage     atomic.Pointer[error]
+
+	mu      sync.Mutex // guards the rest, and the streams
+	changed sync.Cond  // a write or a checkpoint has ended
+	streams map[uint64]*stream
+	queue   []*request
+	started bool
+	closed  bool
+	writing bool   // one goroutine is the writer
+	buffer  []byte // the writer's
+
+	last      frame    // the newest durable frame
+	head      uint64   // its end
+	tail      uint64   // no record before it is needed; the next frame will say so
+	positions []uint64 // of the frames from tail on
+
+	checkpointing bool
+	checkpointErr error // of the last one
+
+	marked    uint64
+	markBy    time.Time // zero: no mark is scheduled
+	markTimer *time.Timer
+}
+
+type request struct {
+	record
+	done bool
+	err  error
+}
+
+// ID is the random id of the file. It is never 0.
+func (j *Journal) ID() uint64 { return j.ring.id }
+
+// Damage returns an error once an entry could not be read. The node must end then.
+func (j *Journal) Damage() error {
+	if err := j.damage.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// write returns nil when the record is durable. After an error the log is as before, but the
+// record may count after a restart.
+func (j *Journal) write(r record) error {
+	own := &request{record: r}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.queue = append(j.queue, own)
+	for !own.done {
+		if j.writing { // rule J2
+			j.changed.Wait()
+			continue
+		}
+		j.writing = true
+		j.writeQueue()
+		j.endWriting()
+	}
+	return own.err
+}
+
+// The callers of the following methods hold mu. Those that wait or write release it meanwhile.
+
+func (j *Journal) beginWriting() {
+	for j.writing {
+		j.changed.Wait()
+	}
+	j.writing = true
+}
+
+func (j *Journal) endWriting() {
+	j.writing = false
+	j.changed.Broadcast()
+}
+
+// writeQueue writes as many waiting records as fit into a frame.
+func (j *Journal) writeQueue() {
+	count, length := 0, uint64(0)
+	for ; count < len(j.queue) && length+j.queue[count].size() <= j.ring.maxRecords(); count++ {
+		length += j.queue[count].size()
+	}
+	err := errClosed
+	if j.started && !j.closed {
+		err = j.awaitSpace(wholeBlocks(frameHead + length))
+	}
+	if err == nil {
+		err = j.writeFrame(j.queue[:count], length)
+	}
+	for _, r := range j.queue[:count] {
+		r.done, r.err = true, err
+	}
+	j.queue = slices.Delete(j.queue, 0, count)
+	if err == nil && j.head-j.tail > j.ring.size/4*3 {
+		j.startCheckpoint()
+	}
+}
+
+// awaitSpace waits until a frame fits (rule J4). One more block stays free for the empty frame that
+// names a new tail.
+func (j *Journal) awaitSpace(size uint64) (err error) {
+	for err == nil && j.head+size+block > j.last.tail+j.ring.size {
+		if j.tail > j.last.tail {
+			err = j.writeFrame(nil, 0)
+			continue
+		}
+		j.startCheckpoint()
+		err = j.awaitCheckpoint()
+	}
+	return err
+}
+
+func (j *Journal) writeFrame(requests []*request, length uint64) error {
+	f := frame{id: j.ring.id, position: j.head, tail: j.tail, length: uint32(length)}
+	j.mu.Unlock()
+	b := j.blocks(f.end() - f.position)
+	records := b[frameHead:frameHead]
+	for _, r := range requests {
+		records = r.appendTo(records)
+	}
+	clear(b[frameHead+length:])
+	f.checksum = checksum(records)
+	f.encode(b)
+	err := j.ring.write(b, f.position)
+	j.mu.Lock()
+	if err != nil { // rule J1
+		return err
+	}
+	j.scheduleMark()
+	return j.apply(f, records)
+}
+
+// blocks returns the writer's buffer. Large ones are rare, and are not kept.
+func (j *Journal) blocks(size uint64) []byte {
+	if size > 1<<20 {
+		return aligned(size)
+	}
+	if size > uint64(len(j.buffer)) {
+		j.buffer = aligned(min(2*size, 1<<20))
+	}
+	return j.buffer[:size]
+}
+
+// apply changes the logs by a durable frame.
+func (j *Journal) apply(f frame, records []byte) error {
+	j.last, j.head, j.positions = f, f.end(), append(j.positions, f.position)
+	return decodeRecords(records, f.position+frameHead, func(id uint64, log span, entries []location) {
+		j.stream(id).apply(log, entries, f.end())
+	})
+}
+
+func (j *Journal) scheduleMark() {
+	now := time.Now()
+	if j.markBy.IsZero() {
+		j.markBy = now.Add(markUnderLoad)
+	}
+	if j.markTimer != nil {
+		if wait := j.markBy.Sub(now); wait > 0 { // else the timer is due
+			j.markTimer.Reset(min(markAfterIdle, wait))
+		}
+		return
+	}
+	j.markTimer = time.AfterFunc(markAfterIdle, func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.beginWriting()
+		defer j.endWriting()
+		if j.markBy = (time.Time{}); !j.closed && j.writeMark() != nil {
+			j.markTimer.Reset(markUnderLoad)
+		}
+	})
+}
+
+func (j *Journal) writeMark() error {
+	if j.marked == j.head {
+		return nil
+	}
+	b := j.blocks(block)
+	clear(b)
+	appendChecksum(appendNumbers(b[:0], j.ring.id, j.head))
+	j.mu.Unlock()
+	_, err := j.ring.file.WriteAt(b, markOffset)
+	j.mu.Lock()
+	if err == nil {
+		j.marked = j.head
+	}
+	return err
+}
+
+// Close closes the file. With moveAll it first moves all entries to their archives. An error loses
+// no entry.
+func (j *Journal) Close(moveAll bool) (err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.beginWriting()
+	defer j.endWriting()
+	_ = j.awaitCheckpoint()
+	if j.closed {
+		return nil
+	}
+	j.closed = true
+	if j.started && j.Damage() == nil {
+		if moveAll {
+			if err = j.checkpoint(j.head); err == nil {
+				err = j.writeFrame(nil, 0)
+			}
+		}
+		err = errors.Join(err, j.writeMark())
+		j.markTimer.Stop()
+	}
+	return errors.Join(err, j.ring.file.Close())
+}

@@ -1,0 +1,153 @@
+package journal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// ErrDamaged is in each error of Load that is not one of the File.
+var ErrDamaged = errors.New("is damaged")
+
+func damaged(format string, a ...any) error {
+	return fmt.Errorf("%w (%s)", ErrDamaged, fmt.Sprintf(format, a...))
+}
+
+// Load reads and checks a journal. Nothing is written before Start.
+func Load(file File, openClosed OpenClosed) (*Journal, error) {
+	j := &Journal{ring: ring{file: file}, openClosed: openClosed, streams: map[uint64]*stream{}}
+	j.changed.L = &j.mu
+	err := j.loadHeader()
+	if err == nil {
+		err = j.loadFrames()
+	}
+	if errors.Is(err, io.EOF) {
+		err = damaged("it is truncated")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return j, nil
+}
+
+func (j *Journal) loadHeader() error {
+	b := make([]byte, ringOffset)
+	if _, err := j.ring.file.ReadAt(b, 0); err != nil {
+		return err
+	}
+	id, size := number(b[len(magic):], 0), number(b[len(magic):], 1)
+	if !bytes.HasPrefix(b, []byte(magic)) || !hasChecksum(b, len(magic)+16) || size < MinBytes || size > MaxBytes || size%block != 0 {
+		return damaged("its header is corrupt or of another version")
+	}
+	j.ring.id, j.ring.size = id, size
+	if mark := b[markOffset:]; hasChecksum(mark, 16) && number(mark, 0) == id {
+		j.marked = number(mark, 1)
+	}
+	return nil
+}
+
+func (j *Journal) loadFrames() error {
+	frames, err := j.ring.findFrames()
+	if err != nil {
+		return err
+	}
+	last, err := j.ring.lastFrame(frames)
+	if err != nil {
+		return err
+	}
+	if last.end() < j.marked {
+		return damaged("it ends at position %d, but was written up to %d", last.end(), j.marked)
+	}
+	j.head, j.tail = last.tail, last.tail
+	for s := (scanner{ring: j.ring, limit: last.end()}); j.head < last.end(); {
+		f, found := frames[j.head]
+		if !found {
+			return damaged("the frame at position %d is missing", j.head)
+		}
+		records, err := s.records(f)
+		if err != nil {
+			return err
+		}
+		if err := j.apply(f, records); err != nil {
+			return damaged("at position %d %v", f.position, err)
+		}
+	}
+	return nil
+}
+
+// findFrames returns all valid frame headers by position. Values of clients cannot look like one,
+// as clients do not know the id.
+func (r ring) findFrames() (map[uint64]frame, error) {
+	frames, s := map[uint64]frame{}, scanner{ring: r, limit: r.size}
+	for at := uint64(0); at < r.size; at += block {
+		b, err := s.read(at, at+block)
+		if err != nil {
+			return nil, err
+		}
+		f, ok := decodeFrame(b)
+		if ok && f.id == r.id && f.position%r.size == at && f.tail <= f.position && f.end()-f.tail <= r.size {
+			frames[f.position] = f
+		}
+	}
+	return frames, nil
+}
+
+// lastFrame returns the newest frame, or the one before it if that is torn.
+func (r ring) lastFrame(frames map[uint64]frame) (newest frame, err error) {
+	if len(frames) == 0 {
+		return frame{}, damaged("it has no frame")
+	}
+	for _, f := range frames {
+		if f.position >= newest.position {
+			newest = f
+		}
+	}
+	if _, err = (&scanner{ring: r}).records(newest); !errors.Is(err, ErrDamaged) {
+		return newest, err
+	}
+	for _, f := range frames {
+		if f.end() == newest.position {
+			return f, nil
+		}
+	}
+	return frame{}, err
+}
+
+func (s *scanner) records(f frame) ([]byte, error) {
+	b, err := s.read(f.position+frameHead, f.position+frameHead+uint64(f.length))
+	if err == nil && checksum(b) != f.checksum {
+		err = damaged("the frame at position %d fails its checksum", f.position)
+	}
+	return b, err
+}
+
+// Start makes durable what Load has read (rule J5). It must have succeeded before a Log is written,
+// or any of its entries is acknowledged. Further calls do nothing.
+func (j *Journal) Start() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.started {
+		return nil
+	}
+	from := j.head
+	if j.marked < j.head {
+		from = j.last.position
+	}
+	// One more block erases a failed frame that is on the disk but not in the page cache.
+	b := aligned(j.head - from + block)
+	if from < j.head {
+		records, err := (&scanner{ring: j.ring}).records(j.last)
+		if err != nil {
+			return err
+		}
+		j.last.encode(b)
+		copy(b[frameHead:], records)
+	}
+	if err := j.ring.write(b, from); err != nil {
+		return err
+	}
+	j.started = true
+	j.scheduleMark()
+	return nil
+}
