@@ -84,7 +84,7 @@ soak: ## an hour of jepsen-lite; SOAK=1m for six minutes
 		bin/jepsen-lite run --nemesis $$nemesis --time $(SOAK) --seed $$(($(SEED) + n - 1)) --kvorum bin/kvorum --out jepsen-lite-soak/$$n $(JEPSEN) || echo "run $$n: exit code $$?" >&2; \
 	done; bin/jepsen-lite sum jepsen-lite-soak/1 jepsen-lite-soak/2 jepsen-lite-soak/3 jepsen-lite-soak/4 jepsen-lite-soak/5 jepsen-lite-soak/6
 
-jepsen-compose: ## the same in containers
+jepsen-compose: ## faults on containers
 	$(GO) build -o bin/jepsen-lite ./cmd/jepsen-lite
 	bin/jepsen-lite run --target compose --time $(TIME) --seed $(SEED) $(JEPSEN)
 

@@ -12,7 +12,7 @@ import (
 
 type serveCmd struct {
 	Data    string   `required:"" placeholder:"DIR" help:"Directory of this node's data."`
-	Join    []string `group:"cluster" placeholder:"HOST:PORT" help:"Peer addresses of the first nodes: the same list, in the same order, on all nodes. 'kvorum cluster init' then creates the cluster. Without --join the node is a cluster of its own."`
+	Join    []string `group:"cluster" placeholder:"HOST:PORT" help:"Peer addresses of the first nodes: the same list on all of them, then run 'kvorum cluster init'. A later node names any members. Without --join the node is a cluster of its own."`
 	Name    string   `group:"cluster" placeholder:"NAME" help:"Unique name of this node. Default: the host name."`
 	Cluster string   `default:"kvorum" group:"cluster" placeholder:"NAME" help:"Name of the cluster, the same for all nodes (default ${default})."`
 

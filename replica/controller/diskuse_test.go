@@ -34,7 +34,7 @@ func TestDiskUseFollowsData(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const value, keys = 64 << 10, 16 // 1 MiB
 		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.Tuning.LogLeastBytes = 64 << 10 })
-		use := func() int64 { return directoryBytes(t, s.directories[0]) }
+		use := func() int64 { return directoryBytes(t, s.directories[0]) - int64(fastTuning().JournalBytes) }
 		for round := range 8 {
 			for n := range keys {
 				s.mustPut(fmt.Sprint("k", n), strings.Repeat("v", value))

@@ -12,7 +12,7 @@ import (
 func TestLogFileThatIsCutWhileOpen(t *testing.T) {
 	for name, use := range map[string]func(*Store) error{
 		"read":   func(s *Store) error { return s.Log.GetLog(10, new(raft.Log)) },
-		"write":  func(s *Store) error { return s.Log.StoreLog(&raft.Log{Index: 31, Term: 2}) },
+		"write":  func(s *Store) error { return s.Log.StoreLog(&raft.Log{Index: 31, Term: 2, Data: make([]byte, 64<<10)}) },
 		"delete": func(s *Store) error { return s.Log.DeleteRange(1, 10) },
 		"shrink": func(s *Store) error { return s.Shrink(t.Context()) },
 	} {

@@ -122,7 +122,7 @@ func TestShrinkWhileWriting(t *testing.T) {
 	again, err := openRaftFile(f.path)
 	must(t, err)
 	m.check(again)
-	must(t, again.Close(t.Context()))
+	must(t, again.Close())
 }
 
 // TestFailedShrinkChangesNothing: a copy that fails leaves the file as it was and nothing beside

@@ -99,7 +99,10 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 	if hasCrashed { // the entries stay in the journal
 		_ = options.Disk.Watch(func() error { return io.ErrShortWrite })
 	}
-	must(t, errors.Join(files.Close(t.Context()), options.Journal.Close(t.Context())))
+	must(t, files.Close(t.Context()))
+	if err := options.Journal.Close(t.Context()); !hasCrashed {
+		must(t, err)
+	}
 	if r.damage != "" {
 		names, _ := filepath.Glob(filepath.Join(path, r.damage))
 		must(t, os.Truncate(names[0], 10))

@@ -38,7 +38,7 @@ func TestDamageIsRefusedOrHarmless(t *testing.T) {
 			"truncated": func(at int) { n.cached = n.cached[:at] },
 		} {
 			for at := range whole {
-				if at%block > 100 && at%499 != 0 {
+				if (at%block > 70 || name != "bit") && at%512 != 0 {
 					continue
 				}
 				n.cached = append(n.cached[:0], whole...)

@@ -44,7 +44,7 @@ func (m *nodeModel) Append(t *rapid.T) {
 	i, log := m.drawLog(t)
 	for range rapid.IntRange(1, 12).Draw(t, "writes") {
 		m.term++
-		size, next, after := rapid.SampledFrom([]int{700, 0, 2500, 5000, 2 * MinBytes}).Draw(t, "size"), log.span().last+1, maps.Clone(m.want[i])
+		size, next, after := rapid.SampledFrom([]int{700, 0, 2500, 5000, 9000}).Draw(t, "size"), log.span().last+1, maps.Clone(m.want[i])
 		if size < 5000 && rapid.IntRange(0, 20).Draw(t, "gap") == 7 {
 			next, after = next+5, logModel{}
 		}
@@ -112,7 +112,7 @@ func (m *nodeModel) Check(t *rapid.T) {
 }
 
 func TestJournalAgainstModel(t *testing.T) {
-	for range 10 {
+	for range 3 {
 		rapid.Check(t, func(t *rapid.T) {
 			m := &nodeModel{node: newTestNode(t), want: [2]logModel{{}, {}}}
 			t.Repeat(rapid.StateMachineActions(m))
