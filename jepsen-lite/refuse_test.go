@@ -69,6 +69,10 @@ func TestStartWithForeignDataIsRefused(t *testing.T) {
 		{name: "log garbled", node: n1, prepare: overwriteAll("*.db"), want: []string{"corrupt"}},
 		{name: "log truncated", node: n1, prepare: truncateAll("*.db"), want: []string{"truncated", "keep this data directory"}},
 		{name: "log gone", node: n1, prepare: removeAll("*.db"), want: []string{"raft.db is gone", "keep this data directory"}},
+		{name: "journal garbled", node: n1, prepare: overwriteAll("journal"), want: []string{"journal", "keep this data directory"}},
+		{name: "journal's frames garbled", node: n1, prepare: overwrite("journal", 8192, bytes.Repeat([]byte{0xA5}, 4<<20)), want: []string{"journal", "keep this data directory"}},
+		{name: "journal truncated", node: n1, prepare: truncateAll("journal"), want: []string{"journal", "keep this data directory"}},
+		{name: "journal gone", node: n1, prepare: removeFile("journal"), want: []string{"journal", "keep this data directory"}},
 		{name: "snapshots garbled", node: n1, prepare: overwriteAll("state.bin"), want: []string{"snapshot"}},
 	} {
 		t.Run(r.name, func(t *testing.T) { r.run(ctx, t) })

@@ -42,6 +42,16 @@ func drawFlags(draw *rand.Rand) (flags []string) {
 	return flags
 }
 
+// drawJournalSize mostly returns a ring so small that it wraps around, gets full, and is too small
+// for some entries. The default size costs much memory, so few seeds have it.
+func drawJournalSize(draw *rand.Rand) (flag string) {
+	kib := oneOf(draw, 64, 64, 64, 128, 256, 1024)
+	if draw.IntN(25) == 0 {
+		kib = 64 << 10
+	}
+	return fmt.Sprint("--journal-bytes=", kib<<10)
+}
+
 // setting is a flag that one seed in oneIn has, with one of the values.
 type setting struct {
 	name   string

@@ -73,9 +73,7 @@ func Draw(seed uint64, d Defaults, fault DrawFault) *Schedule {
 		s.Spares = 2
 	}
 	faultDrawer{&Drawer{rand.New(rand.NewPCG(seed, 0x96073)), s}, d, fault}.drawAll()
-	if store := rand.New(rand.NewPCG(seed, 0x3a1)); store.IntN(walIn) == 0 {
-		useWAL(s)
-	}
+	s.Flags = append(s.Flags, drawJournalSize(rand.New(rand.NewPCG(seed, 0x3a1))))
 	return s
 }
 
@@ -84,23 +82,9 @@ const manyShards = 3
 
 func spansShards(f workload.Feature) bool { return f.SpansShards }
 
-// useWAL selects the second log store. Faults that wait for the log now wait for its files.
-func useWAL(s *Schedule) {
-	s.Flags = append(s.Flags, "--log-store=wal")
-	for i := range s.Faults {
-		// Not Then: after a vote it waits for term and vote, which stay in raft.db.
-		if e := s.Faults[i].On; e != nil && e.Match == "raft.db" {
-			e.Match = ".wal"
-		}
-	}
-}
-
 // securedIn: in one seed in this many, all connections use TLS, and clients need a token.
 // Seeds with workload.FeatureTokens come in addition.
 const securedIn = 16
-
-// walIn: in one seed in this many, the nodes use the second log store.
-const walIn = 8
 
 // SecretFile is on the disk of each node.
 const SecretFile = "/secret"

@@ -40,8 +40,8 @@ type Identity struct {
 	Disk    string            `json:"disk"`
 	Peers   map[string]string `json:"peers"`
 	Formed  bool              `json:"formed"`
-	// "wal", or empty if the entries are in raft.db
-	LogStore string `json:"log_store,omitempty"`
+	Journal uint64            `json:"journal,omitempty,string"` // its id; 0 before the first open
+	Stream  uint64            `json:"stream,omitempty,string"`
 }
 
 // Entry is an entry of the log.
@@ -68,12 +68,12 @@ type Corrupt struct{ File, Detail string }
 
 func (c *Corrupt) Error() string { return c.File + ": " + c.Detail }
 
-// Read decodes a data directory. The keys of files are paths relative to the directory, such as
-// "raft.db"; Directory selects the files of one directory from a whole disk. The error is a
-// *Corrupt if the log file or the identity can't be read. The returned image then has everything
-// that was read before the error. A damaged snapshot is not an error: it is in Snapshots with Good
-// set to false.
-func Read(files map[string][]byte) (Image, error) {
+// Read decodes the directory of a replica, with the journal of its node. The keys of files are
+// paths relative to the directory, such as "raft.db"; Directory selects them from a whole disk. The
+// error is a *Corrupt if the log or the identity can't be read. The returned image then has
+// everything that was read before the error. A damaged snapshot is not an error: it is in Snapshots
+// with Good set to false.
+func Read(files map[string][]byte, journal []byte) (Image, error) {
 	var image Image
 	if err := image.readIdentity(files[identityName]); err != nil {
 		return image, err
@@ -86,10 +86,13 @@ func Read(files map[string][]byte) (Image, error) {
 	if err := image.readLog(log); err != nil {
 		return image, &Corrupt{logName, err.Error()}
 	}
-	if image.Identity != nil && image.Identity.LogStore == "wal" {
-		if err := image.readWAL(files); err != nil {
-			return image, err
+	if image.Identity != nil && image.Identity.Journal != 0 {
+		if err := image.applyJournal(journal); err != nil {
+			return image, &Corrupt{JournalName, err.Error()}
 		}
+	}
+	if n := len(image.Entries); n > 0 {
+		image.First, image.Last = image.Entries[0].Index, image.Entries[n-1].Index
 	}
 	image.HasLog = true
 	image.checkLog()
@@ -122,11 +125,16 @@ func (m *Image) readIdentity(b []byte) error {
 
 // Entry returns the entry at the index.
 func (m *Image) Entry(index uint64) (Entry, bool) {
-	i := sort.Search(len(m.Entries), func(i int) bool { return m.Entries[i].Index >= index })
-	if i == len(m.Entries) || m.Entries[i].Index != index {
-		return Entry{}, false
+	if found := between(m.Entries, index, index); len(found) > 0 {
+		return found[0], true
 	}
-	return m.Entries[i], true
+	return Entry{}, false
+}
+
+// between returns the part of sorted entries from index first to index last.
+func between(entries []Entry, first, last uint64) []Entry {
+	entries = entries[sort.Search(len(entries), func(i int) bool { return entries[i].Index >= first }):]
+	return entries[:sort.Search(len(entries), func(i int) bool { return entries[i].Index > last })]
 }
 
 // EntryTerm returns the term of the entry at the index, or of a good snapshot whose last entry it

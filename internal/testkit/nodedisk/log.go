@@ -70,11 +70,7 @@ func (m *Image) readBuckets(tx *bolt.Tx) error {
 	if logs == nil {
 		return nil
 	}
-	err := logs.ForEach(m.readEntry)
-	if n := len(m.Entries); n > 0 {
-		m.First, m.Last = m.Entries[0].Index, m.Entries[n-1].Index
-	}
-	return err
+	return logs.ForEach(m.readEntry)
 }
 
 func (m *Image) readConf(get func([]byte) []byte) {

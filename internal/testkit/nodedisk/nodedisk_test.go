@@ -142,7 +142,7 @@ func must(t testing.TB, err error) {
 
 func read(t *testing.T, f directory) Image {
 	t.Helper()
-	m, err := Read(f.files(t))
+	m, err := Read(f.files(t), nil)
 	must(t, err)
 	return m
 }
@@ -173,7 +173,7 @@ func TestHealthyDirectoryIsRead(t *testing.T) {
 		t.Errorf("raft's own vote is read as %q in term %d", m.Vote, m.VoteTerm)
 	}
 	for _, files := range []map[string][]byte{{}, {logName: nil}} {
-		if m, err := Read(files); err != nil || m.HasLog {
+		if m, err := Read(files, nil); err != nil || m.HasLog {
 			t.Errorf("an empty directory: %+v, %v", m, err)
 		}
 	}
@@ -293,7 +293,7 @@ func TestDamagedFilesNeverPanic(t *testing.T) {
 	try := func(b []byte) {
 		files[logName] = b
 		var corrupt *Corrupt
-		if _, err := Read(files); errors.As(err, &corrupt) {
+		if _, err := Read(files, nil); errors.As(err, &corrupt) {
 			refused++
 		} else if err != nil {
 			t.Errorf("not a Corrupt: %v", err)
@@ -347,7 +347,7 @@ func TestDamagedFilesNeverPanic(t *testing.T) {
 	}
 	files[identityName] = []byte("{")
 	files[logName] = whole
-	if _, err := Read(files); err == nil {
+	if _, err := Read(files, nil); err == nil {
 		t.Error("a torn identity.json was read")
 	}
 }

@@ -16,7 +16,7 @@ func TestDirectoryOfARealNodeHasNoProblems(t *testing.T) {
 	must(t, err)
 	var files map[string][]byte
 	must(t, json.NewDecoder(z).Decode(&files))
-	m, err := Read(files)
+	m, err := Read(files, nil)
 	must(t, err)
 	if len(m.Problems) > 0 || m.Identity.Node != "s0n0" || !m.Identity.Formed || m.Term < 2 || m.Vote == "" || m.SnapshotIndex() < 20 || m.Last <= m.First || m.Last < m.SnapshotIndex() {
 		t.Errorf("node %+v, term %d, vote for %q, log %d to %d, snapshot %d, %v", m.Identity, m.Term, m.Vote, m.First, m.Last, m.SnapshotIndex(), m.Problems)
@@ -30,7 +30,7 @@ func BenchmarkRead(b *testing.B) {
 	f := good()
 	files := f.files(b)
 	for b.Loop() {
-		if _, err := Read(files); err != nil {
+		if _, err := Read(files, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -4,6 +4,7 @@
 // fsync of its directory. All other changes are in memory, and a power cut discards them. A Plan
 // and a seed can let some of them survive: the first ones, a random subset, or a part of the last
 // write. After a power cut the directory is mounted again, which also clears the kernel's cache.
+// The kernel turns a write with O_DSYNC into a write and an fsync, also with O_DIRECT.
 //
 // Other faults are slow and blocked fsyncs, EIO, a full disk, and an fsync that does nothing, which
 // Raft does not promise to survive. Each fault has a counter, which shows whether it had an effect.

@@ -224,16 +224,13 @@ func firstDifference(a, b []nodedisk.Entry) uint64 {
 // readDisk reads the directory of a replica whose node has ended: identity, log, and the snapshots
 // that cover gaps in the log.
 func readDisk(directory string) (nodedisk.Image, error) {
-	names := []string{"identity.json", "raft.db"}
+	const journal = "../" + nodedisk.JournalName
+	names := []string{"identity.json", "raft.db", journal}
 	snapshots, err := filepath.Glob(filepath.Join(directory, "snapshots", "*", "*"))
 	if err != nil {
 		return nodedisk.Image{}, err
 	}
-	segments, err := filepath.Glob(filepath.Join(directory, "wal", "*"))
-	if err != nil {
-		return nodedisk.Image{}, err
-	}
-	for _, name := range append(snapshots, segments...) {
+	for _, name := range snapshots {
 		rest, err := filepath.Rel(directory, name)
 		if err != nil {
 			return nodedisk.Image{}, err
@@ -248,7 +245,7 @@ func readDisk(directory string) (nodedisk.Image, error) {
 		}
 		files[name] = b
 	}
-	image, err := nodedisk.Read(files)
+	image, err := nodedisk.Read(files, files[journal])
 	if err == nil && len(image.Problems) > 0 {
 		err = fmt.Errorf("%s: %s", image.Problems[0].Oracle, image.Problems[0].Detail)
 	}

@@ -95,7 +95,7 @@ func TestLogsAreJoined(t *testing.T) {
 
 // TestSnapshotsFillHolesOfLogs checks that a gap in a log is accepted if a snapshot covers it.
 func TestSnapshotsFillHolesOfLogs(t *testing.T) {
-	directory := t.TempDir()
+	directory := filepath.Join(t.TempDir(), "shard-0")
 	state := []byte("state")
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 	sum.Write(state)
@@ -106,7 +106,7 @@ func TestSnapshotsFillHolesOfLogs(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(directory, "snapshots", "1-5-1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, content := range map[string][]byte{"identity.json": []byte("{}"), "raft.db": nil, "snapshots/1-5-1/meta.json": meta, "snapshots/1-5-1/state.bin": state} {
+	for name, content := range map[string][]byte{"identity.json": []byte("{}"), "raft.db": nil, "../journal": nil, "snapshots/1-5-1/meta.json": meta, "snapshots/1-5-1/state.bin": state} {
 		if err := os.WriteFile(filepath.Join(directory, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}

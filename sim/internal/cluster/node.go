@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vm"
@@ -108,6 +109,9 @@ const clockMargin = 500 * time.Millisecond
 
 // DataDir is the directory with all data of a node.
 const DataDir = "data"
+
+// JournalPath is the file with the newest log entries of all replicas of a node.
+const JournalPath = DataDir + "/" + nodedisk.JournalName
 
 // DamageWiped is the kind of damage of an empty disk.
 const DamageWiped = "wiped"

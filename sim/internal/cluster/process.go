@@ -31,7 +31,8 @@ func (s *Supervisor) join(n *Node) string {
 func (s *Supervisor) args(n *Node) []string {
 	args := []string{"kvorum", "serve", "--data=/data", "--name=" + n.Name, "--join=" + s.join(n), fmt.Sprintf("--shards=%d", s.schedule.Shards), "--cluster=sim",
 		fmt.Sprintf("--listen=0.0.0.0:%d", APIPort), fmt.Sprintf("--peer-listen=0.0.0.0:%d", PeerPort),
-		fmt.Sprintf("--advertise-api=%s:%d", n.Name, APIPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, PeerPort), "--memory-quota=64MiB", "--log-format=json", "--log-level=debug"}
+		fmt.Sprintf("--advertise-api=%s:%d", n.Name, APIPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, PeerPort),
+		"--memory-quota=64MiB", "--journal-bytes=262144", "--log-format=json", "--log-level=debug"}
 	if s.schedule.IsSecured() {
 		// The keys are for the monitor.
 		args = append(args, "--log-peer-keys")
@@ -123,7 +124,7 @@ func (s *Supervisor) readLogLine(n *Node, line []byte) {
 		s.createdCluster(n)
 	}
 	if entry.Msg == "serving" && n.MustRefuse {
-		s.journal.Fail("damaged record", fmt.Sprintf("%s serves although its node.json has a wrong bit", n.Name))
+		s.journal.Fail("damaged record", fmt.Sprintf("%s serves in spite of its damage: %s", n.Name, n.Damage))
 	}
 	shard := NoShard
 	if entry.Shard != nil {

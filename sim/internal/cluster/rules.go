@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
@@ -242,6 +244,9 @@ func (rs *Rules) diskCall(n *Node, c disk.Call) disk.Verdict {
 		shard := ShardOfPath(c.Path)
 		rs.events.occurred(n, AnyDiskCall, shard, c.Path)
 		rs.events.occurred(n, c.Kind.String(), shard, c.Path)
+	}
+	if n.MustRefuse && c.Kind != disk.Read && strings.HasSuffix(c.Path, JournalPath) {
+		rs.journal.Fail("damaged record", fmt.Sprintf("%s changes its journal (%s) in spite of its damage: %s", n.Name, c.Kind, n.Damage))
 	}
 	for _, r := range rs.Disks {
 		if r.Node != n || r.Call == nil {

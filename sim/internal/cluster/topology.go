@@ -106,7 +106,8 @@ func (t *Topology) WallClockErrors(from, to time.Time) (least, most time.Duratio
 
 // Image reads the part of the replica's directory that would survive a power loss now.
 func (r Replica) Image() (nodedisk.Image, error) {
-	return nodedisk.Read(nodedisk.Directory(r.Node.Disk.Durable(), DataDir+"/"+nodedisk.ReplicaDirectory(uint32(r.Shard))))
+	files := r.Node.Disk.Durable()
+	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(uint32(r.Shard))), files[JournalPath])
 }
 
 // MaxReplicas is how many replicas a shard has if there are enough nodes.

@@ -70,7 +70,7 @@ func (n *node) crashFile(p Plan, draw *rand.Rand, l *Loss) {
 	}
 	n.settled += uint64(len(n.pending))
 	n.pending, n.gone = nil, false // a file whose removal was lost exists again
-	n.data = append([]byte(nil), n.durable...)
+	n.data = append(n.data[:0], n.durable...)
 }
 
 // keepSome makes some of the unsynced changes durable and returns the number of lost ones.

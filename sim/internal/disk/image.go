@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// Durable returns the files that would certainly survive a power loss now, by path.
+// Durable returns the files that would certainly survive a power loss now, by path. The bytes are
+// not copied, as a journal is large: they are valid until the disk changes.
 func (d *Disk) Durable() map[string][]byte {
 	files := map[string][]byte{}
 	walk(d.root, "", true, func(name string, n *node) {
 		if !n.directory {
-			files[name] = slices.Clone(n.durable)
+			files[name] = n.durable
 		}
 	})
 	return files

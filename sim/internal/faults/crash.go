@@ -124,13 +124,15 @@ func drawEvent(d *schedule.Drawer) *schedule.Event {
 		return drawHostCall(d)
 	}
 	kinds := []kind{
-		{"sync", "", 200}, {"write", "raft.db", 400}, {"write", "", 30}, {"sync-directory", "", 4}, {"rename", "", 4}, {"rename", "snapshots", 2}, {"create", "snapshots", 6},
+		{"sync", "", 200}, {"write", journalFile, 200}, {"write", logFile, 100}, {"write", "", 30}, {"sync-directory", "", 4}, {"rename", "", 4}, {"rename", "snapshots", 2}, {"create", "snapshots", 6},
 		{"remove", "snapshots", 4}, {"truncate", "", 3}, {"sync", "snapshots", 4}, {"sync", "identity", 3}, {"write", "identity", 2}, {"rename", "identity", 1},
 		{"sync", "node.json", 8}, {"write", "node.json", 6}, {"rename", "node.json", 5},
 		{cluster.OnLog, "leads the shard", 1}, {cluster.OnLog, "compacting logs", 2}, {cluster.OnLog, "starting snapshot", 3}, {cluster.OnLog, "snapshot complete", 2}, {cluster.OnLog, "creating new snapshot", 2},
 		{cluster.OnLog, "installing snapshot", 1}, {cluster.OnLog, "copied to local snapshot", 1}, {cluster.OnLog, "Installed remote snapshot", 1}, {cluster.OnLog, "clearing log suffix", 1}, {cluster.OnLog, "entering candidate state", 2},
 		// at this time, the data of a commit is being written
-		{"sync", "raft.db", 40}, {"sync", "raft.db", 200}, {"sync", "raft.db", 1000},
+		{"write", journalFile, 20}, {"sync", journalFile, 40}, {"sync", journalFile, 500},
+		// a checkpoint or a vote
+		{"write", logFile, 20}, {"sync", logFile, 10}, {"sync", logFile, 100},
 	}
 	k := kinds[d.IntN(len(kinds))]
 	e := &schedule.Event{Kind: k.kind, Match: k.match, Count: 1 + d.IntN(k.most)}
@@ -168,11 +170,12 @@ func hostCalls() []hostCall {
 // drawDiskCallAfterMessage returns a Raft message, followed by one of the next accesses to the
 // disk. At that time, the node is storing something because of the message.
 func drawDiskCallAfterMessage(d *schedule.Drawer) *schedule.Event {
-	e := drawMessage(d)
+	e, file := drawMessage(d), drawLogFile(d)
 	if d.IntN(3) == 0 { // the term and the vote are stored one after the other
+		file = logFile
 		e = &schedule.Event{Kind: cluster.OnWire, Match: d.Of(tap.VoteAsked.Sender(), tap.VoteAsked.Receiver(), tap.VoteAsked.Receiver()), Count: 1}
 	}
-	e.Then = &schedule.Event{Kind: d.Of("sync", "sync", "write"), Match: "raft.db", Count: 1 + d.IntN(5)}
+	e.Then = &schedule.Event{Kind: d.Of("sync", "sync", "write"), Match: file, Count: 1 + d.IntN(5)}
 	if e.Match == tap.SnapshotSent.Receiver() || d.IntN(6) == 0 {
 		e.Then = &schedule.Event{Kind: cluster.AnyDiskCall, Count: int(d.Count(1, 60))}
 	}

@@ -2,10 +2,13 @@ package faults
 
 import (
 	"bytes"
+	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -15,20 +18,14 @@ import (
 // shard is ever damaged. The node must refuse to serve, and the checks then ignore it.
 func damageFaults() map[string]class {
 	draw := func(d *schedule.Drawer) schedule.Fault {
-		return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 4*time.Second), Amount: d.Float64(), Mode: d.Of("raft.db", "raft.db", "snapshots", "identity.json", nodeRecord, "")}
+		return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 4*time.Second), Amount: d.Float64(), Mode: d.Of(logFile, logFile, journalFile, journalFile, "snapshots", "identity.json", nodeRecord, "")}
 	}
 	// atRest crashes a node, damages its disk, and starts it.
 	atRest := func(line string, tier Tier, damage func(n *cluster.Node, inj *injection) string) class {
 		return class{line: line, tier: tier, draw: draw, inject: func(inj *injection) func() { return inj.damageWhileDown(damage) }}
 	}
 	all := map[string]class{
-		"bit-flip": atRest("one bit of a file changes while the node is down", Detectable, func(n *cluster.Node, inj *injection) string {
-			e, ok := pickFile(n, inj)
-			if !ok || !n.Disk.Flip(e.Name, int64(inj.draw.Float64()*float64(e.Size)), uint(inj.draw.IntN(8))) {
-				return ""
-			}
-			return "a bit of " + e.Name + " flipped"
-		}),
+		"bit-flip":    atRest("one bit of a file changes while the node is down", Detectable, flipBit),
 		"record-flip": atRest("one bit of node.json, which names the node's cluster and its replicas, changes while the node is down", Detectable, flipRecord),
 		"truncation": atRest("the end of a file is lost while the node is down", Detectable, func(n *cluster.Node, inj *injection) string {
 			e, ok := pickFile(n, inj)
@@ -79,7 +76,7 @@ func damageFaults() map[string]class {
 		line: "a write goes to a wrong place in its file and overwrites what is there; then the power fails, and the node reads the damaged file",
 		tier: Beyond,
 		draw: func(d *schedule.Drawer) schedule.Fault {
-			return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 5*time.Second), Mode: d.Of("raft.db", "raft.db", ""), Bytes: 1 + int64(d.IntN(20))}
+			return schedule.Fault{Nodes: d.OneNode(), For: d.Between(100*time.Millisecond, 5*time.Second), Mode: d.Of(logFile, journalFile, ""), Bytes: 1 + int64(d.IntN(20))}
 		},
 		inject: misdirect,
 	}
@@ -100,6 +97,46 @@ func flipRecord(n *cluster.Node, inj *injection) string {
 	bit := []uint{0, 1, 2, 3, 4, 6, 7}[inj.draw.IntN(7)]
 	n.MustRefuse = n.Disk.Flip(name, int64(inj.fault.Amount*float64(len(text))), bit)
 	return "a bit of " + name + " flipped"
+}
+
+func flipBit(n *cluster.Node, inj *injection) string {
+	e, ok := pickFile(n, inj)
+	offset := int64(inj.draw.Float64() * float64(e.Size))
+	if e.Name == cluster.JournalPath {
+		offset, ok = drawJournalOffset(n.Disk.Durable()[e.Name], inj)
+	}
+	if !ok || !n.Disk.Flip(e.Name, offset, uint(inj.draw.IntN(8))) {
+		return ""
+	}
+	return "a bit of " + e.Name + " flipped"
+}
+
+// drawJournalOffset skips zeros, as most of them are padding. It also skips the bytes whose damage
+// looks like a torn write: that is outside the fault model.
+func drawJournalOffset(file []byte, inj *injection) (offset int64, ok bool) {
+	j, err := nodedisk.ReadJournal(file)
+	if err != nil {
+		return 0, false
+	}
+	candidates := 0
+	for at, b := range file {
+		if b != 0 && !j.LooksTorn(int64(at)) {
+			if candidates++; inj.draw.IntN(candidates) == 0 {
+				offset = int64(at)
+			}
+		}
+	}
+	return offset, true
+}
+
+// lacksJournal reports whether a replica of the node needs a journal that cannot be read.
+func lacksJournal(n *cluster.Node) bool {
+	record, _ := nodedisk.ReadNode(nodedisk.Directory(n.Disk.Durable(), cluster.DataDir))
+	return record != nil && slices.ContainsFunc(record.Replicas, func(r nodedisk.Replica) bool {
+		_, err := cluster.Replica{Shard: int(r.Shard), Node: n}.Image()
+		var corrupt *nodedisk.Corrupt
+		return !r.Removed && errors.As(err, &corrupt) && corrupt.File == journalFile
+	})
 }
 
 // pickFile returns a random file of the node, one of those that the mode names if there are any.
@@ -136,6 +173,10 @@ func (inj *injection) damageWhileDown(damage func(n *cluster.Node, inj *injectio
 		inj.countEffect()
 		n.Damage = what
 		inj.Journal.LogEvent("%s: %s", n.Name, what)
+		if strings.Contains(what, cluster.JournalPath) && lacksJournal(n) {
+			n.MustRefuse = true
+			inj.Journal.Reach("journal damaged")
+		}
 	}
 	return up
 }

@@ -150,7 +150,7 @@ func drawDiskEvent(d *schedule.Drawer) *schedule.Event {
 	if n := d.IntN(len(logs) + 3); n < len(logs) {
 		e := &schedule.Event{Kind: cluster.OnLog, Match: logs[n], Count: 1 + d.IntN(2)}
 		if d.IntN(2) == 0 {
-			e.Then = &schedule.Event{Kind: "sync", Match: "raft.db", Count: 1 + d.IntN(4)}
+			e.Then = &schedule.Event{Kind: "sync", Match: drawLogFile(d), Count: 1 + d.IntN(4)}
 		}
 		return e
 	}

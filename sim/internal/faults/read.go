@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/schedule"
@@ -31,22 +32,26 @@ func readDamage() map[string]class {
 			Detectable, func(n *cluster.Node, what string) { n.Damage = what }, "snapshots", "snapshots", "snapshots", "identity.json"),
 		// A node checks its log at the start and then reads it again. In the second read, a wrong
 		// bit in an entry is detected by a checksum, and the node ends. The pages of bbolt,
-		// the term and the vote have no checksum then.
-		"log-read-flip": flip("when a node starts, it reads one wrong bit, once, from raft.db, which holds the log, the term and the vote; the file itself is correct",
-			Beyond, func(n *cluster.Node, _ string) { n.BeyondRaft = true }, logFile),
+		// the term and the vote have no checksum then. The last frame of the journal may look torn.
+		"log-read-flip": flip("when a node starts, it reads one wrong bit, once, from raft.db or the journal; the file itself is correct",
+			Beyond, func(n *cluster.Node, _ string) { n.BeyondRaft = true }, logFile, journalFile),
 		"stale-read": {
 			line: "when a node starts, it reads one sector of its log as it was some time ago, once; the file itself is correct",
 			tier: Beyond,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 8*time.Second), Amount: d.Float64(), Mode: logFile}
+				return schedule.Fault{Nodes: d.OneNode(), For: d.Between(time.Second, 8*time.Second), Amount: d.Float64(), Mode: drawLogFile(d)}
 			},
 			inject: staleRead,
 		},
 	}
 }
 
-// logFile has the log, the term and the vote of a node.
-const logFile = "raft.db"
+const (
+	logFile     = "raft.db" // has the term, the vote and the older entries of a replica
+	journalFile = nodedisk.JournalName
+)
+
+func drawLogFile(d *schedule.Drawer) string { return d.Of(journalFile, journalFile, logFile) }
 
 // flipRead inverts one bit of a read.
 func flipRead(inj *injection, mark func(n *cluster.Node, what string)) (end func()) {

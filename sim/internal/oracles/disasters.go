@@ -77,7 +77,8 @@ func putFile(to *disk.Disk, name string, content []byte) {
 		}
 	}
 	file, _ := to.Open(name, disk.Open{Create: true})
-	file.WriteAt(content, 0)
+	file.Truncate(int64(len(content)))
+	file.WriteAt(bytes.TrimRight(content, "\x00"), 0) // most of a large journal is empty
 }
 
 // recoverFromDisasters runs 'kvorum recover' on each copy.

@@ -71,6 +71,7 @@ func (m *diskChecker) forget(r cluster.Replica) {
 func (m *diskChecker) Crashed(n *cluster.Node) {
 	if !n.IsDamaged() {
 		m.checkRecord(n)
+		m.reachedByJournal(n)
 	}
 	for _, shard := range m.Topology.ShardNumbers() {
 		switch r := (cluster.Replica{Shard: shard, Node: n}); {

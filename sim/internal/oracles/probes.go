@@ -2,7 +2,9 @@ package oracles
 
 import (
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
+	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -59,5 +61,16 @@ func (ch *Checker) reachedByOutcomes(commits []lin.Commit) {
 		default:
 			ch.Journal.Reach("write of unknown outcome not executed")
 		}
+	}
+}
+
+// reachedByJournal counts the states in which a crash has left the journal of a node.
+func (m *diskChecker) reachedByJournal(n *cluster.Node) {
+	j, err := nodedisk.ReadJournal(n.Disk.Durable()[cluster.JournalPath])
+	if err == nil && j.HasWrapped() {
+		m.Journal.Reach("crash with a wrapped journal")
+	}
+	if err == nil && j.Torn {
+		m.Journal.Reach("journal frame torn")
 	}
 }
