@@ -22,10 +22,10 @@ const (
 )
 
 // clusterOnDisk starts three shards on three nodes. The first node has its data on a separate disk
-// and leads all shards.
+// and leads all shards. The journal is small, because only a checkpoint notices a full disk.
 func clusterOnDisk(ctx context.Context, t *testing.T) (*cluster.Cluster, *cluster.Node, *cluster.Disk) {
 	t.Helper()
-	c := newCluster(t, 3, 3)
+	c := newCluster(t, 3, 3, "--journal-bytes=262144")
 	disk := newDisk(t, c, diskBytes)
 	n := c.Nodes[0]
 	n.Data = filepath.Join(disk.Mount, "data")
@@ -129,7 +129,7 @@ func TestDiskFullAnswers507(t *testing.T) {
 	t.Parallel()
 	ctx := within(t, 2*time.Minute)
 	c := newCluster(t, 1, 1)
-	disk := newDisk(t, c, diskBytes)
+	disk := newDisk(t, c, 2*diskBytes) // the journal has its default size
 	n := c.Nodes[0]
 	n.SetFlags("--data=" + filepath.Join(disk.Mount, "data"))
 	check(t, c.Start(ctx))
@@ -137,8 +137,8 @@ func TestDiskFullAnswers507(t *testing.T) {
 	check(t, disk.Fill())
 	refused := ""
 	check(t, cluster.WaitFor(ctx, "a 507", func(ctx context.Context) error {
-		// the log must need new blocks
-		reply, err := n.Put(ctx, "k", strings.Repeat("while full ", 10_000))
+		// large values fill the journal soon
+		reply, err := n.Put(ctx, "k", strings.Repeat("while full ", 90_000))
 		if err != nil {
 			return err
 		}

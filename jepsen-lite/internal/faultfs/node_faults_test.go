@@ -68,7 +68,11 @@ func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
 		if c.serves {
 			limit = time.Minute // it is not meant to be reached
 		}
-		for start := time.Now(); len(outcomes) == 0 || time.Since(start) < time.Second; {
+		effect := int64(0)
+		for start := time.Now(); effect == 0 || time.Since(start) < time.Second; {
+			if ctx.Err() != nil {
+				t.Fatalf("%s: the fault had no effect", c.name)
+			}
 			number, reply, err := l.put(ctx, limit)
 			switch {
 			case err != nil:
@@ -79,14 +83,12 @@ func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
 			default:
 				outcomes[strconv.Itoa(reply.Status)+" "+string(reply.Outcome())]++
 			}
-		}
-		after, err := l.disk.Counters()
-		check(t, err)
-		if after.Minus(before).Effect() == 0 {
-			t.Errorf("%s: the fault had no effect", c.name)
+			after, err := l.disk.Counters()
+			check(t, err)
+			effect = after.Minus(before).Effect()
 		}
 		if served := outcomes["applied"] > 0; served != c.serves && !c.faults.Full {
-			// On a full disk, bbolt can still reuse free pages, so some writes may succeed.
+			// On a full disk, writes succeed until a checkpoint needs more space.
 			t.Errorf("%s: outcomes %v", c.name, outcomes)
 		}
 		check(t, l.disk.Set(Faults{}))
@@ -94,7 +96,7 @@ func TestNodeAcknowledgesOnlyWhatItsDiskStores(t *testing.T) {
 		number, err = l.putAcknowledged(ctx)
 		check(t, err)
 		acked = append(acked, number)
-		t.Logf("%s: outcomes %v, %d calls hit; a write acknowledged %s after its end", c.name, outcomes, after.Minus(before).Effect(), time.Since(start).Round(time.Millisecond))
+		t.Logf("%s: outcomes %v, %d calls hit; a write acknowledged %s after its end", c.name, outcomes, effect, time.Since(start).Round(time.Millisecond))
 	}
 	_, err := l.disk.PowerCut(Mixed(), 1, l.n.Kill)
 	check(t, err)

@@ -49,7 +49,8 @@ func startSingleNode(ctx context.Context, t *testing.T) *singleNode {
 	dir := t.TempDir()
 	binary, err := theNode.program(ctx)
 	check(t, err)
-	c, err := cluster.New(cluster.Options{Binary: binary, Dir: dir, Shards: 1, Nodes: 1, Flags: append(cluster.FastRaft(), "--snapshot-interval=300ms", "--snapshot-threshold=50", "--trailing-logs=50")})
+	// With a small journal, the faults also hit checkpoints.
+	c, err := cluster.New(cluster.Options{Binary: binary, Dir: dir, Shards: 1, Nodes: 1, Flags: append(cluster.FastRaft(), "--snapshot-interval=300ms", "--snapshot-threshold=50", "--trailing-logs=50", "--journal-bytes=65536")})
 	check(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {

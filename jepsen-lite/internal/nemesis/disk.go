@@ -31,7 +31,7 @@ func disks() []Nemesis {
 		atLeaderAndFollower(disk("disk-slow-fsync", fmt.Sprintf("each fsync of a random node takes %s longer", slowFsync), lasts, diskFault(oneOrLeader, faultfs.Faults{SlowFsync: slowFsync}))),
 		atLeaderAndFollower(disk("disk-stalled-fsync", "fsyncs of a shard's leader do not come back", lasts, diskFault(leaderByDefault, faultfs.Faults{StallFsync: true}))),
 		atLeaderAndFollower(disk("disk-eio", "writes and fsyncs of a random node fail with EIO, and the unsynced data is marked as written", lasts, diskFault(oneOrLeader, failing))),
-		atLeaderAndFollower(disk("disk-eio-read", "reads of a random node fail with EIO: pages of a mapped file end its process", lasts, diskFault(oneOrLeader, faultfs.Faults{FailReads: true}))),
+		atLeaderAndFollower(disk("disk-eio-read", "reads of a random node fail with EIO during an election: pages of a mapped file end its process", lasts, diskFault(oneOrLeader, faultfs.Faults{FailReads: true}))),
 		atLeaderAndFollower(disk("disk-full", "the disk of a random node is full (with copy-on-write: even existing data can't be overwritten)", lasts, diskFault(oneOrLeader, faultfs.Faults{Full: true, CopyOnWrite: true}))),
 	}
 }
@@ -85,7 +85,11 @@ func diskFault(choose victimChooser, f faultfs.Faults) func(context.Context, *Ta
 		if err != nil {
 			return nil, err
 		}
-		err = disk.Set(f)
+		if err = disk.Set(f); err == nil && f.FailReads {
+			// A running node seldom reads its disk, but it must to store a new term. It may end
+			// before it replies.
+			_ = t.TransferLeader(ctx, b.Shard)
+		}
 		return &Fault{Victims: ids(victims), Heal: func(ctx context.Context) (string, error) {
 			after, counting := disk.Counters()
 			err := errors.Join(counting, disk.Set(faultfs.Faults{}))

@@ -14,8 +14,10 @@ type Target struct {
 	Replicas func(ctx context.Context, shard int) ([]Node, error)
 	// Leader waits until a shard has exactly one leader among the running nodes.
 	Leader func(ctx context.Context, shard int) (Node, error)
-	Proxy  Proxy // HAProxy, if the clients go through it
-	Router Part  // the standalone router that keeps the proxy in step
+	// TransferLeader asks the leader of a shard to hand over to another replica.
+	TransferLeader func(ctx context.Context, shard int) error
+	Proxy          Proxy // HAProxy, if the clients go through it
+	Router         Part  // the standalone router that keeps the proxy in step
 	// Network is the network between the nodes, if it supports faults.
 	Network Network
 	// Unplugger disconnects nodes from the network.

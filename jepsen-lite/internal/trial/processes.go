@@ -196,6 +196,13 @@ func (p *processes) newTarget() *nemesis.Target {
 		}
 		return nodes, err
 	}
+	t.TransferLeader = func(ctx context.Context, shard int) error {
+		n, err := p.Leader(ctx, uint32(shard))
+		if err == nil {
+			_, err = n.Do(ctx, "POST", fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard), nil)
+		}
+		return err
+	}
 	t.Leader = func(ctx context.Context, shard int) (nemesis.Node, error) {
 		n, err := p.Leader(ctx, uint32(shard))
 		return node{n}, leaderError(err)
