@@ -1,6 +1,9 @@
 package disk
 
-import "math/rand/v2"
+import (
+	"bytes"
+	"math/rand/v2"
+)
 
 // Plan says how much of the unsynced data survives a power loss. The choices are random and made
 // for each file and directory separately.
@@ -11,7 +14,7 @@ type Plan struct {
 	// In half of these cases the last change survives.
 	Subset  float64
 	Torn    float64 // chance that only some sectors of the last surviving write are written
-	Garbage float64 // chance that the next sector then has random bytes
+	Garbage float64 // chance that the next sector then has random bytes, if the write changes it
 	Names   bool    // created, renamed and removed names can be lost too; otherwise all survive
 }
 
@@ -117,8 +120,9 @@ func (n *node) maybeTorn(c change, p Plan, draw *rand.Rand, l *Loss) change {
 	sectors := (len(c.bytes) - first + SectorBytes - 1) / SectorBytes // sectors that can be missing
 	end := first + SectorBytes*draw.IntN(sectors)
 	torn := change{offset: c.offset, bytes: append([]byte(nil), c.bytes[:end]...)}
-	if draw.Float64() < p.Garbage {
-		for range min(SectorBytes, len(c.bytes)-end) {
+	next, old := c.bytes[end:min(end+SectorBytes, len(c.bytes))], n.durable[min(int(c.offset)+end, len(n.durable)):]
+	if draw.Float64() < p.Garbage && !bytes.HasPrefix(old, next) { // as rule J5 of the journal assumes
+		for range next {
 			torn.bytes = append(torn.bytes, byte(draw.Uint32()))
 		}
 	}

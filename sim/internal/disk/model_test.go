@@ -150,7 +150,7 @@ func (m *model) crashed(t *rapid.T, d *Disk) {
 	}
 	m.files, m.names, m.maybe = map[string]*modelFile{}, map[string]bool{}, map[string]bool{}
 	for n, b := range left {
-		m.files[n], m.names[n] = &modelFile{data: b, durable: slices.Clone(b)}, true
+		m.files[n], m.names[n] = &modelFile{data: slices.Clone(b), durable: slices.Clone(b)}, true
 	}
 }
 
