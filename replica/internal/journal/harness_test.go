@@ -32,6 +32,7 @@ const (
 	isOnlyCached
 	isOnlyOnDisk
 	isTorn
+	losesFirstHalf
 )
 
 // testNode is a journal with two logs, on a disk in memory. It implements File.
@@ -115,6 +116,9 @@ func (n *testNode) WriteAt(b []byte, offset int64) (int, error) {
 	return len(b), n.write(func(f fault) {
 		if f == isTorn {
 			b = b[:512]
+		}
+		if f == losesFirstHalf {
+			b, offset = b[len(b)/2:], offset+int64(len(b)/2)
 		}
 		if f != isOnlyOnDisk {
 			copy(n.cached[offset:], b)

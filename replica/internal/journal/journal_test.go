@@ -54,6 +54,31 @@ func TestDamageIsRefusedOrHarmless(t *testing.T) {
 	})
 }
 
+// In a full ring, the block after the last frame is free only once that frame is durable (J4).
+func TestPowerLossWhileAFullRingStarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		j, log := n.journal, n.logs[0]
+		fill(t, log, 12)
+		synctest.Wait()
+		log.stream.archiving.Lock() // delays the second checkpoint
+		for j.head+block < j.last.tail+MinBytes {
+			fill(t, log, 1)
+		}
+		log.stream.archiving.Unlock()
+		synctest.Wait()
+		n.faults = []fault{isOnlyCached} // the empty frame that names the new tail
+		_ = log.DeleteRange(1, 1)
+		n.crash(false)
+		n.beforeIO = func() { n.faults = []fault{losesFirstHalf} }
+		_ = n.start()
+		n.crash(true)
+		n.beforeIO = nil
+		must(t, n.start())
+		n.crash(false)
+	})
+}
+
 func TestMarkIsWrittenUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)

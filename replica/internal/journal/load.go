@@ -130,24 +130,28 @@ func (j *Journal) Start() error {
 	if j.started {
 		return nil
 	}
-	from := j.head
 	if j.marked < j.head {
-		from = j.last.position
-	}
-	// One more block erases a failed frame that is on the disk but not in the page cache.
-	b := aligned(j.head - from + block)
-	if from < j.head {
-		records, err := (&scanner{ring: j.ring}).records(j.last)
-		if err != nil {
+		if err := j.ring.rewrite(j.last); err != nil {
 			return err
 		}
-		j.last.encode(b)
-		copy(b[frameHead:], records)
 	}
-	if err := j.ring.write(b, from); err != nil {
+	// This erases a failed frame that is on the disk but not in the page cache. In a full ring the
+	// block is free only now (rule J4).
+	if err := j.ring.write(aligned(block), j.head); err != nil {
 		return err
 	}
 	j.started = true
 	j.scheduleMark()
 	return nil
+}
+
+func (r ring) rewrite(f frame) error {
+	records, err := (&scanner{ring: r}).records(f)
+	if err != nil {
+		return err
+	}
+	b := aligned(f.end() - f.position)
+	f.encode(b)
+	copy(b[frameHead:], records)
+	return r.write(b, f.position)
 }

@@ -83,7 +83,7 @@ func (m *nodeModel) CloseOrOpen(t *rapid.T) {
 }
 
 func (m *nodeModel) BreakDisk(t *rapid.T) {
-	faults := rapid.SliceOfN(rapid.SampledFrom([]fault{succeeds, isOnlyCached, isDurable, isTorn, isOnlyOnDisk, isLost}), 1, 8).Draw(t, "faults")
+	faults := rapid.SliceOfN(rapid.SampledFrom([]fault{succeeds, isOnlyCached, isDurable, isTorn, losesFirstHalf, isOnlyOnDisk, isLost}), 1, 8).Draw(t, "faults")
 	m.node.locked(func() { m.node.faults = faults })
 }
 
