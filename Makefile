@@ -7,7 +7,7 @@ BENCH    ?= .
 PACKAGES ?= ./...
 
 # The release before this one. There is none yet, so it is an earlier commit.
-PREVIOUS ?= 18fe132c
+PREVIOUS ?= 704503eb
 
 SEED     ?= 1
 SEEDS    ?= +200
