@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,11 +22,10 @@ import (
 func TestBackupIsOneMomentOfTheHistory(t *testing.T) {
 	c := startCluster(t, 3, 3)
 	ctx := within(t, 3*time.Minute)
-	rec := &recorder{start: time.Now()}
-	var stop atomic.Bool
-	done := startWorkers(ctx, t, c, rec, &stop)
+	h := startHistory(ctx, t, c)
+	var backups []lin.Operation
 	for shard := range c.Shards() {
-		check(t, rec.waitAnswered(ctx, between))
+		check(t, h.waitAnswered(ctx, between))
 		killed := make(chan error, 1)
 		go func() { // waited for below
 			leader, err := c.Leader(ctx, shard)
@@ -37,30 +35,16 @@ func TestBackupIsOneMomentOfTheHistory(t *testing.T) {
 			killed <- err
 		}()
 		file := filepath.Join(filepath.Dir(c.Nodes[0].LogFile), "backup"+strconv.Itoa(int(shard)))
-		call := rec.now()
+		call := h.Now()
 		takeBackup(ctx, t, c, file)
-		back := rec.now()
+		back := h.Now()
 		check(t, <-killed)
 		check(t, c.Start(ctx))
 		shards := 1 + int(shard)*2
-		rec.add(lin.Operation{Kind: lin.List, Client: workers + 1, Call: call, Return: back, Outcome: lin.Applied, Output: lin.Output{Result: lin.OK},
+		backups = append(backups, lin.Operation{Kind: lin.List, Client: 2 * workers, Call: call, Return: back, Outcome: lin.Applied, Output: lin.Output{Result: lin.OK},
 			Listing: &lin.Listing{Snapshot: true, Items: restoredItems(ctx, t, file, shards)}})
 	}
-	stop.Store(true)
-	done.Wait()
-	finalReads(ctx, t, c, rec)
-	rec.save(t, filepath.Join(filepath.Dir(c.Nodes[0].LogFile), "history.jsonl"))
-	report := lin.Check(ctx, rec.history, lin.Options{Timeout: time.Minute})
-	check(t, report.WriteSummary(t.Output()))
-	if report.Verdict != lin.Linearizable {
-		t.Errorf("verdict %s", report.Verdict)
-	}
-}
-
-func (r *recorder) add(o lin.Operation) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.history = append(r.history, o)
+	h.finish(ctx, t, c, backups...)
 }
 
 // takeBackup repeats a backup until it succeeds, because it may fail while a shard has no leader.
