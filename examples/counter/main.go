@@ -9,8 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
@@ -29,18 +27,7 @@ func visit(ctx context.Context, c *client.Client, page string, now time.Time) (t
 	return today, all, err
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	c, err := connect.Client()
-	if err == nil {
-		err = run(ctx, c, os.Args[1:], os.Stdout)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
+func main() { connect.Main(run) }
 
 func run(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
 	if len(args) != 1 {

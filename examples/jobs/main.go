@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 
 	"github.com/kvorum/kvorum/client"
@@ -66,18 +65,7 @@ func work(ctx context.Context, q *queue.Queue, log io.Writer) error {
 	}
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	c, err := connect.Client()
-	if err == nil {
-		err = run(ctx, c, os.Args[1:], os.Stdout)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
+func main() { connect.Main(run) }
 
 func run(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
 	q, err := queue.New(c, "compress", queue.Options{})

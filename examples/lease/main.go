@@ -14,8 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
@@ -50,18 +48,7 @@ func register(ctx context.Context, l *lease.Lease, name, address string, out io.
 	}
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	c, err := connect.Client()
-	if err == nil {
-		err = run(ctx, c, os.Args[1:], os.Stdout)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
+func main() { connect.Main(run) }
 
 func run(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
 	if len(args) != 2 {

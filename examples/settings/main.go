@@ -14,8 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
@@ -57,18 +55,7 @@ func followOnce(ctx context.Context, c *client.Client, apply func(settings map[s
 	return nil
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	c, err := connect.Client()
-	if err == nil {
-		err = run(ctx, c, os.Args[1:], os.Stdout)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
+func main() { connect.Main(run) }
 
 func run(ctx context.Context, c *client.Client, _ []string, out io.Writer) error {
 	err := follow(ctx, c, func(settings map[string]string) { fmt.Fprintln(out, settings) })

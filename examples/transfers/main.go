@@ -11,8 +11,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/signal"
 	"strconv"
 
 	"github.com/kvorum/kvorum/client"
@@ -80,18 +78,7 @@ func move(ctx context.Context, c *client.Client, from, to string, amount int64) 
 	}
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	c, err := connect.Client()
-	if err == nil {
-		err = run(ctx, c, os.Args[1:], os.Stdout)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
+func main() { connect.Main(run) }
 
 func run(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
 	if len(args) > 1 && args[0] == "show" {

@@ -3,12 +3,30 @@ package connect
 
 import (
 	"cmp"
+	"context"
+	"fmt"
+	"io"
 	"os"
+	"os/signal"
 	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
 )
+
+// Main runs an example until it ends or is interrupted.
+func Main(run func(ctx context.Context, c *client.Client, args []string, out io.Writer) error) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	c, err := Client()
+	if err == nil {
+		err = run(ctx, c, os.Args[1:], os.Stdout)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
 
 // Client returns a client of the nodes in KVORUM_ENDPOINT, or else of 'kvorum dev'.
 func Client() (*client.Client, error) {
