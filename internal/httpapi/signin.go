@@ -20,7 +20,7 @@ const headerConsole = "Kvorum-Console"
 type signInState struct {
 	HasTokens   bool             `json:"has_tokens"` // false: everybody may do everything
 	Name        string           `json:"name"`       // of the token; "" without one
-	Permissions wire.Permissions `json:"rights"`
+	Permissions wire.Permissions `json:"permissions"`
 }
 
 type signInHandler struct {

@@ -8,14 +8,14 @@ const requestTimeout = 30_000 // ms; above that of nodes and HAProxy, whose erro
 const reconnectPause = 1000 // ms
 
 // user has the name and permissions of the token. expired: the sign-in has ended without a sign-out.
-export const user = { known: false, name: '', rights: {}, expired: false }
+export const user = { known: false, name: '', permissions: {}, expired: false }
 // The event "change" says that the user has changed.
 export const userEvents = new EventTarget()
 
 const within = (key, prefixes = []) => prefixes.some(prefix => key.startsWith(fromText(prefix)))
-export const mayWrite = key => Boolean(user.rights.admin) || within(key, user.rights.write)
-export const mayRead = key => mayWrite(key) || within(key, user.rights.read)
-export const readablePrefixes = () => user.rights.admin ? [''] : [...new Set([...user.rights.write ?? [], ...user.rights.read ?? []])]
+export const mayWrite = key => Boolean(user.permissions.admin) || within(key, user.permissions.write)
+export const mayRead = key => mayWrite(key) || within(key, user.permissions.read)
+export const readablePrefixes = () => user.permissions.admin ? [''] : [...new Set([...user.permissions.write ?? [], ...user.permissions.read ?? []])]
 
 function setUser(now, expired) {
   if (user.known && now.name === user.name) return

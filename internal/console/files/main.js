@@ -9,7 +9,7 @@ import { operationsView } from './operations.js'
 import { followOverview } from './overview.js'
 import { button, errorBox, field } from './widgets.js'
 
-const isAdmin = () => user.rights.admin
+const isAdmin = () => user.permissions.admin
 const pages = [
   { hash: '#cluster', title: 'Cluster', allowed: isAdmin, view: clusterView, follow: followOverview },
   { hash: '#data', title: 'Data', allowed: () => readablePrefixes().length > 0, view: dataView, follow: followData },
