@@ -3,43 +3,15 @@ package client
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// pipeListener takes connections that are net.Pipe, whose waits the test's clock knows.
-type pipeListener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-}
-
-func (l pipeListener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.conns:
-		return conn, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l pipeListener) Close() error {
-	close(l.closed)
-	return nil
-}
-
-func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
-
-func (l pipeListener) dial(context.Context, string) (net.Conn, error) {
-	here, there := net.Pipe()
-	l.conns <- there
-	return here, nil
-}
 
 // TestErrorHasTheServersReason: the server takes 8 s to report that a shard has no leader, and the
 // operation may take 10 s. A second attempt would be cut off after 2 s, and its unknown outcome
@@ -74,10 +46,9 @@ func TestErrorHasTheServersReason(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := pipeListener{make(chan net.Conn), make(chan struct{})}
-				server := &http.Server{Handler: test.handler}
-				go func() { _ = server.Serve(l) }()
-				c := connect(t, func(config *Config) { config.Timeout, config.Dial = 10*time.Second, l.dial }, "http://a:1")
+				var network memnet.Network
+				server := network.Serve(t, "127.0.0.1", test.handler)
+				c := connect(t, func(config *Config) { config.Timeout, config.Dial = 10*time.Second, network.Dial }, server.URL)
 				err := test.do(t.Context(), c)
 				var failure *Error
 				if !errors.As(err, &failure) || failure.Outcome != test.outcome || failure.Attempts != test.attempts || !strings.Contains(err.Error(), "start its nodes") {
@@ -85,10 +56,6 @@ func TestErrorHasTheServersReason(t *testing.T) {
 				}
 				if !errors.Is(err, context.DeadlineExceeded) {
 					t.Error("the reason why it was not tried again is missing:", err)
-				}
-				if err := server.Shutdown(t.Context()); err != nil {
-					// waits for a handler whose client has left
-					t.Error(err)
 				}
 			})
 		})

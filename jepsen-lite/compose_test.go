@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
@@ -224,9 +225,7 @@ func throughHAProxy(ctx context.Context, t *testing.T, d *deployment) {
 func idleClusterUsesLittleCPU(ctx context.Context, t *testing.T, d *deployment) {
 	before, err := d.CPU(ctx, d.Services()...)
 	check(t, err)
-	select {
-	case <-time.After(idleFor):
-	case <-ctx.Done():
+	if !await.Sleep(ctx, idleFor) {
 		t.Fatal(ctx.Err())
 	}
 	after, err := d.CPU(ctx, d.Services()...)

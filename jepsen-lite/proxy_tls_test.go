@@ -4,23 +4,18 @@ package jepsenlite
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
-	"math/big"
 	"net"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
+	"github.com/kvorum/kvorum/internal/testkit/testcert"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -89,17 +84,11 @@ func freeAddress(ctx context.Context, t *testing.T) string {
 // certificateFor makes a certificate for a host. The file has it and its key, as HAProxy wants it.
 func certificateFor(t *testing.T, host string) (file string, authority *x509.CertPool) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	c := testcert.New(t, nil, time.Hour, host)
+	certificate, err := os.ReadFile(c.File)
 	check(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{host}, IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	key, err := os.ReadFile(c.KeyFile)
 	check(t, err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	check(t, err)
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	file = filepath.Join(t.TempDir(), "haproxy.pem")
-	check(t, os.WriteFile(file, append(certificate, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), 0o600))
-	authority = x509.NewCertPool()
-	authority.AppendCertsFromPEM(certificate)
-	return file, authority
+	check(t, os.WriteFile(c.File, append(certificate, key...), 0o600))
+	return c.File, c.Pool
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -196,13 +197,7 @@ func killAndRestartLeader(ctx context.Context, t *testing.T, c *cluster.Cluster,
 // killAll kills every process before it restarts any of them.
 func killAll(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	var all sync.WaitGroup
-	errs := make([]error, len(c.Nodes))
-	for i, n := range c.Nodes {
-		all.Go(func() { errs[i] = n.Kill() })
-	}
-	all.Wait()
-	check(t, errors.Join(errs...))
+	check(t, await.AllJoined(c.Nodes, (*cluster.Node).Kill))
 }
 
 // readBackEverywhere reads every word from the leader of its shard and from a follower, and lists

@@ -3,6 +3,7 @@ package linearizability
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -29,11 +30,7 @@ func (c *chart) unavailability(all []Operation) {
 			groups[int(shard)] = append(groups[int(shard)], o)
 		}
 	}
-	ids := make([]int, 0, len(groups))
-	for id := range groups {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
+	ids := slices.Sorted(maps.Keys(groups))
 	if len(ids) == 2 {
 		ids = ids[:1] // there is only one shard
 	}

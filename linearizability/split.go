@@ -2,6 +2,7 @@ package linearizability
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -84,11 +85,7 @@ func (s *splitter) splitLists() {
 			s.of(item.Key)
 		}
 	}
-	keys := make([]string, 0, len(s.byKey))
-	for key := range s.byKey {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
+	keys := slices.Sorted(maps.Keys(s.byKey))
 	for i := range s.lists { // before gets are made of any of them
 		if s.lists[i].Listing.Snapshot {
 			s.narrowSnapshot(&s.lists[i])

@@ -154,10 +154,10 @@ type NodeReport struct {
 	// StaleJoin: see PlacementNode.
 	StaleJoin []string `json:"stale_join,omitempty"`
 	LacksJoin bool     `json:"lacks_join,omitempty"` // its --join names no other node
-	// As in NodeStatus, also for a node without replicas. Older releases leave them out.
+	// As in NodeStatus, also for a node without replicas.
 	Quota     uint64 `json:"quota_bytes,omitempty"`
 	DiskState string `json:"disk_state,omitempty"`
-	// The addresses that the node registers. Older releases leave them out.
+	// The addresses that the node registers.
 	PeerAddress string `json:"peer_address,omitempty"`
 	APIAddress  string `json:"api_address,omitempty"`
 	// NotReady has the reasons that concern no single replica, such as an expired certificate.

@@ -19,8 +19,8 @@ const (
 	HeaderIndex = "Kvorum-Index"
 	// "linearizable; leader", "linearizable; follower", "bounded; follower", "stale; leader", ...
 	HeaderConsistency = "Kvorum-Consistency"
+	HeaderCluster     = "Kvorum-Cluster" // its id; in a request: no other may answer
 	// read-your-writes token: send back what the last reply carried
-	HeaderCluster        = "Kvorum-Cluster" // its id; in a request: no other may answer
 	HeaderSession        = "Kvorum-Session"
 	HeaderIdempotencyKey = "Idempotency-Key" // 1-255 visible ASCII characters, unquoted
 	// "true": first reply given again for a repeated Idempotency-Key
@@ -34,10 +34,6 @@ const (
 
 	// HeaderMovedTo, on a reply slot-moved between nodes, is the shard that has the key now.
 	HeaderMovedTo = "Kvorum-Moved-To"
-	// HeaderSlots, between nodes, has the slots that the shard owned in the view that was read: 64
-	// hexadecimal digits, see store.SlotSet.
-	HeaderSlots = "Kvorum-Slots"
-
 	// HeaderLeader names, on a reply 421 between nodes, the node that the sender takes for the
 	// leader. May be absent.
 	HeaderLeader = "Kvorum-Leader"

@@ -1,12 +1,10 @@
 package lock
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -23,10 +22,9 @@ import (
 // loses and delays requests and replies. The queue of waiters is unavailable, as if another shard
 // had failed, so all waiters compete for the key.
 type fakeCluster struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	calls  sync.WaitGroup
-	mu     struct {
+	network memnet.Network
+	calls   sync.WaitGroup
+	mu      struct {
 		sync.Mutex
 		value    string // "": the key is absent
 		revision uint64 // of the last change
@@ -45,11 +43,12 @@ type fakeCluster struct {
 
 // startFake runs a cluster until the test ends.
 func startFake(t *testing.T, seed uint64) *fakeCluster {
-	f := &fakeCluster{conns: make(chan net.Conn), closed: make(chan struct{})}
+	f := &fakeCluster{}
+	l, _ := f.network.Listen(t.Context(), "127.0.0.1:80") // free in a new network
 	f.mu.grew, f.mu.random, f.mu.cut = make(chan struct{}), rand.New(rand.NewPCG(seed, 0)), map[string]bool{}
 	server := http.Server{Handler: f}
 	ended := make(chan struct{})
-	go func() { _ = server.Serve(f); close(ended) }()
+	go func() { _ = server.Serve(l); close(ended) }()
 	t.Cleanup(func() {
 		_ = server.Close()
 		<-ended
@@ -59,35 +58,11 @@ func startFake(t *testing.T, seed uint64) *fakeCluster {
 	return f
 }
 
-// Accept implements net.Listener.
-func (f *fakeCluster) Accept() (net.Conn, error) {
-	select {
-	case conn := <-f.conns:
-		return conn, nil
-	case <-f.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener.
-func (f *fakeCluster) Close() error { close(f.closed); return nil }
-
-// Addr implements net.Listener.
-func (f *fakeCluster) Addr() net.Addr { return &net.TCPAddr{} }
-
 // connect returns a client that is closed when the test ends.
 func (f *fakeCluster) connect(t *testing.T, name string) *client.Client {
 	c, err := client.New(client.Config{
-		Endpoints: []string{"http://fake"}, UserAgent: name, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 100 * time.Millisecond},
-		Dial: func(context.Context, string) (net.Conn, error) {
-			near, far := net.Pipe()
-			select {
-			case f.conns <- far:
-				return near, nil
-			case <-f.closed:
-				return nil, net.ErrClosed
-			}
-		},
+		Endpoints: []string{"http://127.0.0.1"}, UserAgent: name, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 100 * time.Millisecond},
+		Dial: f.network.Dial,
 	})
 	if err != nil {
 		t.Fatal(err)

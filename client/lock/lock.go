@@ -16,7 +16,7 @@ import (
 const (
 	// DefaultTTL is the default of Options.TTL.
 	DefaultTTL = 15 * time.Second
-	// MinTTL is the shortest TTL. It leaves space for few lost packets.
+	// MinTTL is the shortest TTL. It allows for only a few lost packets.
 	MinTTL = 100 * time.Millisecond
 )
 

@@ -1,10 +1,12 @@
 package main
 
 import (
-	"bytes"
+	"io"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alecthomas/kong"
 )
 
 // TestKeysAndValuesKeepTheirBytes checks that keys and values are stored and printed byte for byte,
@@ -139,14 +141,20 @@ func TestMisspeltWordsGetHints(t *testing.T) {
 // TestFlagsOfOneNameAgree checks that flags with the same name agree in whether they take a value,
 // because flags before the command are read by name alone.
 func TestFlagsOfOneNameAgree(t *testing.T) {
-	parser, err := newParser(new(commands), &bytes.Buffer{}, &bytes.Buffer{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	parser := quietParser(t, new(commands))
 	known := knownFlags(parser.Model.Node)
 	for _, f := range allFlags(t) {
 		if f.flag.IsBool() != known[f.flag.Name].IsBool() {
 			t.Errorf("%s takes a value, or another flag of that name does", f)
 		}
 	}
+}
+
+func quietParser(t testing.TB, c *commands) *kong.Kong {
+	t.Helper()
+	parser, err := newParser(c, io.Discard, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parser
 }

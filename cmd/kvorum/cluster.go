@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -74,21 +75,12 @@ func (c *snapshotCmd) Run(p *program) error {
 			failed = append(failed, err)
 			continue
 		}
-		for _, node := range sortedKeys(reply.Replicas) {
+		for _, node := range slices.Sorted(maps.Keys(reply.Replicas)) {
 			fmt.Fprintf(p.stdout, "shard %d: %s: snapshot at index %d\n", shard, node, reply.Replicas[node])
 		}
-		for _, node := range sortedKeys(reply.Errors) {
+		for _, node := range slices.Sorted(maps.Keys(reply.Errors)) {
 			failed = append(failed, fmt.Errorf("shard %d: %s: %s", shard, node, reply.Errors[node]))
 		}
 	}
 	return errors.Join(failed...)
-}
-
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	return keys
 }

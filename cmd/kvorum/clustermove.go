@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -166,6 +167,6 @@ func followPlan(p *program, kv *client.Client, done func(wire.PlacementPlan) boo
 		case len(plan.Blocked) > 0:
 			return errors.New("nothing can move: " + strings.Join(plan.Blocked, "; "))
 		}
-		pause(p, watchPause)
+		await.Sleep(p.ctx, watchPause)
 	}
 }

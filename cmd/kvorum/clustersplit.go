@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -147,7 +148,7 @@ func splitShard(p *program, kv *client.Client, shard uint32) error {
 			saidWhy = true
 			fmt.Fprintf(p.stdout, "  %s; the split goes on without this command, so you may end it\n", splitWaitsFor(p, kv, split.NewShard))
 		}
-		pause(p, watchPause)
+		await.Sleep(p.ctx, watchPause)
 	}
 }
 
@@ -181,14 +182,6 @@ func handoverTime(p *program, kv *client.Client, shard uint32) string {
 		}
 	}
 	return ""
-}
-
-// pause waits, or until the program is interrupted.
-func pause(p *program, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-p.ctx.Done():
-	}
 }
 
 // seconds prints a duration in seconds for people.

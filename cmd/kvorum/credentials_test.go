@@ -1,15 +1,11 @@
 package main
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"log"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/testcert"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -36,7 +33,7 @@ func TestCredentialsReachTheServer(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	defer server.Close()
-	trust := []string{"--ca-cert", writePEM(t, "CERTIFICATE", server.Certificate().Raw)}
+	trust := []string{"--ca-cert", testcert.WritePEM(t, "CERTIFICATE", server.Certificate().Raw)}
 	show := []string{"--client-cert", certificate, "--client-key", key}
 	both := slices.Concat(trust, show)
 
@@ -92,23 +89,8 @@ func TestPrefixesOfATokenKeepCommasAndSpaces(t *testing.T) {
 
 // newClientCertificate returns the files of a certificate that has signed itself.
 func newClientCertificate(t *testing.T) (certificateFile, keyFile string, authority *x509.CertPool) {
-	public, private, _ := ed25519.GenerateKey(nil) // never fails
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	authority = x509.NewCertPool()
-	authority.AppendCertsFromPEM(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	return writePEM(t, "CERTIFICATE", der), writePEM(t, "PRIVATE KEY", key), authority
-}
-
-func writePEM(t *testing.T, kind string, content []byte) (file string) {
-	return writeTemporary(t, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: content}))
+	c := testcert.New(t, nil, time.Hour)
+	return c.File, c.KeyFile, c.Pool
 }
 
 func writeTemporary(t *testing.T, content []byte) (file string) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/node"
 )
@@ -171,9 +172,7 @@ func awaitReady(p *program, url string, limit time.Duration) error {
 			told = time.Now()
 			fmt.Fprintln(p.stdout, "Still waiting:", oneLine(err))
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("the cluster did not get ready within %s: %w; see why with --log-level=info", limit, err)
 		}
 	}

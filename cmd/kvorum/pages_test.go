@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -77,10 +76,7 @@ func TestCommandsInPagesParse(t *testing.T) {
 		for _, args := range kvorumCommands(readPage(t, name)) {
 			seen++
 			c := new(commands)
-			parser, err := newParser(c, &bytes.Buffer{}, &bytes.Buffer{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			parser := quietParser(t, c)
 			args = strings.NewReplacer("'still here'", "still-here", "serve ...", "serve --config "+settings, "--secret-file secret ", "--secret-file "+filepath.Join(directory, "secret")+" ").Replace(args)
 			parsed, err := parser.Parse(strings.Fields(args))
 			if err != nil {
@@ -168,10 +164,7 @@ func TestConfigurationPageListsAllFlags(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| \\**`--([a-z-]+)`\\** \\| (.*?) \\|").FindAllStringSubmatch(readPage(t, "../../docs/configuration.md"), -1) {
 		defaults[row[1]] = strings.Trim(row[2], "`")
 	}
-	parser, err := newParser(new(commands), &bytes.Buffer{}, &bytes.Buffer{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	parser := quietParser(t, new(commands))
 	for _, command := range parser.Model.Children {
 		if command.Name != "serve" && command.Name != "router" {
 			continue

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -49,9 +50,6 @@ func slotRevisionFor(header *archive.Header, sha256 string, now time.Time, above
 // from it. Otherwise the next restore could get a lower one.
 func awaitClock(ctx context.Context, revision uint64) {
 	if ahead := time.Until(time.UnixMicro(int64(revision))); ahead <= store.RestoreStep*time.Microsecond {
-		select {
-		case <-time.After(ahead):
-		case <-ctx.Done():
-		}
+		await.Sleep(ctx, ahead)
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,10 +14,7 @@ import (
 func parseServe(t *testing.T, args ...string) *serveCmd {
 	t.Helper()
 	var c commands
-	parser, err := newParser(&c, &bytes.Buffer{}, &bytes.Buffer{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	parser := quietParser(t, &c)
 	if _, err := parser.Parse(append([]string{"serve"}, args...)); err != nil {
 		t.Fatal(err)
 	}
@@ -64,10 +60,7 @@ func TestLaterEndpointsReplaceEarlierOnes(t *testing.T) {
 	t.Setenv("KVORUM_ENDPOINT", "a:1,b:2")
 	for args, want := range map[string]string{"get k": "a:1 b:2", "get k --endpoint c:3": "c:3", "get k --endpoint c:3 --endpoint d:4": "c:3 d:4"} {
 		var c commands
-		parser, err := newParser(&c, &bytes.Buffer{}, &bytes.Buffer{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		parser := quietParser(t, &c)
 		if _, err := parser.Parse(strings.Fields(args)); err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,10 +26,7 @@ func (f commandFlag) server() bool {
 
 func allFlags(t *testing.T) (all []commandFlag) {
 	t.Helper()
-	parser, err := newParser(new(commands), &bytes.Buffer{}, &bytes.Buffer{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	parser := quietParser(t, new(commands))
 	_ = kong.Visit(parser.Model.Node, func(visited kong.Visitable, next kong.Next) error {
 		if command, ok := visited.(*kong.Node); ok {
 			for _, flag := range command.Flags {
@@ -86,10 +82,7 @@ func TestClientCommandsWorkInTheEnvironmentOfANode(t *testing.T) {
 	}
 	parse := func(args ...string) *commands {
 		c := new(commands)
-		parser, err := newParser(c, &bytes.Buffer{}, &bytes.Buffer{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		parser := quietParser(t, c)
 		if _, err := parser.Parse(append(args, "--config", file)); err != nil {
 			t.Fatal(args, err)
 		}

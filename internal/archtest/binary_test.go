@@ -45,7 +45,7 @@ func dependencies(t *testing.T, main string) (all []dependency) {
 // violation names the package that imports it.
 func checkTestTools(all []dependency) (violations []string) {
 	banned := []string{"github.com/tetratelabs/wazero", "github.com/bytecodealliance/wasmtime-go", "github.com/anishathalye/porcupine", "pgregory.net/rapid", "github.com/getkin/kin-openapi",
-		module + "/sim", module + "/internal/testkit/traceviewer", module + "/linearizability", module + "/jepsen-lite", module + "/internal/testkit/testrun", module + "/internal/testkit/wasmbuild", module + "/internal/archtest", module + "/internal/testkit/memdir", module + "/internal/testkit/browsertest", "net/http/httptest", "net/http/pprof", "testing"}
+		module + "/sim", module + "/internal/testkit", module + "/linearizability", module + "/jepsen-lite", module + "/internal/archtest", "net/http/httptest", "net/http/pprof", "testing"}
 	allowed := map[string]string{ // importer -> what it may import
 		"github.com/hashicorp/raft": "testing", // its testing.go is no _test file
 	}

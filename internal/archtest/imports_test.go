@@ -12,7 +12,7 @@ import (
 // permissions unless they have a line of their own. Tests may import anything.
 type importRule struct {
 	ours   []string // directories of this module
-	theirs []string // other modules; nil: any, empty: none
+	theirs []string // other modules
 }
 
 func importRules() map[string]importRule {
@@ -27,25 +27,25 @@ func importRules() map[string]importRule {
 		"internal/console":         {none, none},
 		"internal/placement":       {none, none},
 		"store":                    {none, []string{"github.com/zeebo/xxh3"}},
-		"internal/peer":            {[]string{"internal/access", "internal/network", "wire"}, none},
+		"internal/peer":            {[]string{"internal/access", "internal/network"}, none},
 		"replica/internal/journal": {none, []string{"github.com/hashicorp/raft", "golang.org/x/sys"}},
 		"replica/raftstore":        {[]string{"replica/internal/journal"}, []string{"github.com/hashicorp", "go.etcd.io/bbolt"}},
 		"replica/raftguard":        {[]string{"internal/await", "replica/raftstore", "store", "wire"}, []string{"github.com/hashicorp"}},
-		"replica/controller":       {[]string{"replica/internal/journal", "internal/kv", "internal/await", "replica/raftguard", "replica/raftstore", "store", "internal/peer", "wire"}, nil},
+		"replica/controller":       {[]string{"replica/internal/journal", "internal/kv", "internal/await", "replica/raftguard", "replica/raftstore", "store", "internal/peer", "wire"}, []string{"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/prometheus/client_golang"}},
 		"internal/kv":              {[]string{"internal/budget", "store", "wire"}, none},
-		"internal/httpio":          {[]string{"internal/kv", "internal/budget", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"}},
-		"replica":                  {[]string{"internal/budget", "internal/kv", "replica/controller", "store", "wire"}, nil},
+		"internal/httpio":          {[]string{"internal/kv", "internal/budget", "wire"}, []string{"github.com/prometheus/client_golang"}},
+		"replica":                  {[]string{"internal/budget", "internal/kv", "replica/controller", "store", "wire"}, none},
 		"internal/await":           {none, none},
-		"replica/rpc":              {[]string{"internal/budget", "internal/httpio", "internal/kv", "internal/peer", "internal/watchdog", "store", "wire"}, nil},
-		"shardrouter":              {[]string{"internal/await", "internal/budget", "internal/kv", "shardrouter/txn", "store", "wire"}, nil},
-		"shardrouter/proxysync":    {[]string{"internal/atomicfile", "shardrouter", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang"}},
+		"replica/rpc":              {[]string{"internal/budget", "internal/httpio", "internal/kv", "internal/peer", "internal/watchdog", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"}},
+		"shardrouter":              {[]string{"internal/await", "internal/budget", "internal/kv", "shardrouter/txn", "store", "wire"}, []string{"github.com/prometheus/client_golang"}},
+		"shardrouter/proxysync":    {[]string{"shardrouter", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang"}},
 		"internal/manager":         {[]string{"internal/await", "internal/diagnosis", "internal/kv", "internal/placement", "store", "wire"}, none},
 		"internal/membership":      {[]string{"internal/peer", "internal/placement", "replica/raftstore", "store", "wire"}, none},
 		// the front end
 		"internal/auth":    {[]string{"internal/access", "internal/kv", "wire"}, none},
 		"internal/httpapi": {[]string{"internal/manager", "internal/archive", "internal/backup", "internal/access", "internal/auth", "internal/budget", "internal/console", "internal/httpio", "internal/kv", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus"}},
 		// assembles all of them
-		"internal/node":         {[]string{"internal/manager", "replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/await", "internal/backup", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, nil},
+		"internal/node":         {[]string{"internal/manager", "replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/await", "internal/backup", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang", "github.com/prometheus/client_model", "golang.org/x/sys"}},
 		"internal/httpserver":   {[]string{"internal/budget", "internal/network", "wire"}, none},
 		"internal/node/nodelog": {none, none},
 		"client":                {[]string{"internal/watchdog", "wire", "internal/network"}, none},
@@ -54,9 +54,9 @@ func importRules() map[string]importRule {
 		"client/lock":     {[]string{"client", "wire"}, none},
 		"client/election": {[]string{"client", "client/lock", "wire"}, none},
 		"client/queue":    {[]string{"client", "client/lock", "wire"}, none},
-		"examples":        {[]string{"client", "client/lease", "client/lock", "client/queue", "wire"}, none},
-		"cmd/kvorum":      {[]string{"store", "internal/access", "internal/archive", "internal/diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "internal/node", "internal/node/nodelog", "client", "client/lock", "wire", "internal/network"}, nil},
-		"cmd/lincheck":    {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, nil},
+		"examples":        {[]string{"client", "client/lease", "client/queue", "wire"}, none},
+		"cmd/kvorum":      {[]string{"internal/await", "store", "internal/access", "internal/archive", "internal/diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "internal/node", "internal/node/nodelog", "client", "client/lock", "wire", "internal/network"}, []string{"github.com/alecthomas/kong", "github.com/dustin/go-humanize", "github.com/prometheus/client_golang", "github.com/schollz/progressbar", "go.yaml.in/yaml/v4", "golang.org/x/sys", "golang.org/x/term"}},
+		"cmd/lincheck":    {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, []string{"github.com/schollz/progressbar", "golang.org/x/term"}},
 		"linearizability": {none, []string{"github.com/anishathalye/porcupine"}},
 		// it shares the file formats
 		"linearizability/transactions": {[]string{"linearizability/internal/format"}, none},
@@ -64,19 +64,19 @@ func importRules() map[string]importRule {
 		"internal/testkit/nodedisk":  {none, []string{"github.com/hashicorp/go-msgpack/v2", "go.etcd.io/bbolt"}},
 		"internal/testkit/commitlog": {[]string{"linearizability", "internal/testkit/model", "store"}, none},
 		// network: to find free ports; nothing of the simulator
-		"jepsen-lite":                  {[]string{"internal/access", "client", "internal/testkit/traceviewer", "linearizability", "internal/testkit/workload", "wire", "internal/network", "internal/testkit/testrun", "internal/testkit/nodedisk", "internal/testkit/commitlog", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/netns", "jepsen-lite/internal/dockernet"}, none},
+		"jepsen-lite":                  {[]string{"internal/await", "internal/access", "client", "internal/testkit/traceviewer", "linearizability", "internal/testkit/workload", "wire", "internal/network", "internal/testkit/testrun", "internal/testkit/nodedisk", "internal/testkit/commitlog", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/netns", "jepsen-lite/internal/dockernet"}, none},
 		"jepsen-lite/internal/faultfs": {none, []string{"github.com/hanwen/go-fuse/v2"}},
 		// network: to dial across a cut; sys: to do so in another namespace
 		"jepsen-lite/internal/netns":     {[]string{"internal/network"}, []string{"golang.org/x/sys"}},
-		"jepsen-lite/internal/dockernet": {[]string{"jepsen-lite/internal/netns"}, none},
-		"internal/testkit/workload":      {[]string{"internal/access", "internal/network", "internal/archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
-		"sim":                            {[]string{"internal/access", "internal/archive", "internal/atomicfile", "client", "internal/testkit/traceviewer", "linearizability", "wire", "store", "internal/testkit/workload", "internal/testkit/nodedisk", "internal/peer", "internal/placement", "internal/testkit/commitlog", "internal/testkit/model", "internal/testkit/patch", "internal/cli", "internal/testkit/testrun", "internal/testkit/wasmbuild/wasm"}, nil},
+		"jepsen-lite/internal/dockernet": {[]string{"internal/await", "jepsen-lite/internal/netns"}, none},
+		"internal/testkit/workload":      {[]string{"internal/await", "internal/access", "internal/network", "internal/archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
+		"sim":                            {[]string{"internal/access", "internal/archive", "internal/atomicfile", "client", "internal/testkit/traceviewer", "linearizability", "wire", "store", "internal/testkit/workload", "internal/testkit/nodedisk", "internal/peer", "internal/placement", "internal/testkit/commitlog", "internal/testkit/model", "internal/testkit/patch", "internal/cli", "internal/testkit/testrun", "internal/testkit/wasmbuild/wasm"}, []string{"github.com/hashicorp/go-msgpack", "github.com/tetratelabs/wazero", "github.com/zeebo/xxh3", "golang.org/x/crypto"}},
 		"internal/testkit/model":         {[]string{"store"}, []string{"github.com/zeebo/xxh3"}},
 		"sim/internal/protocol":          {none, none},
 		"cmd/kvsim":                      {[]string{"sim/kvsim"}, none},
 		"cmd/jepsen-lite":                {[]string{"jepsen-lite/command"}, none},
-		"jepsen-lite/command":            {[]string{"internal/testkit/traceviewer", "jepsen-lite/internal/cluster", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/growth", "jepsen-lite/internal/nemesis", "jepsen-lite/internal/trial", "internal/cli", "internal/testkit/testrun"}, nil},
-		"internal/testkit/patch":         {[]string{"internal/atomicfile", "internal/testkit/wasmbuild/wasm"}, nil},
+		"jepsen-lite/command":            {[]string{"internal/testkit/traceviewer", "jepsen-lite/internal/cluster", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/growth", "jepsen-lite/internal/nemesis", "jepsen-lite/internal/trial", "internal/cli", "internal/testkit/testrun"}, none},
+		"internal/testkit/patch":         {[]string{"internal/testkit/wasmbuild/wasm"}, none},
 		// what sim and jepsen-lite share: the directory of a run holds a history
 		"internal/testkit/testrun":     {[]string{"linearizability"}, none},
 		"internal/testkit/traceviewer": {[]string{"internal/testkit/testrun", "linearizability"}, none},
@@ -90,6 +90,7 @@ func importRules() map[string]importRule {
 		"internal/watchdog":            {none, none},
 		"shardrouter/txn":              {[]string{"internal/await", "internal/kv", "store", "wire"}, none},
 		"internal/testkit/testcluster": {[]string{"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/node", "replica/controller"}, none},
+		"internal/testkit/testcert":    {none, none},
 		"internal/testkit/memdir":      {none, none},
 		"internal/testkit/memnet":      {none, none},
 		"replica/recovery":             {[]string{"internal/archive", "internal/membership", "replica", "replica/raftstore", "store", "wire"}, []string{"github.com/hashicorp/raft"}},
@@ -128,7 +129,7 @@ func checkImports(all []source) (violations []string) {
 					violations = append(violations, s.violation(i, fmt.Sprintf("%s may not import %s, only %q", from, directory, may.ours)))
 				}
 			case !strings.Contains(strings.Split(imported, "/")[0], "."): // the standard library
-			case may.theirs != nil && !slices.ContainsFunc(may.theirs, func(m string) bool { return within(imported, m) }):
+			case !slices.ContainsFunc(may.theirs, func(m string) bool { return within(imported, m) }):
 				violations = append(violations, s.violation(i, fmt.Sprintf("%s may import only %q of other modules, not %s", from, may.theirs, imported)))
 			}
 		}

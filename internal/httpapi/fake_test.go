@@ -72,8 +72,7 @@ type fakeNode struct {
 	term    uint64
 	members []wire.Member
 	table   wire.Table
-	key     http.HandlerFunc // requests for keys
-	rows    http.HandlerFunc
+	key     http.HandlerFunc            // requests for keys
 	other   map[string]http.HandlerFunc // by path
 
 	writes, reads atomic.Int64 // requests for keys that came
@@ -85,7 +84,7 @@ func newFakeNode(t *testing.T, id string, shard uint32) *fakeNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &fakeNode{id: id, shard: shard, address: l.Addr().String(), role: "follower", term: 1}
+	n := &fakeNode{id: id, shard: shard, address: l.Addr().String(), role: "follower", term: 1, other: map[string]http.HandlerFunc{}}
 	n.serve(l)
 	t.Cleanup(n.stop)
 	return n
@@ -113,12 +112,9 @@ func (n *fakeNode) stop() {
 
 func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
-	role, term, members, table, key, rows, other := n.role, n.term, n.members, n.table, n.key, n.rows, n.other[r.URL.Path]
+	role, term, members, table, key, other := n.role, n.term, n.members, n.table, n.key, n.other[r.URL.Path]
 	n.mu.Unlock()
 	w.Header().Set(wire.HeaderOutcome, string(wire.Applied))
-	if !strings.HasPrefix(r.URL.Path, "/v1/kv/") {
-		w.Header().Set(wire.HeaderSlots, ownedSlots(table, n.shard).String())
-	}
 	status := wire.NodeStatus{Node: n.id, Cluster: "fake", Shard: n.shard, Role: role, Term: term, Members: members, Ready: true, Disk: "ok"}
 	switch {
 	case r.URL.Path == "/v1/shard/status":
@@ -131,8 +127,6 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		_ = json.NewEncoder(w).Encode(table)
-	case r.URL.Path == "/v1/shard/scan" && rows != nil:
-		rows(w, r)
 	case len(r.URL.Path) > 7 && r.URL.Path[:7] == "/v1/kv/" && key != nil:
 		if r.Method == "PUT" || r.Method == "DELETE" {
 			n.writes.Add(1)
@@ -175,16 +169,6 @@ func (f fakeReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, er
 		reply.Status = kv.Deleted
 	}
 	return reply, nil
-}
-
-// ownedSlots are the slots of a shard; without a table there is one shard.
-func ownedSlots(table wire.Table, shard uint32) (owned store.SlotSet) {
-	for slot := range store.SlotCount {
-		if len(table.Slots) == 0 || table.Slots[slot] == shard {
-			owned.Add(store.Slot(slot))
-		}
-	}
-	return owned
 }
 
 func (n *fakeNode) set(change func()) {
@@ -255,11 +239,6 @@ func fakeStack(cfg shardrouter.Config) *node.Stack {
 	return node.NewStack(node.StackConfig{Router: cfg, Peers: rpc.ClientConfig{Self: self, Dial: fakeNetwork.Dial}})
 }
 
-// longRouterTimeouts is for tests in which no time limit is to be reached.
-func longRouterTimeouts(cfg *shardrouter.Config) {
-	cfg.RequestTimeout, cfg.LeaderWait, cfg.ReadAttempt = time.Hour, time.Minute, time.Minute
-}
-
 func (f *fakeCluster) do(t *testing.T, method, path string, header map[string]string) reply {
 	t.Helper()
 	q := request{method: method, base: f.server.URL, path: path, header: header}
@@ -299,4 +278,17 @@ func problemIn(t *testing.T, r reply) wire.Problem {
 		t.Fatalf("%d: no problem body: %q", r.status, r.body)
 	}
 	return p
+}
+
+// openStream sends a GET to fakeHost, and leaves the body unread.
+func openStream(ctx context.Context, t *testing.T, url string) *http.Response {
+	t.Helper()
+	transport, release := transportTo(fakeHost)
+	t.Cleanup(release)
+	response, err := transport.RoundTrip(httptest.NewRequestWithContext(ctx, http.MethodGet, url, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { response.Body.Close() })
+	return response
 }

@@ -18,7 +18,7 @@ func TestListingCutShortHasCursor(t *testing.T) { memnet.Test(t, testListingCutS
 func testListingCutShortHasCursor(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.nodes[0].set(func() {
-		f.nodes[0].rows = func(w http.ResponseWriter, r *http.Request) {
+		f.nodes[0].other["/v1/shard/scan"] = func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", ndjson)
 			_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Slots: store.AllSlots()})
 			for _, key := range []string{"a", "b", "c"} {
@@ -33,7 +33,7 @@ func testListingCutShortHasCursor(t *testing.T) {
 	if len(entries) != 3 || end.Complete || end.Problem == nil || end.Problem.Outcome != wire.NotApplied || end.Cursor == "" {
 		t.Fatalf("%d entries, end %+v %+v", len(entries), end, end.Problem)
 	}
-	f.nodes[0].set(func() { f.nodes[0].rows = refuse(wire.CodeReadTimeout, "") })
+	f.nodes[0].set(func() { f.nodes[0].other["/v1/shard/scan"] = refuse(wire.CodeReadTimeout, "") })
 	wantStatus(t, f.do(t, "GET", "/v1/kv", nil), 503, wire.NotApplied)
 }
 
@@ -47,7 +47,7 @@ func testListingNeedsAllSlots(t *testing.T) {
 	owned := store.AllSlots()
 	list := func(slots store.SlotSet) reply {
 		f.nodes[0].set(func() {
-			f.nodes[0].rows = func(w http.ResponseWriter, _ *http.Request) {
+			f.nodes[0].other["/v1/shard/scan"] = func(w http.ResponseWriter, _ *http.Request) {
 				_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Slots: slots})
 				_ = json.NewEncoder(w).Encode(wire.End{Complete: true})
 			}

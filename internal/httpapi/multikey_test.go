@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/url"
-	"sort"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,11 +41,7 @@ func TestListingIsOrderedAndComplete(t *testing.T) {
 		want[key] = strings.Repeat("v", i)
 	}
 	c.putAll(t, want)
-	keys := make([]string, 0, len(want))
-	for key := range want {
-		keys = append(keys, key)
-	}
-	sort.Strings(keys)
+	keys := slices.Sorted(maps.Keys(want))
 	for _, base := range c.bases() {
 		for _, limit := range []int{1000, 500, 499, 97} {
 			var got []string

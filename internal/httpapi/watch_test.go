@@ -311,17 +311,7 @@ func TestSlowWatcherIsCutOff(t *testing.T) { memnet.Test(t, testSlowWatcherIsCut
 
 func testSlowWatcherIsCutOff(t *testing.T) {
 	c := memoryCluster(t, 1, 1)
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.front()+"/v1/watch?prefix=slow:", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	transport, release := transportTo(fakeHost)
-	defer release()
-	response, err := transport.RoundTrip(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
+	response := openStream(t.Context(), t, c.front()+"/v1/watch?prefix=slow:")
 	value := strings.Repeat("x", 200<<10)
 	for range 40 {
 		c.put(t, c.front(), "slow:a", value)

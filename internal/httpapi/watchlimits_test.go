@@ -32,17 +32,7 @@ func testWatchEndsAtAReplicaThatIsCutOff(t *testing.T) {
 	alone := c.follower(t, 0)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base(alone)+"/v1/watch?key=k&from=now", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	transport, release := transportTo(fakeHost)
-	defer release()
-	response, err := transport.RoundTrip(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
+	response := openStream(ctx, t, c.base(alone)+"/v1/watch?key=k&from=now")
 	noTime, end := context.WithCancel(t.Context())
 	end()
 	for _, n := range c.nodes() {

@@ -49,7 +49,7 @@ func serveOn(t testing.TB, listen func(context.Context, string) (net.Listener, e
 	return l.Addr().String()
 }
 
-// client is the other end of a connection, used by hand.
+// testClient is the other end of a connection, used by hand.
 type testClient struct {
 	halfCloser
 	t       testing.TB

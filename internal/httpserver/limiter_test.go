@@ -251,7 +251,7 @@ func detectsRaces() bool {
 
 // TestMemoryOfConnection measures what an idle connection costs, both ends of it.
 func TestMemoryOfConnection(t *testing.T) {
-	certificate := loadCertificate(t, t.TempDir())
+	certificate := loadCertificate(t)
 	for name, secured := range map[string]func(*tls.ClientHelloInfo) (*tls.Certificate, error){"plain": nil, "TLS": certificate.Get} {
 		t.Run(name, func(t *testing.T) {
 			address := serve(t, Options{Handler: echo, Certificate: secured, Limiter: NewConnectionLimiter(1000, nil, nil)})

@@ -2,56 +2,24 @@ package httpserver
 
 import (
 	"bufio"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/testcert"
 )
 
-// writeCertificate writes a certificate and its key.
-func writeCertificate(t *testing.T, directory string) (certificate, key string) {
+func loadCertificate(t *testing.T) *access.Certificate {
 	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	encoded, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certificate, key = filepath.Join(directory, "cert.pem"), filepath.Join(directory, "key.pem")
-	for name, block := range map[string]*pem.Block{certificate: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "PRIVATE KEY", Bytes: encoded}} {
-		if err := os.WriteFile(name, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return certificate, key
-}
-
-func loadCertificate(t *testing.T, directory string) *access.Certificate {
-	t.Helper()
-	certFile, keyFile := writeCertificate(t, directory)
-	certificate, err := access.LoadCertificate(certFile, keyFile, "")
+	c := testcert.New(t, nil, time.Hour, "localhost")
+	certificate, err := access.LoadCertificate(c.File, c.KeyFile, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +41,7 @@ func dialTLS(t *testing.T, address string) *tls.Conn {
 }
 
 func TestRequestsAreServedOverTLS(t *testing.T) {
-	certificate := loadCertificate(t, t.TempDir())
+	certificate := loadCertificate(t)
 	address := serve(t, Options{Handler: echo, Certificate: certificate.Get, Limiter: NewConnectionLimiter(1000, nil, nil)})
 	c := dialTLS(t, address)
 	reader := bufio.NewReader(c)
@@ -97,7 +65,7 @@ func TestRequestsAreServedOverTLS(t *testing.T) {
 }
 
 func TestPlainRequestToTLSPortIsExplained(t *testing.T) {
-	certificate := loadCertificate(t, t.TempDir())
+	certificate := loadCertificate(t)
 	address := serve(t, Options{Handler: echo, Certificate: certificate.Get})
 	c, err := network.Dial(t.Context(), address)
 	if err != nil {
@@ -120,7 +88,7 @@ func TestPlainRequestToTLSPortIsExplained(t *testing.T) {
 // TestUnreadMessagesAreBounded: the beginning of a message of the handshake that is 64 KiB long is
 // not kept in memory until its end comes.
 func TestUnreadMessagesAreBounded(t *testing.T) {
-	certificate := loadCertificate(t, t.TempDir())
+	certificate := loadCertificate(t)
 	here, there := net.Pipe()
 	defer here.Close()
 	done := make(chan error)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
@@ -16,12 +17,7 @@ const dataCheckInterval = time.Second
 // otherwise count for majorities with writes that no restart finds. It returns when ctx ends.
 func (n *Node) dataCheckLoop(ctx context.Context) {
 	directory, _ := os.Stat(n.cfg.DataDir) // without it, only a missing directory is noticed
-	for {
-		select {
-		case <-time.After(dataCheckInterval):
-		case <-ctx.Done():
-			return
-		}
+	for await.Sleep(ctx, dataCheckInterval) {
 		if err := n.checkData(directory); err != nil && ctx.Err() == nil {
 			n.host.stopWrites()
 			n.isStopping.Store(true)

@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcert"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
 	"github.com/kvorum/kvorum/wire"
@@ -196,27 +197,27 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		authority := newCertificate(t, nil)
-		long, short := newCertificate(t, authority), newCertificateFor(t, authority, 20*time.Second)
+		long, short := newCertificate(t, authority), testcert.New(t, authority, 20*time.Second, threeMachines...)
 		c := newChangedCluster(t, Security{Insecure: true}, threeMachines, func(host string, cfg *Config) {
 			own := long
 			if host == threeMachines[0] {
 				own = short
 			}
-			cfg.Security = Security{Certificate: own.file, Key: own.keyFile, PeerCertificate: own.file, PeerKey: own.keyFile, PeerAuthority: authority.file}
+			cfg.Security = Security{Certificate: own.File, Key: own.KeyFile, PeerCertificate: own.File, PeerKey: own.KeyFile, PeerAuthority: authority.File}
 		})
-		install := func(next *testCertificate) {
-			c.must(errors.Join(os.Rename(next.file, short.file), os.Rename(next.keyFile, short.keyFile)))
+		install := func(next *testcert.Certificate) {
+			c.must(errors.Join(os.Rename(next.File, short.File), os.Rename(next.KeyFile, short.KeyFile)))
 			time.Sleep(5 * time.Second)
 		}
 		leads := func() bool { return c.awaitLeader(0) == 0 || c.awaitLeader(1) == 0 }
 		config := client.Config{TLS: &tls.Config{InsecureSkipVerify: true}}
 		c.waitUntil(0, "led a shard", leads)
-		c.must(os.Remove(short.keyFile))
+		c.must(os.Remove(short.KeyFile))
 		time.Sleep(5 * time.Second)
-		install(newCertificateFor(t, authority, -time.Second))
+		install(testcert.New(t, authority, -time.Second, threeMachines...))
 		wantReadiness(t, c.nodes[0].stack, "") // with the old one
 
-		time.Sleep(time.Until(short.parsed.NotAfter) + 2*time.Second)
+		time.Sleep(time.Until(short.Parsed.NotAfter) + 2*time.Second)
 		wantReadiness(t, c.nodes[0].stack, "renew it")
 		if _, findings := c.send(config, "GET", c.hosts[0], "/v1/cluster/findings", ""); !strings.Contains(findings, "renew it") {
 			t.Errorf("the findings are %s", findings)
@@ -229,7 +230,7 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 		c.links.cutOff()
 		_, err := c.connect(config, c.hosts[0]).Put(t.Context(), "a", nil)
 		c.must(err)
-		if reply, body := c.send(config, "GET", c.hosts[0], "/v1/health/ready", ""); reply.StatusCode != http.StatusOK || !reply.TLS.PeerCertificates[0].Equal(renewed.parsed) {
+		if reply, body := c.send(config, "GET", c.hosts[0], "/v1/health/ready", ""); reply.StatusCode != http.StatusOK || !reply.TLS.PeerCertificates[0].Equal(renewed.Parsed) {
 			t.Errorf("not ready with the new certificate: %s", body)
 		}
 	})
@@ -238,9 +239,9 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 func TestOldConnectionsStayWhenAllCertificatesExpire(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		authority := newCertificate(t, nil)
-		own := newCertificateFor(t, authority, 5*time.Second)
+		own := testcert.New(t, authority, 5*time.Second, threeMachines...)
 		c := newChangedCluster(t, Security{Insecure: true}, threeMachines, func(_ string, cfg *Config) {
-			cfg.Security = Security{PeerCertificate: own.file, PeerKey: own.keyFile, PeerAuthority: authority.file}
+			cfg.Security = Security{PeerCertificate: own.File, PeerKey: own.KeyFile, PeerAuthority: authority.File}
 		})
 		time.Sleep(9 * time.Second)
 		_, err := c.connect(client.Config{}, c.hosts[c.awaitLeader(1)]).Put(t.Context(), "a", nil)

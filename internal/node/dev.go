@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -226,14 +227,9 @@ func (d *Dev) Close(ctx context.Context) error {
 }
 
 func (d *Dev) close(ctx context.Context) error {
-	errs := make([]error, len(d.Nodes))
+	var err error
 	if d.router != nil {
-		errs = append(errs, d.router.Close(ctx))
+		err = d.router.Close(ctx)
 	}
-	var closing sync.WaitGroup
-	for i, n := range d.Nodes {
-		closing.Go(func() { errs[i] = n.closeNow(ctx) })
-	}
-	closing.Wait()
-	return errors.Join(errs...)
+	return errors.Join(await.AllJoined(d.Nodes, func(n *Node) error { return n.closeNow(ctx) }), err)
 }

@@ -21,8 +21,6 @@ func devTuning() controller.Tuning {
 	return t
 }
 
-func listenTwo(ctx context.Context) (devListeners, error) { return listenTwoOn(ctx, sockets{}) }
-
 func openDev(t *testing.T, directory string) *Dev {
 	t.Helper()
 	d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:0", DataDir: directory, Shards: 3, Nodes: 3, Tuning: devTuning(), Version: "test"})

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/internal/peer"
@@ -32,9 +33,7 @@ func (n *Node) initCluster(ctx context.Context) {
 		if _, err := n.member.Init(ctx); err == nil {
 			return
 		}
-		select {
-		case <-time.After(initPause):
-		case <-ctx.Done():
+		if !await.Sleep(ctx, initPause) {
 			return
 		}
 	}

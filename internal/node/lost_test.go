@@ -56,7 +56,7 @@ func TestAddressInJoinIsRegistered(t *testing.T) {
 	c := newGrowingCluster(t, 0)
 	c.start("n1")
 	c.stop("n1")
-	l, err := listenTwo(t.Context())
+	l, err := listenTwoOn(t.Context(), sockets{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
@@ -26,21 +25,7 @@ func openAlone(t *testing.T) *Node { return openAloneOn(t, sockets{}, nil) }
 
 func openAloneOn(t *testing.T, on Network, logger *slog.Logger) *Node {
 	t.Helper()
-	l, err := listenTwoOn(t.Context(), on)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := open(Config{Cluster: "single", Node: "a", ShardCount: 1, DataDir: memdir.New(t), Tuning: devTuning(), Logger: logger, dial: on.Dial}, l.api, l.peers)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := n.closeNow(ctx); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
+	n := openSingle(t, on, Config{Logger: logger, dial: on.Dial})
 	waitUntil(t, "the cluster", n.host.hasJoined.Load)
 	return n
 }

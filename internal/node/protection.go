@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/peer"
 )
 
@@ -89,12 +90,7 @@ func (p *protection) startReloading(ctx context.Context, log *slog.Logger) {
 }
 
 func reloadLoop(ctx context.Context, c *access.Certificate, log *slog.Logger) {
-	for failedBefore := false; ; {
-		select {
-		case <-time.After(certificateInterval):
-		case <-ctx.Done():
-			return
-		}
+	for failedBefore := false; await.Sleep(ctx, certificateInterval); {
 		changed, err := c.Reload()
 		switch {
 		case changed:
@@ -110,12 +106,7 @@ func reloadLoop(ctx context.Context, c *access.Certificate, log *slog.Logger) {
 // old connections it would keep leading, but get no new ones for forwarded writes. If the other
 // certificates have expired, too, the old connections are all that works, and stay.
 func (n *Node) suspendWhileRefused(ctx context.Context, own *access.Certificate) {
-	for {
-		select {
-		case <-time.After(certificateInterval):
-		case <-ctx.Done():
-			return
-		}
+	for await.Sleep(ctx, certificateInterval) {
 		n.security.Suspend(own.Check() != nil && n.isRefusedByMost(ctx))
 	}
 }

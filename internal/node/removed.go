@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/store"
 )
@@ -24,12 +25,7 @@ type committedMembers func(ctx context.Context, shard uint32) (store.Configurati
 // removalLoop deletes replicas that were removed from their shards, until ctx ends.
 func (h *replicaHost) removalLoop(ctx context.Context, members committedMembers) {
 	unused := unusedReplicas{}
-	for {
-		select {
-		case <-time.After(removedInterval):
-		case <-ctx.Done():
-			return
-		}
+	for await.Sleep(ctx, removedInterval) {
 		if err := h.deleteAfterFailure(); err != nil {
 			h.cfg.Logger.Debug("an unused directory could not be deleted yet", "error", err)
 		}

@@ -2,13 +2,13 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica"
@@ -228,15 +228,8 @@ func (h *replicaHost) stopMaking() {
 
 // closeReplicas closes all replicas at once.
 func (h *replicaHost) closeReplicas(ctx context.Context) error {
-	all := h.replicas.All()
-	errs := make([]error, len(all))
-	var closing sync.WaitGroup
-	for i, r := range all {
-		closing.Go(func() {
-			errs[i] = r.Controller().Close(ctx)
-			r.Close()
-		})
-	}
-	closing.Wait()
-	return errors.Join(errs...)
+	return await.AllJoined(h.replicas.All(), func(r *replica.Replica) error {
+		defer r.Close()
+		return r.Controller().Close(ctx)
+	})
 }

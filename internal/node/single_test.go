@@ -15,9 +15,9 @@ import (
 )
 
 // openSingle opens the only node of a cluster, or one that waits for the others in Config.Join.
-func openSingle(t *testing.T, cfg Config) *Node {
+func openSingle(t *testing.T, on Network, cfg Config) *Node {
 	t.Helper()
-	l, err := listenTwo(t.Context())
+	l, err := listenTwoOn(t.Context(), on)
 	if err != nil {
 		t.Fatal(err)
 	}

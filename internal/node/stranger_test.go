@@ -155,7 +155,7 @@ func eventuallyStatus(c *growingCluster, want int, method, path, body, token str
 	})
 }
 
-// onlyPublicCalls logs an error if a call that needs a right is not refused.
+// onlyPublicCalls logs an error if a call that needs a permission is not refused.
 func onlyPublicCalls(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		next.ServeHTTP(w, req)

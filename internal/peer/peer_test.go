@@ -40,13 +40,13 @@ func (s testServer) Listener(kind Kind) net.Listener {
 }
 
 // serve starts a server for alpha on loopback.
-func serve(t *testing.T, admit func(Kind, Identity) error) testServer {
+func serve(t *testing.T, security *Security, admit func(Kind, Identity) error) testServer {
 	t.Helper()
 	l, err := network.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newTestServer(l, nil, admit)
+	s := newTestServer(l, security, admit)
 	t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -56,7 +56,7 @@ func target(s testServer) Target {
 }
 
 func TestStreamStartsAfterTheHandshake(t *testing.T) {
-	s := serve(t, nil)
+	s := serve(t, nil, nil)
 	for _, kind := range []Kind{Raft, API, Control} {
 		t.Run(kind.String(), func(t *testing.T) {
 			out, theirs, err := open.Dial(t.Context(), beta, kind, target(s))
@@ -95,7 +95,7 @@ func say(t *testing.T, from, to net.Conn, text string) {
 }
 
 func TestFirstBytesMayFollowTheHelloAtOnce(t *testing.T) {
-	s := serve(t, nil)
+	s := serve(t, nil, nil)
 	out, err := network.Dial(t.Context(), s.port.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func TestWrongPeersAreRefused(t *testing.T) {
 		}
 		return nil
 	}
-	s := serve(t, admit)
+	s := serve(t, nil, admit)
 	to := target(s)
 	for name, c := range map[string]struct {
 		from   Identity
@@ -175,7 +175,7 @@ func TestWrongPeersAreRefused(t *testing.T) {
 }
 
 func TestAdmittedTargets(t *testing.T) {
-	s := serve(t, nil)
+	s := serve(t, nil, nil)
 	to := target(s)
 	for name, c := range map[string]struct {
 		from Identity
@@ -241,7 +241,7 @@ func TestDialChecksClusterID(t *testing.T) {
 }
 
 func TestDialRefusesLongNames(t *testing.T) {
-	s := serve(t, nil)
+	s := serve(t, nil, nil)
 	long := beta
 	long.Cluster = strings.Repeat("x", maxText+1)
 	if _, _, err := open.Dial(t.Context(), long, Raft, target(s)); err == nil || !strings.Contains(err.Error(), "255 are allowed") {
@@ -281,7 +281,7 @@ func TestGarbageIsClosed(t *testing.T) {
 		"empty hello":      appendFrame(nil, typeHello, nil),
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := serve(t, nil)
+			s := serve(t, nil, nil)
 			conn, err := network.Dial(t.Context(), s.port.Addr().String())
 			if err != nil {
 				t.Fatal(err)

@@ -11,22 +11,11 @@ import (
 
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/testcert"
 )
 
 // open connects without protection.
 var open *Security
-
-// serveSecured starts a server for alpha that has a Security.
-func serveSecured(t *testing.T, security *Security) testServer {
-	t.Helper()
-	l, err := network.Listen(t.Context(), "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := newTestServer(l, security, nil)
-	t.Cleanup(func() { s.Close() })
-	return s
-}
 
 // exchangeBytes sends a word each way over a new connection of beta to alpha.
 func exchangeBytes(t *testing.T, s testServer, dialer *Security) error {
@@ -66,13 +55,13 @@ func TestSecretsChangeWhileTheClusterRuns(t *testing.T) {
 	}
 	for i := range steps[1:] {
 		for _, pair := range [][2]int{{i, i + 1}, {i + 1, i}, {i, i}} {
-			if err := exchangeBytes(t, serveSecured(t, steps[pair[0]]), steps[pair[1]]); err != nil {
+			if err := exchangeBytes(t, serve(t, steps[pair[0]], nil), steps[pair[1]]); err != nil {
 				t.Errorf("a node of step %d can't connect to one of step %d: %v", pair[1], pair[0], err)
 			}
 		}
 	}
 	for _, pair := range [][2]int{{0, 2}, {2, 0}, {2, 5}, {5, 2}, {1, 5}, {0, 5}} {
-		if exchangeBytes(t, serveSecured(t, steps[pair[0]]), steps[pair[1]]) == nil {
+		if exchangeBytes(t, serve(t, steps[pair[0]], nil), steps[pair[1]]) == nil {
 			t.Errorf("a node of step %d can connect to one of step %d", pair[1], pair[0])
 		}
 	}
@@ -81,7 +70,7 @@ func TestSecretsChangeWhileTheClusterRuns(t *testing.T) {
 func TestErrorsNameTheSecretFile(t *testing.T) {
 	own, other := NewSecurity([]access.Secret{access.NewSecret()}), NewSecurity([]access.Secret{access.NewSecret()})
 	for name, pair := range map[string][2]*Security{"no secret": {nil, own}, "another secret": {other, own}, "only this one": {own, nil}} {
-		err := exchangeBytes(t, serveSecured(t, pair[1]), pair[0])
+		err := exchangeBytes(t, serve(t, pair[1], nil), pair[0])
 		if err == nil || !strings.Contains(err.Error(), "--secret-file") {
 			t.Errorf("%s: got %v", name, err)
 		}
@@ -90,7 +79,7 @@ func TestErrorsNameTheSecretFile(t *testing.T) {
 
 // TestStrangersLearnNothing looks at all that a node says to somebody without the secret.
 func TestStrangersLearnNothing(t *testing.T) {
-	s := serveSecured(t, NewSecurity([]access.Secret{access.NewSecret()}))
+	s := serve(t, NewSecurity([]access.Secret{access.NewSecret()}), nil)
 	for name, hello := range map[string]string{
 		"plain hello": string(appendFrame(nil, typeHello, hello{kind: API, from: beta}.append(nil))),
 		"HTTP":        "GET / HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -131,7 +120,7 @@ func TestStrangersLearnNothing(t *testing.T) {
 // TestSilentStrangersKeepNoNodeOut: there are always more of them than handshakes may be under way.
 func TestSilentStrangersKeepNoNodeOut(t *testing.T) {
 	security := NewSecurity([]access.Secret{access.NewSecret()})
-	s := serveSecured(t, security)
+	s := serve(t, security, nil)
 	for range 2 * maxHandshakes {
 		conn, err := network.Dial(t.Context(), s.port.Addr().String())
 		if err != nil {
@@ -149,29 +138,29 @@ func TestSilentStrangersKeepNoNodeOut(t *testing.T) {
 }
 
 func TestUserCertificates(t *testing.T) {
-	ca, other := newAuthority(t), newAuthority(t)
-	one, two, foreign := ca.sign(t), ca.sign(t), other.sign(t)
-	own := func(c files, authority string) *Security {
-		loaded, err := access.LoadCertificate(c.certificate, c.key, authority)
+	ca, other := testcert.New(t, nil, time.Hour), testcert.New(t, nil, time.Hour)
+	one, two, foreign := testcert.New(t, ca, time.Hour), testcert.New(t, ca, time.Hour), testcert.New(t, other, time.Hour)
+	own := func(c *testcert.Certificate, authority string) *Security {
+		loaded, err := access.LoadCertificate(c.File, c.KeyFile, authority)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return NewCertificateSecurity(loaded)
 	}
-	server := own(one, ca.certificate)
-	if err := exchangeBytes(t, serveSecured(t, server), own(two, ca.certificate)); err != nil {
+	server := own(one, ca.File)
+	if err := exchangeBytes(t, serve(t, server, nil), own(two, ca.File)); err != nil {
 		t.Error(err)
 	}
-	if err := exchangeBytes(t, serveSecured(t, server), own(foreign, ca.certificate)); err == nil {
+	if err := exchangeBytes(t, serve(t, server, nil), own(foreign, ca.File)); err == nil {
 		t.Error("a certificate of another authority is accepted")
 	}
-	if err := exchangeBytes(t, serveSecured(t, server), own(two, other.certificate)); err == nil {
+	if err := exchangeBytes(t, serve(t, server, nil), own(two, other.File)); err == nil {
 		t.Error("a server with a certificate of another authority is accepted")
 	}
-	if _, err := access.LoadCertificate(one.certificate, one.key, one.key); err == nil {
+	if _, err := access.LoadCertificate(one.File, one.KeyFile, one.KeyFile); err == nil {
 		t.Error("a key is accepted as an authority")
 	}
-	if err := exchangeBytes(t, serveSecured(t, server), nil); errors.Is(err, nil) {
+	if err := exchangeBytes(t, serve(t, server, nil), nil); errors.Is(err, nil) {
 		t.Error("a node without certificate is accepted")
 	}
 }
@@ -206,13 +195,13 @@ func TestOlderTLSIsRefused(t *testing.T) {
 	secrets := []access.Secret{access.NewSecret()}
 	current, older := NewSecurity(secrets), NewSecurity(secrets)
 	older.config.MinVersion, older.config.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-	if err := exchangeBytes(t, serveSecured(t, older), older); err != nil {
+	if err := exchangeBytes(t, serve(t, older, nil), older); err != nil {
 		t.Fatalf("both with TLS 1.2: %v", err)
 	}
-	if exchangeBytes(t, serveSecured(t, current), older) == nil {
+	if exchangeBytes(t, serve(t, current, nil), older) == nil {
 		t.Error("a node accepts TLS 1.2")
 	}
-	if exchangeBytes(t, serveSecured(t, older), current) == nil {
+	if exchangeBytes(t, serve(t, older, nil), current) == nil {
 		t.Error("a node dials with TLS 1.2")
 	}
 }

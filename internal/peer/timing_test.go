@@ -317,7 +317,7 @@ func TestServerEndsWhenItsPortIsClosed(t *testing.T) {
 
 func TestCloseDuringManyHandshakes(t *testing.T) {
 	admit := func(Kind, Identity) error { return nil }
-	s := serve(t, admit)
+	s := serve(t, nil, admit)
 	to := target(s)
 	var all sync.WaitGroup
 	for range 4 {

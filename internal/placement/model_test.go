@@ -42,7 +42,8 @@ func newModel(c Cluster) *model {
 	return m
 }
 
-// reachable counts the voters that answer, and the zones of those that need not leave their nodes.
+// reachableVoters counts the voters that answer, and the zones of those that need not leave their
+// nodes.
 func (m *model) reachableVoters(s *modelShard) (voters, zones int) {
 	seen := map[string]bool{}
 	for name := range s.voters {

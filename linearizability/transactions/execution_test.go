@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -107,9 +108,7 @@ func (e *execution) execute(t *Transaction, executed bool) {
 
 func cloneState(s map[string]cell) map[string]cell {
 	c := make(map[string]cell, len(s))
-	for k, v := range s {
-		c[k] = v
-	}
+	maps.Copy(c, s)
 	return c
 }
 

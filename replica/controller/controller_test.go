@@ -84,13 +84,7 @@ func TestFailedNodeAnswersNoRead(t *testing.T) {
 // TestWaitingReadFailsWithItsNode: the node fails while a read waits for its index.
 func TestWaitingReadFailsWithItsNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(i int, cfg *Config) {
-			if i == 2 {
-				neverElects(cfg)
-			}
-		})
-		s.lead(0)
-		s.allReady()
+		s := shardWithOneSuccessor(t)
 		s.cutBoth(2, 0, 1) // nobody tells it that the index is not there yet
 		c := s.nodes[2]
 		ended := make(chan error, 1)

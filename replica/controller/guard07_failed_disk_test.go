@@ -72,9 +72,7 @@ func TestG7FullDiskOnTheLeader(t *testing.T) {
 // disk-full.
 func TestG7FullDiskIsNamedInRefusal(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		s.nodes[1].StartDraining() // unfit to take over
 		s.nodes[2].StartDraining()
 		s.fillDisk(0)
@@ -93,9 +91,7 @@ func TestG7FullDiskIsNamedInRefusal(t *testing.T) {
 // node would start an election.
 func TestG7FullDiskHandsOver(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		s.fillDisk(0)
 		_ = s.nodes[0].disk.Watch(func() error { return syscall.ENOSPC })
 		s.mustPutAt(s.leader(0), "k", "v")
@@ -142,9 +138,7 @@ func TestG7FullDiskIsNotElected(t *testing.T) {
 // panic.
 func TestG7VoteWriteIsHeld(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		s.votes[1].fail(syscall.ENOSPC)
 		follower := s.nodes[1].raft()
 		term := follower.CurrentTerm() + 1
@@ -176,9 +170,7 @@ func TestG7VoteWriteIsHeld(t *testing.T) {
 // raft got the error it would panic.
 func TestG7EndsWhileATermIsHeld(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		s.votes[1].fail(syscall.EIO)
 		term, fakePeer := s.nodes[1].raft().CurrentTerm()+1, s.fakePeer(2)
 		asked := make(chan struct{})

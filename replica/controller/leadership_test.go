@@ -19,9 +19,7 @@ import (
 func TestTransferLeadership(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		// leadership moves by transfers only
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		conflict := newError(wire.CodeConflict, "")
@@ -60,9 +58,7 @@ func TestTransferLeadership(t *testing.T) {
 // as soon as it is well.
 func TestRefusedFollowerIsNotBackedOff(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		s.logs[2].fail(syscall.ENOSPC)
 		s.mustPutAt(0, "k", "v")
 		since := time.Now()
@@ -79,9 +75,7 @@ func TestRefusedFollowerIsNotBackedOff(t *testing.T) {
 // TestUnreachableFollowerIsNotBackedOff: the same for one that was cut off.
 func TestUnreachableFollowerIsNotBackedOff(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		s.cutBoth(2, 0, 1)
 		// by then raft would wait for more than a second
 		until := time.Now().Add(2500 * time.Millisecond)

@@ -28,9 +28,7 @@ func (s *testShard) getBounded(i int, key string, bound time.Duration) (string, 
 // old one has acknowledged.
 func TestReadDuringElection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		s.mustPut("k", "acknowledged")
 		s.allSee("k", "acknowledged")
 		s.cutBoth(0, 1, 2)
@@ -59,13 +57,7 @@ func TestReadDuringElection(t *testing.T) {
 // nothing older.
 func TestBoundedReadKeepsItsBound(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(i int, cfg *Config) {
-			if i == 2 {
-				neverElects(cfg)
-			}
-		})
-		s.lead(0)
-		s.allReady()
+		s := shardWithOneSuccessor(t)
 		s.mustPut("x", "1")
 		if got, err := s.getBounded(2, "x", 0); err != nil || got != "1" {
 			// 0 is as good as linearizable
@@ -141,13 +133,7 @@ func TestSessionReadWaits(t *testing.T) {
 // that comes true meanwhile is served.
 func TestSessionIndexBeyondLogIsRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(i int, cfg *Config) {
-			if i == 2 {
-				neverElects(cfg)
-			}
-		})
-		s.lead(0)
-		s.allReady()
+		s := shardWithOneSuccessor(t)
 		s.mustPut("x", "1")
 		future := s.nodes[0].View().Index() + 1
 		read := func(i int, consistency wire.Consistency, limit time.Duration) error {

@@ -22,9 +22,7 @@ func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 		"failed":  func(l *gate) { l.fail(syscall.EIO); l.release() },
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-			s.electFirst(0)
-			s.allReady()
+			s := shardWithoutElections(t)
 			s.mustPut("before", "1")
 			s.nodes[1].StartDraining() // unfit
 			eventually(t, "the leader to have led for long enough", func() bool { return s.nodes[0].role.ledFor() > 2*s.nodes[0].cfg.Tuning.DiskStallTimeout })
@@ -51,9 +49,7 @@ func TestG7LeaderWithBadDiskStartsElection(t *testing.T) {
 // next slow write still makes it hand over.
 func TestG7LeaderStaysIfSlowWriteEnds(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		leader := s.nodes[0]
 		term := leader.raft().CurrentTerm()
 		eventually(t, "the leader to have led for long enough", func() bool { return leader.role.ledFor() > 2*leader.cfg.Tuning.DiskStallTimeout })
@@ -81,9 +77,7 @@ func TestG7LeaderStaysIfSlowWriteEnds(t *testing.T) {
 // the present one nor makes a follower start an election.
 func TestG7TimeoutNowIsIgnoredExceptFromLeader(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		term := s.nodes[0].raft().CurrentTerm()
 		for _, to := range []int{0, 2} {
 			id := s.members[to].ID
@@ -105,9 +99,7 @@ func TestG7TimeoutNowIsIgnoredExceptFromLeader(t *testing.T) {
 // applied, and only to a voter of the same term.
 func TestG7TimeoutNowIsSentOnceATerm(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
-		s.electFirst(0)
-		s.allReady()
+		s := shardWithoutElections(t)
 		c, r := s.nodes[0], s.nodes[0].raft()
 		term := r.CurrentTerm()
 		if to, err := c.successors.best(t.Context(), term-1); err == nil {
@@ -134,4 +126,24 @@ func TestG7TimeoutNowIsSentOnceATerm(t *testing.T) {
 			}
 		}
 	})
+}
+
+// shardWithoutElections has three ready replicas. The first leads, and none begins an election.
+func shardWithoutElections(t *testing.T) *linkedShard {
+	s := newLinkedShard(t, 3, func(_ int, cfg *Config) { neverElects(cfg) })
+	s.electFirst(0)
+	s.allReady()
+	return s
+}
+
+// shardWithOneSuccessor has three ready replicas. The first leads; the last begins no election.
+func shardWithOneSuccessor(t *testing.T) *linkedShard {
+	s := newLinkedShard(t, 3, func(i int, cfg *Config) {
+		if i == 2 {
+			neverElects(cfg)
+		}
+	})
+	s.lead(0)
+	s.allReady()
+	return s
 }

@@ -186,11 +186,7 @@ func verdicts(n map[sim.Verdict]int) string {
 
 func table(t io.Writer, title string, seen map[string]lab.Seen) {
 	fmt.Fprintf(t, "\n%s\tseeds\ttimes\n", title)
-	ids := make([]string, 0, len(seen))
-	for id := range seen {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
+	ids := slices.Sorted(maps.Keys(seen))
 	for _, id := range ids {
 		fmt.Fprintf(t, "%s\t%d\t%d\n", id, seen[id].Seeds, seen[id].Times)
 	}

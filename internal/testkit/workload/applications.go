@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/linearizability/transactions"
 )
@@ -191,14 +192,7 @@ func (p *application) next() bool {
 
 // sleep reports false when the time is over.
 func (p *application) sleep(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return p.ctx.Err() == nil
-	case <-p.ctx.Done():
-		return false
-	}
+	return await.Sleep(p.ctx, d) && p.ctx.Err() == nil
 }
 
 // leastLife is how long a key with a time to live is certainly there, by the clock of a program.

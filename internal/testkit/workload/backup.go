@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/await"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -160,12 +161,7 @@ func (w *worker) restoreAll(ctx context.Context, lines []wire.BatchOperation) bo
 		if prepared && w.allRestored(ctx, lines) {
 			return true
 		}
-		wait := time.NewTimer(50 * time.Millisecond)
-		select {
-		case <-ctx.Done():
-		case <-wait.C:
-		}
-		wait.Stop()
+		await.Sleep(ctx, 50*time.Millisecond)
 	}
 	return false
 }

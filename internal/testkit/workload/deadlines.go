@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -80,9 +81,7 @@ func (p *application) touch(key string) {
 func (d *deadlines) follow(p *application, r DeadlineRead) {
 	wasAbsent := false
 	for _, offset := range []time.Duration{-100 * time.Millisecond, deadlineSlack + time.Millisecond, 300 * time.Millisecond} {
-		select {
-		case <-time.After(time.Until(r.Deadline.Add(offset))):
-		case <-p.ctx.Done():
+		if !await.Sleep(p.ctx, time.Until(r.Deadline.Add(offset))) {
 			return
 		}
 		r.Call = time.Now()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -217,12 +218,7 @@ func HasSession(number int) bool { return number%4 == 3 }
 func (w *worker) run(ctx context.Context) {
 	for ctx.Err() == nil && (w.budget == nil || w.budget.Add(-1) >= 0) {
 		w.step()
-		wait := time.NewTimer(w.wait())
-		select {
-		case <-ctx.Done():
-		case <-wait.C:
-		}
-		wait.Stop()
+		await.Sleep(ctx, w.wait())
 	}
 }
 

@@ -35,11 +35,49 @@ type Node struct {
 	logStart int // where the log of the running process begins
 }
 
-// process is one start of a node. A single goroutine waits for the process and then closes ended.
+// process is one start of a program. A single goroutine waits for it and then closes ended.
 type process struct {
-	cmd   *exec.Cmd
-	ended chan struct{}
-	err   error // from Wait; valid after ended is closed
+	cmd      *exec.Cmd
+	ended    chan struct{}
+	err      error // from Wait; valid after ended is closed
+	logStart int   // size of the log file before the start
+}
+
+// startProcess appends the output of cmd to logFile.
+func startProcess(cmd *exec.Cmd, logFile string) (*process, error) {
+	log, err := os.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	written, err := log.Stat()
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stdout, cmd.Stderr = log, log
+	killWithParent(cmd)
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	p := &process{cmd: cmd, ended: make(chan struct{}), logStart: int(written.Size())}
+	go func() {
+		p.err = cmd.Wait()
+		close(p.ended)
+	}()
+	return p, nil
+}
+
+// alive returns an error if p is nil or has ended.
+func (p *process) alive(name, logFile string) error {
+	if p == nil {
+		return fmt.Errorf("%s does not run", name)
+	}
+	select {
+	case <-p.ended:
+		return fmt.Errorf("%s ended unasked: %v, see %s", name, p.err, logFile)
+	default:
+		return nil
+	}
 }
 
 // Flags returns a copy of the flags for Start.
@@ -63,29 +101,12 @@ func (n *Node) Start() error {
 	if n.running != nil {
 		return fmt.Errorf("%s runs already", n.Name)
 	}
-	log, err := os.OpenFile(n.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	written, err := log.Stat()
-	if err != nil {
-		return err
-	}
-	n.logStart = int(written.Size())
 	line := n.commandLine()
-	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Stdout, cmd.Stderr = log, log
-	killWithParent(cmd)
-	if err := cmd.Start(); err != nil {
+	p, err := startProcess(exec.Command(line[0], line[1:]...), n.LogFile)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
-	p := &process{cmd: cmd, ended: make(chan struct{})}
-	go func() {
-		p.err = cmd.Wait()
-		close(p.ended)
-	}()
-	n.running, n.paused = p, false
+	n.running, n.paused, n.logStart = p, false, p.logStart
 	return nil
 }
 
@@ -216,17 +237,7 @@ func (n *Node) wait(ctx context.Context, p *process, start time.Time) (Exit, err
 
 // alive returns the process, or an error if it does not run or has ended by itself. The caller
 // holds mu.
-func (n *Node) alive() (*process, error) {
-	if n.running == nil {
-		return nil, fmt.Errorf("%s does not run", n.Name)
-	}
-	select {
-	case <-n.running.ended:
-		return nil, fmt.Errorf("%s ended unasked: %v, see %s", n.Name, n.running.err, n.LogFile)
-	default:
-		return n.running, nil
-	}
-}
+func (n *Node) alive() (*process, error) { return n.running, n.running.alive(n.Name, n.LogFile) }
 
 // close kills the process if it runs. It returns an error if it had already ended by itself.
 func (n *Node) close() error {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
 
@@ -44,7 +45,7 @@ func (n *Network) Lose(ctx context.Context, perMill int, links ...netns.Link) (*
 	}
 	f := &Fault{Links: slices.Clone(links), PerMill: perMill, network: n, at: ends(links)}
 	f.table = fmt.Sprintf("kvorum_%d", n.add(f))
-	err = forEach(f.at, func(member string) error {
+	err = await.AllJoined(f.at, func(member string) error {
 		_, err := n.runIn(ctx, member, f.write(member, addresses))
 		return err
 	})
@@ -117,7 +118,7 @@ func (f *Fault) Counts(ctx context.Context) ([]Count, error) {
 // count reads all counters, and then runs another script in the same networks.
 func (f *Fault) count(ctx context.Context, then string) ([]Count, error) {
 	counts := make([]Count, len(f.Links))
-	err := forEach(f.at, func(member string) error {
+	err := await.AllJoined(f.at, func(member string) error {
 		text, err := f.network.runIn(ctx, member, "nft -j list counters table ip "+f.table+"\n"+then)
 		if err != nil {
 			return err
@@ -160,7 +161,7 @@ func (f *Fault) Heal(ctx context.Context) error {
 	counts, err := f.count(ctx, remove)
 	if err == nil {
 		f.last = counts
-	} else if err = forEach(f.at, func(member string) error { return f.network.undo(ctx, member, remove) }); err != nil {
+	} else if err = await.AllJoined(f.at, func(member string) error { return f.network.undo(ctx, member, remove) }); err != nil {
 		return err
 	}
 	f.healed = true

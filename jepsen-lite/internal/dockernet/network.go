@@ -121,17 +121,6 @@ func (n *Network) address(ctx context.Context, member string) (string, error) {
 	return address, err
 }
 
-// forEach calls do for all members at the same time.
-func forEach(members []string, do func(member string) error) error {
-	errs := make([]error, len(members))
-	var done sync.WaitGroup
-	for i, m := range members {
-		done.Go(func() { errs[i] = do(m) })
-	}
-	done.Wait()
-	return errors.Join(errs...)
-}
-
 // ErrNoTools is returned if Image does not exist and cannot be built here.
 var ErrNoTools = errors.New("no image " + Image)
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/faultfs"
 )
 
@@ -175,14 +176,13 @@ func cutPower(ctx context.Context, t *Target, b Injection, victims []Node, plan 
 		return func() error { _, err := victims[i].Kill(ctx); return err }
 	}
 	losses[0], err = t.Disks[victims[0].ID()].PowerCut(plan, b.Draw.Uint64(), func() error {
-		errs := make([]error, len(victims))
 		seed := b.Draw.Uint64()
-		inParallel(len(victims), func(i int) {
+		errs := await.Each(victims, func(i int, victim Node) (err error) {
 			if i == 0 {
-				errs[0] = killOne(0)()
-				return
+				return killOne(0)()
 			}
-			losses[i], errs[i] = t.Disks[victims[i].ID()].PowerCut(atOnce, seed+uint64(i), killOne(i))
+			losses[i], err = t.Disks[victim.ID()].PowerCut(atOnce, seed+uint64(i), killOne(i))
+			return err
 		})
 		return errors.Join(errs...)
 	})

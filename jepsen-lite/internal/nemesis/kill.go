@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/await"
 )
 
 // victimChooser selects the victims of a fault.
@@ -64,18 +65,12 @@ func killAll(ctx context.Context, victims []Node) (string, error) {
 
 // onAllNodes calls do for all nodes at the same time.
 func onAllNodes(nodes []Node, do func(Node) (string, error)) (string, error) {
-	proofs, errs := make([]string, len(nodes)), make([]error, len(nodes))
-	inParallel(len(nodes), func(i int) { proofs[i], errs[i] = do(nodes[i]) })
+	proofs := make([]string, len(nodes))
+	errs := await.Each(nodes, func(i int, n Node) (err error) {
+		proofs[i], err = do(n)
+		return err
+	})
 	return strings.Join(proofs, "; "), errors.Join(errs...)
-}
-
-// inParallel calls do with 0 to n-1 at the same time and waits for all calls.
-func inParallel(n int, do func(int)) {
-	var done sync.WaitGroup
-	for i := range n {
-		done.Go(func() { do(i) })
-	}
-	done.Wait()
 }
 
 // restartAll starts nodes that were killed and waits until they are ready.

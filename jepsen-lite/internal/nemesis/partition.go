@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
 )
@@ -96,11 +97,11 @@ func cutLinks(ctx context.Context, t *Target, links []netns.Link) (func(context.
 	}
 	return func(ctx context.Context) (string, error) {
 		proof, counting := cut.Proof(ctx) // before the test packets below, which would be counted too
-		probing := onAllLinks(links, func(l netns.Link) error { return checkCut(ctx, t.Network, l) })
+		probing := await.AllJoined(links, func(l netns.Link) error { return checkCut(ctx, t.Network, l) })
 		healing := cut.Heal(ctx)
 		err := errors.Join(counting, probing, healing)
 		if healing == nil {
-			err = errors.Join(err, onAllLinks(links, func(l netns.Link) error { return waitConnected(ctx, t.Network, l) }))
+			err = errors.Join(err, await.AllJoined(links, func(l netns.Link) error { return waitConnected(ctx, t.Network, l) }))
 		}
 		return fmt.Sprintf("%s: %s, and at the end no probe passed", linksText(links), proof), err
 	}, nil
@@ -152,13 +153,6 @@ func linksText(links []netns.Link) string {
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
-}
-
-// onAllLinks calls look for all links at the same time.
-func onAllLinks(links []netns.Link, look func(netns.Link) error) error {
-	errs := make([]error, len(links))
-	inParallel(len(links), func(i int) { errs[i] = look(links[i]) })
-	return errors.Join(errs...)
 }
 
 // checkCut returns an ErrNoProof if packets still arrive over a cut link.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/dockernet"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
@@ -272,13 +273,7 @@ func (s *containers) stopNodes(ctx context.Context) error {
 
 // onEach calls do for the containers of the services, all at the same time.
 func (s *containers) onEach(services []string, do func(container) error) error {
-	errs := make([]error, len(services))
-	var done sync.WaitGroup
-	for i, service := range services {
-		done.Go(func() { errs[i] = do(container{s, service}) })
-	}
-	done.Wait()
-	return errors.Join(errs...)
+	return await.AllJoined(services, func(service string) error { return do(container{s, service}) })
 }
 
 func (s *containers) alarms() ([]string, error) {

@@ -250,25 +250,19 @@ func (n node) Terminate(ctx context.Context) (string, error) {
 	return fmt.Sprintf("%s ended with code 0 after %.1f s", n.Name, exit.Took.Seconds()), err
 }
 
-// frontProcess implements nemesis.Part for HAProxy or the router.
-type frontProcess struct{ *cluster.FrontProcess }
-
-func (s frontProcess) ID() string { return s.Name }
-
-func (s frontProcess) Kill(context.Context) (string, error) {
+// killFront kills HAProxy or the router.
+func killFront(s *cluster.FrontProcess) (string, error) {
 	pid := s.Pid()
-	return fmt.Sprintf("process %d of %s ended by SIGKILL", pid, s.Name), s.FrontProcess.Kill()
+	return fmt.Sprintf("process %d of %s ended by SIGKILL", pid, s.Name), s.Kill()
 }
-
-func (s frontProcess) Start(context.Context) error { return s.FrontProcess.Start() }
 
 // proxy implements nemesis.Proxy for HAProxy.
 type proxy struct{ *cluster.HAProxy }
 
 func (p proxy) ID() string { return p.Name }
 
-func (p proxy) Kill(ctx context.Context) (string, error) {
-	return frontProcess{&p.FrontProcess}.Kill(ctx)
+func (p proxy) Kill(context.Context) (string, error) {
+	return killFront(&p.FrontProcess)
 }
 
 func (p proxy) Start(context.Context) error { return p.FrontProcess.Start() }
@@ -296,8 +290,8 @@ type router struct{ *cluster.Router }
 
 func (r router) ID() string { return r.Name }
 
-func (r router) Kill(ctx context.Context) (string, error) {
-	return frontProcess{&r.FrontProcess}.Kill(ctx)
+func (r router) Kill(context.Context) (string, error) {
+	return killFront(&r.FrontProcess)
 }
 
 func (r router) Start(context.Context) error { return r.FrontProcess.Start() }

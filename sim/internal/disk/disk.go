@@ -1,7 +1,9 @@
 package disk
 
 import (
+	"maps"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -317,7 +319,7 @@ type Entry struct {
 // entries is sorted by name, because the order of a Go map would make runs differ.
 func (n *node) entries() []Entry {
 	list := make([]Entry, 0, len(n.names))
-	for _, name := range sortedKeys(n.names) {
+	for _, name := range slices.Sorted(maps.Keys(n.names)) {
 		list = append(list, Entry{name, n.names[name].info()})
 	}
 	return list

@@ -3,6 +3,7 @@ package disk
 import (
 	"encoding/binary"
 	"hash"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -47,7 +48,7 @@ func walk(n *node, name string, durable bool, visit func(string, *node)) {
 	if durable {
 		names = n.durableNames
 	}
-	for _, part := range sortedKeys(names) {
+	for _, part := range slices.Sorted(maps.Keys(names)) {
 		walk(names[part], name+"/"+part, durable, visit)
 	}
 }
@@ -68,19 +69,10 @@ func clone(n *node, done map[*node]*node) *node {
 	done[n] = c
 	if n.directory {
 		c.names, c.durableNames = map[string]*node{}, map[string]*node{}
-		for _, name := range sortedKeys(n.durableNames) {
+		for _, name := range slices.Sorted(maps.Keys(n.durableNames)) {
 			child := clone(n.durableNames[name], done)
 			c.names[name], c.durableNames[name] = child, child
 		}
 	}
 	return c
-}
-
-func sortedKeys(m map[string]*node) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

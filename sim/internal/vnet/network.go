@@ -3,6 +3,7 @@ package vnet
 import (
 	"cmp"
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -120,7 +121,7 @@ func (h *Host) wake() {
 // Crash ends the program. With power, the kernel ends too, so the other hosts notice nothing until
 // this one has started again.
 func (h *Host) Crash(power bool) {
-	for _, port := range sortedPorts(h.listeners) {
+	for _, port := range slices.Sorted(maps.Keys(h.listeners)) {
 		h.listeners[port].close(power)
 	}
 	for _, e := range h.sortedEnds() {
@@ -158,15 +159,6 @@ func (h *Host) sortedEnds() []*End {
 		return -1
 	})
 	return list
-}
-
-func sortedPorts(m map[int]*Listener) []int {
-	ports := make([]int, 0, len(m))
-	for p := range m {
-		ports = append(ports, p)
-	}
-	slices.Sort(ports)
-	return ports
 }
 
 // Errno is a WASI preview 1 error number; 0 is success.

@@ -31,23 +31,12 @@ func (s *FrontProcess) Start() error {
 	if s.running != nil {
 		return fmt.Errorf("%s runs already", s.Name)
 	}
-	log, err := os.OpenFile(s.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	cmd := exec.Command(s.program, s.arguments...)
 	cmd.Env = append(os.Environ(), s.env...)
-	cmd.Stdout, cmd.Stderr = log, log
-	killWithParent(cmd)
-	if err := cmd.Start(); err != nil {
+	p, err := startProcess(cmd, s.LogFile)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", s.Name, err)
 	}
-	p := &process{cmd: cmd, ended: make(chan struct{})}
-	go func() {
-		p.err = cmd.Wait()
-		close(p.ended)
-	}()
 	s.running = p
 	return nil
 }
@@ -56,26 +45,14 @@ func (s *FrontProcess) Start() error {
 func (s *FrontProcess) Alive() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.alive()
-}
-
-func (s *FrontProcess) alive() error {
-	if s.running == nil {
-		return fmt.Errorf("%s does not run", s.Name)
-	}
-	select {
-	case <-s.running.ended:
-		return fmt.Errorf("%s ended unasked: %v, see %s", s.Name, s.running.err, s.LogFile)
-	default:
-		return nil
-	}
+	return s.running.alive(s.Name, s.LogFile)
 }
 
 // Signal sends a signal to the process that was started.
 func (s *FrontProcess) Signal(signal syscall.Signal) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.alive(); err != nil {
+	if err := s.running.alive(s.Name, s.LogFile); err != nil {
 		return err
 	}
 	return s.running.cmd.Process.Signal(signal)
@@ -85,7 +62,7 @@ func (s *FrontProcess) Signal(signal syscall.Signal) error {
 func (s *FrontProcess) Kill() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.alive(); err != nil {
+	if err := s.running.alive(s.Name, s.LogFile); err != nil {
 		return err
 	}
 	// killWithParent has put it into its own process group.
