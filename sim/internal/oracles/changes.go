@@ -22,6 +22,7 @@ const finishTime = 90 * time.Second
 // often, because each question takes CPU time.
 func (lv *liveness) eventually(oracle string, limit time.Duration, problem func() string) {
 	end := lv.Timeline.Now().Add(limit)
+	lv.seenCommits = map[uint32]uint64{}
 	for pause := 500 * time.Millisecond; !lv.Journal.Stopped; pause += pause / 4 {
 		why := problem()
 		if why == "" {

@@ -1,6 +1,7 @@
 package oracles
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +20,10 @@ type liveness struct {
 	nemesis        *faults.Nemesis
 	logs           *LogChecker
 	administration *administration
+	// seenCommits are the commit indexes, by shard, that the present check saw when it last asked.
+	// Replicas must reach these, not the newest: while many shards write entries for expiry, some
+	// follower always lacks the newest one.
+	seenCommits map[uint32]uint64
 }
 
 // convergenceTime is the time in which a shard must recover after the last fault. It is several
@@ -129,10 +134,19 @@ func (lv *liveness) disagreement(alive []*cluster.Node) (wire.ClusterStatus, str
 	for _, n := range alive {
 		living[n.Name] = true
 	}
+	why := ""
 	for _, shard := range status.Shards {
-		if why := disagreementOf(shard, living, lv.Tap.CommittedBefore(shard.Shard, asked)); why != "" {
-			return status, why
+		commit := lv.Tap.CommittedBefore(shard.Shard, asked)
+		for _, r := range shard.Replicas {
+			if living[r.ID] && r.Status != nil {
+				commit = max(commit, r.Status.CommitIndex)
+			}
 		}
+		why = cmp.Or(why, disagreementOf(shard, living, cmp.Or(lv.seenCommits[shard.Shard], commit)))
+		lv.seenCommits[shard.Shard] = commit
+	}
+	if why != "" {
+		return status, why
 	}
 	if want := len(lv.Topology.ShardNumbers()); len(status.Shards) != want {
 		return status, fmt.Sprintf("the status has %d shards, want %d", len(status.Shards), want)
@@ -146,11 +160,6 @@ func (lv *liveness) disagreement(alive []*cluster.Node) (wire.ClusterStatus, str
 func disagreementOf(s wire.ShardStatus, living map[string]bool, commit uint64) string {
 	if s.Leader == "" {
 		return fmt.Sprintf("shard %d has no leader", s.Shard)
-	}
-	for _, r := range s.Replicas {
-		if living[r.ID] && r.Status != nil {
-			commit = max(commit, r.Status.CommitIndex)
-		}
 	}
 	digests := map[uint64]string{}
 	for _, r := range s.Replicas {
