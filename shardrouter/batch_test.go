@@ -23,12 +23,12 @@ func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
 		operations []operation
 		want       []int
 	}{
-		"refused at the end":                          {[]operation{{"a", applied, ""}, {"a", refused, ""}, {"b", refused, ""}}, []int{1, 2}},
-		"a later operation on the key was applied":    {[]operation{{"a", refused, ""}, {"b", refused, ""}, {"a", applied, ""}}, []int{1}},
-		"a later operation on the key is unknown":     {[]operation{{"a", refused, ""}, {"a", unknown, ""}}, nil},
-		"the key's slot moved":                        {[]operation{{"a", applied, ""}, {"a", moved, ""}, {"a", moved, ""}}, []int{1, 2}},
-		"an earlier operation is unknown":             {[]operation{{"a", unknown, ""}, {"a", refused, ""}}, []int{1}},
-		"an earlier one is unknown, this is numbered": {[]operation{{"a", unknown, "k"}, {"a", refused, "k"}, {"b", refused, ""}}, []int{2}},
+		"refused at the end":                           {[]operation{{"a", applied, ""}, {"a", refused, ""}, {"b", refused, ""}}, []int{1, 2}},
+		"a later operation on the key was applied":     {[]operation{{"a", refused, ""}, {"b", refused, ""}, {"a", applied, ""}}, []int{1}},
+		"a later operation on the key is unknown":      {[]operation{{"a", refused, ""}, {"a", unknown, ""}}, nil},
+		"the key's slot moved":                         {[]operation{{"a", applied, ""}, {"a", moved, ""}, {"a", moved, ""}}, []int{1, 2}},
+		"an earlier operation is unknown":              {[]operation{{"a", unknown, ""}, {"a", refused, ""}}, []int{1}},
+		"an earlier one is unknown, this is sequenced": {[]operation{{"a", unknown, "k"}, {"a", refused, "k"}, {"b", refused, ""}}, []int{2}},
 	} {
 		var items []*kv.Request
 		var results []kv.Result

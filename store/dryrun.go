@@ -75,7 +75,7 @@ func (s *slotContent) dryRunRepetition(c *Command, r Result, inherited uint64) (
 	if c.Number > 0 {
 		check = c.Number<<checkBits | check>>(64-checkBits)
 	}
-	if first.check() == check && (first.share() == numbered) == (c.Number > 0) {
+	if first.check() == check && (first.share() == sequenced) == (c.Number > 0) {
 		return first.replay(r, inherited), !first.code().Applied()
 	}
 	r.Code = c.checkNumber(first)

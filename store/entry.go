@@ -85,7 +85,7 @@ func appendWrite(dst []byte, c *Command) []byte {
 	if c.Condition == IfRevision {
 		dst = binary.AppendUvarint(dst, uint64(c.Revision))
 	}
-	if flags&flagNumbered != 0 {
+	if flags&flagSequenced != 0 {
 		dst = binary.AppendUvarint(dst, c.Number)
 		dst = binary.AppendUvarint(dst, c.After)
 	}
@@ -108,10 +108,10 @@ func appendWrite(dst []byte, c *Command) []byte {
 
 // Flags of a write. The lowest two bits of the same byte are the condition.
 const (
-	flagBatched  = 1 << 2
-	flagNumbered = 1 << 3
-	flagExpires  = 1 << 4
-	flagDeadline = 1 << 5
+	flagBatched   = 1 << 2
+	flagSequenced = 1 << 3
+	flagExpires   = 1 << 4
+	flagDeadline  = 1 << 5
 )
 
 func (c *Command) flags() (flags byte) {
@@ -119,7 +119,7 @@ func (c *Command) flags() (flags byte) {
 		flags |= flagBatched
 	}
 	if c.Number > 0 {
-		flags |= flagNumbered
+		flags |= flagSequenced
 	}
 	if c.TTL > 0 && c.Kind != CommandDelete {
 		flags |= flagExpires
@@ -332,7 +332,7 @@ func decodeFlags(c *cursor, cmd *Command) {
 	if cmd.Condition == IfRevision {
 		cmd.Revision = Revision(c.uvarint())
 	}
-	if flags&flagNumbered != 0 {
+	if flags&flagSequenced != 0 {
 		if cmd.Number, cmd.After = c.uvarint(), c.uvarint(); cmd.Number == 0 {
 			c.fail()
 		}

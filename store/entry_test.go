@@ -158,7 +158,7 @@ func TestDamagedEntries(t *testing.T) {
 		"expiry limit of 0":      "04" + "00" + "00" + "00" + "00" + "00",
 		"older version":          "02" + "00" + "00" + "00" + "00",
 		"unknown flag":           head + "01" + "11" + "10" + "00" + "00",
-		"numbered 0":             head + "01" + "11" + "08" + "00" + "00" + "00" + "00",
+		"sequenced 0":            head + "01" + "11" + "08" + "00" + "00" + "00" + "00",
 		"unknown command":        head + "01" + "0500",
 		"bytes behind":           head + "00" + "00",
 		"more than there is":     head + "ffffffff0f",

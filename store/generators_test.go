@@ -102,10 +102,10 @@ func drawWrite(t *rapid.T, kind CommandKind, key []byte) Command {
 		c.Revision = Revision(rapid.IntRange(0, 30).Draw(t, "revision"))
 	}
 	c.IdempotencyKey = drawIdempotencyKey(t)
-	switch pick(t, "share", single, single, batched, numbered) {
+	switch pick(t, "share", single, single, batched, sequenced) {
 	case batched:
 		c.Batched = true
-	case numbered:
+	case sequenced:
 		c.Number, c.After = rapid.Uint64Range(1, 5).Draw(t, "number"), rapid.Uint64Range(0, 3).Draw(t, "after")
 	}
 	return c

@@ -21,7 +21,7 @@ func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 			r.Code = IdempotencyFull
 			return r
 		}
-	case first.check() == check && (first.share() == numbered) == (c.Number > 0):
+	case first.check() == check && (first.share() == sequenced) == (c.Number > 0):
 		return first.replay(r, m.state.inherited)
 	default:
 		if r.Code = c.checkNumber(first); r.Code != 0 {
@@ -57,7 +57,7 @@ func (m *StateMachine) unlessRepeated(c *Command, refusal Result) Result {
 // write that was lost in between.
 func (c *Command) checkNumber(last idempotencyRow) Code {
 	switch {
-	case c.Number == 0 || last.share() != numbered || c.Number == last.number():
+	case c.Number == 0 || last.share() != sequenced || c.Number == last.number():
 		return IdempotencyMismatch
 	case c.Number < last.number():
 		return IdempotencyPassed

@@ -192,7 +192,7 @@ func TestFloodsLeaveSpace(t *testing.T) {
 			}
 			return all
 		},
-		"numbered": func(prefix string) []Command {
+		"sequenced": func(prefix string) []Command {
 			all := keys(prefix, '7', 3000, true)
 			for i := range all {
 				all[i].Number = 1

@@ -73,7 +73,7 @@ func (o idempotencyRow) entry(inherited uint64) (index, term uint64) {
 // valid reports whether a row from a snapshot is possible.
 func (o idempotencyRow) valid() bool {
 	known := o.code() >= Created && o.code() <= PreconditionFailed || o.code() >= Incremented && o.code() <= ExecutedElse || o.code() == ReadsTooMuch
-	return known && o.share() < Shares && (o.share() != numbered || o.number() > 0)
+	return known && o.share() < Shares && (o.share() != sequenced || o.number() > 0)
 }
 
 // IdempotencyRow says what happened to the first request with an idempotency key in one slot; for
@@ -95,7 +95,7 @@ func (o idempotencyRow) public(s Slot, inherited uint64) IdempotencyRow {
 	} else {
 		row.Index, row.Term = o.entry(inherited)
 	}
-	if o.share() == numbered {
+	if o.share() == sequenced {
 		row.Number = o.number()
 	}
 	return row

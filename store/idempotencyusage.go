@@ -20,9 +20,9 @@ const (
 type Share uint8
 
 const (
-	single   Share = 0 // writes that were sent alone
-	batched  Share = 1 // writes that were sent with others in one request; these can be much faster
-	numbered Share = 2 // one row for all writes under one key
+	single    Share = 0 // writes that were sent alone
+	batched   Share = 1 // writes that were sent with others in one request; these can be much faster
+	sequenced Share = 2 // one row for all writes under one key
 	// Shares is the number of shares.
 	Shares = 3
 )
@@ -31,7 +31,7 @@ const (
 func (c *Command) Share() Share {
 	switch {
 	case c.Number > 0:
-		return numbered
+		return sequenced
 	case c.Batched:
 		return batched
 	}
@@ -40,7 +40,7 @@ func (c *Command) Share() Share {
 
 // limit is the maximum number of rows of a share, for all slots of a shard together.
 func (of Share) limit(bytes uint64) uint64 {
-	return bytes / IdempotencyRowBytes * [Shares]uint64{single: 10, batched: 4, numbered: 2}[of] / 16
+	return bytes / IdempotencyRowBytes * [Shares]uint64{single: 10, batched: 4, sequenced: 2}[of] / 16
 }
 
 // period is the resolution of the age of a row, in elapsed time. Rows of one period are removed

@@ -165,7 +165,7 @@ func (s *fakeStore) batch(w http.ResponseWriter, r *http.Request) {
 		}
 		var result wire.BatchResult
 		if operation.IdempotencyNumber > 0 {
-			result = s.executeNumbered(operation, before)
+			result = s.executeSequenced(operation, before)
 		} else {
 			result = s.execute(operation)
 		}
@@ -175,9 +175,9 @@ func (s *fakeStore) batch(w http.ResponseWriter, r *http.Request) {
 	_ = encoder.Encode(wire.End{Complete: true, Count: n})
 }
 
-// executeNumbered handles writes with sequence numbers like the servers. before has the number of
+// executeSequenced handles writes with sequence numbers like the servers. before has the number of
 // the previous write in this batch.
-func (s *fakeStore) executeNumbered(o wire.BatchOperation, before map[string]uint64) wire.BatchResult {
+func (s *fakeStore) executeSequenced(o wire.BatchOperation, before map[string]uint64) wire.BatchResult {
 	in, number := o.IdempotencyKey+string(o.Key[len(o.Key)-1:]), o.IdempotencyNumber
 	after := before[in]
 	before[in] = number

@@ -99,7 +99,7 @@ func TestImportEndsOrWaitsByTheError(t *testing.T) {
 }
 
 // TestImportUsesOwnKeysWithoutSpaceForNumbers checks that each line is stored once with its own
-// idempotency key if other clients have used up the space for numbered keys.
+// idempotency key if other clients have used up the space for sequenced keys.
 func TestImportUsesOwnKeysWithoutSpaceForNumbers(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)

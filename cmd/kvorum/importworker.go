@@ -20,7 +20,7 @@ const (
 	// times as large.
 	importBatchBytes = 2 << 20
 	// ownKeysFor is how long each line gets its own idempotency key after the servers had no space
-	// for the numbered key of a lane.
+	// for the sequenced key of a lane.
 	ownKeysFor = 10 * time.Second
 )
 
@@ -163,7 +163,7 @@ func (w *importWorker) sortResults(lines []importLine, results []wire.BatchResul
 }
 
 // repeat prepares a line to be sent again. If other clients have used up the servers' space for
-// numbered idempotency keys, the line gets its own key without a number, for which there is
+// sequenced idempotency keys, the line gets its own key without a number, for which there is
 // separate space. A line may change its key only if no earlier copy of it can still be stored.
 func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
 	if r.Outcome == wire.Unknown {

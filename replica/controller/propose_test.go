@@ -100,9 +100,9 @@ func TestRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
 			command.IdempotencyKey, command.Batched = fmt.Sprint("batched", n), true
 			return command
 		}
-		numbered := func(n int) store.Command {
+		sequenced := func(n int) store.Command {
 			command := put("k", "v")
-			command.IdempotencyKey, command.Batched, command.Number = fmt.Sprint("numbered", n), true, 1
+			command.IdempotencyKey, command.Batched, command.Number = fmt.Sprint("sequenced", n), true, 1
 			return command
 		}
 		for _, kind := range []struct {
@@ -110,7 +110,7 @@ func TestRefusedIdempotencyKeysAreRarelyLogged(t *testing.T) {
 			command func(n int) store.Command
 			others  []store.Command
 		}{
-			{"numbered", numbered, []store.Command{batched(-1), single(-1)}},
+			{"sequenced", sequenced, []store.Command{batched(-1), single(-1)}},
 			{"batched", batched, []store.Command{single(-2)}},
 			{"single", single, nil},
 		} {

@@ -180,12 +180,12 @@ func TestFullQuotaAllowsRenewalsAndRepetitions(t *testing.T) {
 		s := newTestShard(t, 1, func(_ int, cfg *Config) { cfg.MemoryElsewhere = elsewhere.Load })
 		s.mustPut("plain", "v")
 		c := s.nodes[0]
-		lock, numbered := put("lock", "v"), put("numbered", "v")
+		lock, sequenced := put("lock", "v"), put("sequenced", "v")
 		lock.TTL, lock.IdempotencyKey = 60_000, "lock"
-		numbered.IdempotencyKey, numbered.Number = "numbered", 1
+		sequenced.IdempotencyKey, sequenced.Number = "sequenced", 1
 		transaction := store.Command{Kind: store.CommandTransact, Key: []byte("t"), IdempotencyKey: "t", Transaction: &store.Transaction{Then: []store.Command{put("t", "v")}}}
 		for _, isFull := range []bool{false, true} {
-			for _, command := range []store.Command{lock, numbered, transaction} {
+			for _, command := range []store.Command{lock, sequenced, transaction} {
 				if applied, err := c.Propose(t.Context(), command); err != nil || applied.Result.Replayed != isFull {
 					t.Errorf("%s, with a full quota %t: %+v, %v", command.Key, isFull, applied.Result, err)
 				}
@@ -195,8 +195,8 @@ func TestFullQuotaAllowsRenewalsAndRepetitions(t *testing.T) {
 		if _, err := c.Propose(t.Context(), store.Command{Kind: store.CommandSetExpiry, Key: lock.Key, TTL: 60_000}); err != nil {
 			t.Errorf("the renewal: %v", err)
 		}
-		numbered.Number++
-		for _, command := range []store.Command{numbered, {Kind: store.CommandSetExpiry, Key: []byte("plain"), TTL: 60_000}} {
+		sequenced.Number++
+		for _, command := range []store.Command{sequenced, {Kind: store.CommandSetExpiry, Key: []byte("plain"), TTL: 60_000}} {
 			if _, err := c.Propose(t.Context(), command); !errors.Is(err, newError(wire.CodeMemoryQuota, "")) {
 				t.Errorf("%s needs more memory, and got %v", command.Key, err)
 			}

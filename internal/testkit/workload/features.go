@@ -45,9 +45,9 @@ func Features() []Feature { return append(defaultFeatures(), exactFeatures()...)
 func exactFeatures() []Feature {
 	return []Feature{
 		{Name: "writes", Weight: 4, Needs: []Success{Modeled}, programs: owners(1, (*owner).writeOne, (*owner).readWeakly, (*owner).callTogether, (*owner).transact)},
-		{Name: "batches", Weight: 4, Needs: []Success{Modeled}, programs: owners(0, (*owner).sendBatch, (*owner).sendBatch, (*owner).sendNumbered, (*owner).callTogether)},
+		{Name: "batches", Weight: 4, Needs: []Success{Modeled}, programs: owners(0, (*owner).sendBatch, (*owner).sendBatch, (*owner).sendSequenced, (*owner).callTogether)},
 		{Name: "repeats", Weight: 6, Needs: []Success{Repeated}, programs: owners(0, (*owner).repeatOne, (*owner).repeatOne, (*owner).repeatOne, (*owner).repeatOne,
-			(*owner).repeatOne, (*owner).sendNumbered, (*owner).transact, (*owner).transact)},
+			(*owner).repeatOne, (*owner).sendSequenced, (*owner).transact, (*owner).transact)},
 		{Name: "listings", Weight: 5, Needs: []Success{Listed}, programs: owners(0, (*owner).list, (*owner).list, (*owner).listByHTTP, (*owner).readWeakly,
 			(*owner).deletePrefix, (*owner).backUp, (*owner).sendBatch)},
 		{Name: "races", Weight: 6, SpansShards: true, Needs: []Success{TransactionModeled, Raced}, programs: owners(1, (*owner).transact, (*owner).race)},

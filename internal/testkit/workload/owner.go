@@ -41,7 +41,7 @@ type step = func(*owner)
 
 func allSteps() []step {
 	return []step{
-		(*owner).writeOne, (*owner).readOne, (*owner).callTogether, (*owner).sendBatch, (*owner).sendNumbered, (*owner).transact, (*owner).race,
+		(*owner).writeOne, (*owner).readOne, (*owner).callTogether, (*owner).sendBatch, (*owner).sendSequenced, (*owner).transact, (*owner).race,
 		(*owner).repeatOne, (*owner).deletePrefix, (*owner).list, (*owner).readWeakly, (*owner).backUp, (*owner).readByHTTP, (*owner).writeByHTTP, (*owner).pauseWatch,
 	}
 }

@@ -64,9 +64,9 @@ func (o *owner) sendBatch() {
 	o.execute(BatchOrder, sendAsBatch, operations...)
 }
 
-// sendNumbered continues a stream of writes with sequence numbers, or begins a new one after a
+// sendSequenced continues a stream of writes with sequence numbers, or begins a new one after a
 // failure.
-func (o *owner) sendNumbered() {
+func (o *owner) sendSequenced() {
 	if o.stream == "" {
 		o.stream = client.NewIdempotencyKey()
 	}
