@@ -37,6 +37,7 @@ func ExampleNew() {
 	})
 	check(err)
 	defer c.Close()
+	// Output:
 }
 
 // A write has three outcomes.

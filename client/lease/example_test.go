@@ -3,16 +3,20 @@ package lease_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lease"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // A service registers its address for as long as it runs.
 func ExampleGrant() {
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}})
+	config, stopCluster, _ := testcluster.Open(nil) // stands for your client.Config
+	defer stopCluster()
+	c, err := client.New(config)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -26,11 +30,7 @@ func ExampleGrant() {
 	if err := l.Put(ctx, "services:mail", []byte("10.0.0.7:25")); err != nil {
 		log.Fatal(err)
 	}
-	for range time.Tick(ttl / 3) {
-		if err := l.KeepAlive(ctx); errors.Is(err, lease.ErrEnded) {
-			log.Fatal("the address is no longer registered")
-		} else if err != nil {
-			log.Print("trying again soon: ", err)
-		}
-	}
+	err = l.KeepAlive(ctx) // repeat this three times in each ttl
+	fmt.Println("no longer registered:", errors.Is(err, lease.ErrEnded))
+	// Output: no longer registered: false
 }

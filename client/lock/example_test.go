@@ -7,11 +7,14 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // The work ends when it is done, or when the lock is lost.
 func ExampleAcquire() {
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}})
+	config, stopCluster, _ := testcluster.Open(nil) // stands for your client.Config
+	defer stopCluster()
+	c, err := client.New(config)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -31,7 +34,8 @@ func ExampleAcquire() {
 	defer stop()
 	go func() { <-l.Lost(); stop() }()
 	writeReport(working, l.Token())
+	// Output: written with a token: true
 }
 
 // writeReport stands for work that ends with its context, and sends the token with each write.
-func writeReport(_ context.Context, token uint64) { fmt.Println("written with token", token) }
+func writeReport(_ context.Context, token uint64) { fmt.Println("written with a token:", token > 0) }
