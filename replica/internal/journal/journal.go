@@ -32,6 +32,7 @@ type Journal struct {
 	started bool
 	closed  bool
 	writing bool   // one goroutine is the writer
+	urgent  int    // callers of beginWriting; constant writes must not keep them waiting
 	buffer  []byte // the writer's
 
 	last      frame    // the newest durable frame
@@ -72,7 +73,7 @@ func (j *Journal) write(r record) error {
 	defer j.mu.Unlock()
 	j.queue = append(j.queue, own)
 	for !own.done {
-		if j.writing { // rule J2
+		if j.writing || j.urgent > 0 { // rule J2
 			j.changed.Wait()
 			continue
 		}
@@ -86,9 +87,11 @@ func (j *Journal) write(r record) error {
 // The callers of the following methods hold mu. Those that wait or write release it meanwhile.
 
 func (j *Journal) beginWriting() {
+	j.urgent++
 	for j.writing {
 		j.changed.Wait()
 	}
+	j.urgent--
 	j.writing = true
 }
 

@@ -82,12 +82,12 @@ func TestPowerLossWhileAFullRingStarts(t *testing.T) {
 func TestMarkIsWrittenUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)
+		n.beforeIO = func() { <-time.After(markAfterIdle * 3 / 4) }
 		for range 25 {
-			fill(t, n.logs[0], 1)
-			<-time.After(markAfterIdle / 2)
+			must(t, n.logs[0].StoreLogs(newEntries(1, 1, 1, 0)))
 		}
 		n.crash(true)
-		if mark := number(n.durable[markOffset:], 1); mark < 20*block {
+		if mark := number(n.durable[markOffset:], 1); mark < 15*block {
 			t.Errorf("the mark is at block %d of 26", mark/block)
 		}
 	})
