@@ -53,6 +53,7 @@ type Node struct {
 	Swapped        bool   // it has another node's disk
 	Damage         string // kind of damage on its disk that the node must detect; "": none
 	MustRefuse     bool   // the damage is such that the program must not even start to serve
+	LacksJournal   bool   // its journal is damaged or gone, so no replica may start
 	OutsideCore    bool   // it is broken only until the core has recovered
 	Lost           bool   // it has died for good, and the cluster must replace it
 	BeyondRaft     bool   // its disk has damage that Raft does not tolerate

@@ -124,7 +124,10 @@ func (s *Supervisor) readLogLine(n *Node, line []byte) {
 		s.createdCluster(n)
 	}
 	if entry.Msg == "serving" && n.MustRefuse {
-		s.journal.Fail("damaged record", fmt.Sprintf("%s serves in spite of its damage: %s", n.Name, n.Damage))
+		s.journal.Fail("damaged record", fmt.Sprintf("%s serves although its node.json has a wrong bit", n.Name))
+	}
+	if entry.Msg == "entering follower state" && n.LacksJournal {
+		s.journal.Fail("damaged journal", fmt.Sprintf("%s starts a replica in spite of its damage: %s", n.Name, n.Damage))
 	}
 	shard := NoShard
 	if entry.Shard != nil {

@@ -245,8 +245,8 @@ func (rs *Rules) diskCall(n *Node, c disk.Call) disk.Verdict {
 		rs.events.occurred(n, AnyDiskCall, shard, c.Path)
 		rs.events.occurred(n, c.Kind.String(), shard, c.Path)
 	}
-	if n.MustRefuse && c.Kind != disk.Read && strings.HasSuffix(c.Path, JournalPath) {
-		rs.journal.Fail("damaged record", fmt.Sprintf("%s changes its journal (%s) in spite of its damage: %s", n.Name, c.Kind, n.Damage))
+	if n.LacksJournal && c.Kind != disk.Read && strings.HasSuffix(c.Path, JournalPath) {
+		rs.journal.Fail("damaged journal", fmt.Sprintf("%s changes its journal (%s) in spite of its damage: %s", n.Name, c.Kind, n.Damage))
 	}
 	for _, r := range rs.Disks {
 		if r.Node != n || r.Call == nil {

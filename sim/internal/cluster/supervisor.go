@@ -221,7 +221,7 @@ func (s *Supervisor) PowerOff(n *Node) (up func()) {
 func (s *Supervisor) WipeDisk(n *Node) (up func()) {
 	up = s.PowerOff(n)
 	n.Disk.Wipe()
-	n.Damage = DamageWiped
+	n.Damage, n.LacksJournal = DamageWiped, false
 	for _, o := range s.Observers {
 		o.Wiped(n)
 	}

@@ -174,7 +174,7 @@ func (inj *injection) damageWhileDown(damage func(n *cluster.Node, inj *injectio
 		n.Damage = what
 		inj.Journal.LogEvent("%s: %s", n.Name, what)
 		if strings.Contains(what, cluster.JournalPath) && lacksJournal(n) {
-			n.MustRefuse = true
+			n.LacksJournal = true
 			inj.Journal.Reach("journal damaged")
 		}
 	}

@@ -48,7 +48,8 @@ func All() []Oracle {
 		{"read index", "a replica answers a linearizable read only after it has applied every entry that a leader had reported as committed before the read began. For a bounded read, the same holds for the time that its limit allows"},
 		{"session reads", "a read with a session returns nothing older than what the session has already seen"},
 		{"one cluster", "once a shard has had a leader, no node creates another cluster"},
-		{"damaged record", "a node whose node.json or journal is damaged does not start to serve, and does not change its journal"},
+		{"damaged record", "a node whose node.json has a wrong bit does not start to serve"},
+		{"damaged journal", "a node whose journal is damaged or gone starts no replica, and does not change the file"},
 		{"disk-readable", "after a crash, node.json, the journal, and raft.db and identity.json of each replica can be read"},
 	}
 	promises := workload.Promises()
