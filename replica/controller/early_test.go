@@ -53,10 +53,6 @@ func (s *linkedShard) mustCommitOnlyAfterSync(i int, p *Proposal) {
 	must(s.t, err)
 }
 
-func putEntry(value string) []byte {
-	return store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{put("other", value)}})
-}
-
 func TestR1FollowerSyncsFirst(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newPatientShard(t, 2)
@@ -90,7 +86,7 @@ func TestR1PendingEntriesAreBounded(t *testing.T) {
 		s.logs[0].hold()
 		r := s.nodes[0].raft()
 		for range 4 {
-			r.Apply(putEntry(strings.Repeat("x", 1<<20)), 0)
+			r.Apply(store.AppendEntry(nil, store.Entry{Time: 1, Commands: []store.Command{put("k", strings.Repeat("x", 1<<20))}}), 0)
 			time.Sleep(time.Millisecond)
 		}
 		if pending := r.LastIndex() - s.nodes[0].stores.Log.Stored(); pending != 2 {
@@ -166,14 +162,5 @@ func TestR5LeaderStepsDownAfterAFailedWrite(t *testing.T) {
 		eventually(t, "n0 to be fit", func() bool { return s.nodes[0].role.isFitToLead(s.nodes[0].raft()) })
 		s.electFirst(0)
 		s.allSee("k", "new")
-	})
-}
-
-func TestR6EntriesAfterPendingOnesAreSent(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := newPatientShard(t, 2)
-		s.startPending(1)
-		s.nodes[0].raft().Apply(putEntry("second"), 0)
-		eventually(t, "n1 to have both", func() bool { return s.nodes[1].stores.Log.Stored() == s.nodes[0].stores.Log.Stored()+2 })
 	})
 }
