@@ -88,7 +88,7 @@ func newCostSide(b *testing.B, secrets []access.Secret) *costSide {
 			side.conns = append(side.conns, conn)
 		}
 	}
-	// Two leaders on one node take turns at its disk: the clusters must not differ in this.
+	// Two leaders on one node share its disk: the clusters must not differ in this.
 	c.eventually("leaders on two nodes", func(wire.PlacementPlan) bool {
 		leading := map[string]bool{}
 		for name, n := range c.nodes {

@@ -19,7 +19,7 @@ import (
 
 // Config describes one replica. All fields are needed but ClusterID, ID, Joins, Locate, Disks,
 // SplitSnapshot, SplitAt, SplitsChanged, Logger, Registerer, MemoryQuota, MemoryElsewhere,
-// Replicas, Scheduler and Activity.
+// Replicas and Activity.
 type Config struct {
 	Cluster   string
 	ClusterID string // see peer.Identity
@@ -60,8 +60,7 @@ type Config struct {
 	// Replicas returns how many replicas the node has open. They share the memory of the log cache.
 	// nil: this is the only one.
 	Replicas func() int
-	// Scheduler and Activity are shared by the replicas of the node; nil: this is the only one.
-	Scheduler  *ProposalScheduler
+	// Activity is shared by the replicas of the node; nil: this is the only one.
 	Activity   *Activity
 	Tuning     Tuning
 	Security   *peer.Security // of connections to other nodes
@@ -101,9 +100,6 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.MemoryQuota == 0 {
 		cfg.MemoryQuota = 1 << 62
-	}
-	if cfg.Scheduler == nil {
-		cfg.Scheduler = new(ProposalScheduler)
 	}
 	if cfg.Activity == nil {
 		cfg.Activity = new(Activity)

@@ -176,13 +176,13 @@ func TestWritesDoNotWaitAtAFormerLeader(t *testing.T) {
 
 // TestTransferHoldsUrgentWrites: with many transactions, entries would always be in flight.
 func TestTransferHoldsUrgentWrites(t *testing.T) {
-	b := waitingWrites(new(ProposalScheduler), 0)
+	b := newQueue()
 	resume := b.pauseForTransfer(t.Context())
 	b.enqueue(&Proposal{command: store.Command{Kind: store.CommandForget}, size: 100})
 	if len(b.take()) > 0 {
 		t.Error("an urgent write is proposed during a transfer")
 	}
-	if resume(); !woken(b) || len(b.take()) != 1 {
+	if resume(); len(b.due) == 0 || len(b.take()) != 1 {
 		t.Error("it is not proposed afterwards")
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/store"
@@ -147,7 +148,7 @@ func TestQueueBounds(t *testing.T) {
 // TestBatchBounds: one entry holds no more than its bounds, except for a single write that is
 // larger.
 func TestBatchBounds(t *testing.T) {
-	b := waitingWrites(new(ProposalScheduler), 0)
+	b := newQueue()
 	b.cfg.Tuning.BatchOperations, b.cfg.Tuning.BatchBytes = 5, 1000
 	sizes := []int{100, 100, 100, 100, 100, 100, 900, 5000, 10, 990, 1, 1}
 	for _, size := range sizes {
@@ -199,7 +200,7 @@ func TestRaftErrorOutcomes(t *testing.T) {
 }
 
 func TestCommitsLeaveSpaceForOtherWrites(t *testing.T) {
-	b := waitingWrites(nil, 0)
+	b := newQueue()
 	of := func(kind store.CommandKind, size int) *Proposal {
 		return &Proposal{command: store.Command{Kind: kind}, size: size}
 	}
@@ -267,4 +268,8 @@ func TestForgettingWaitsForABackup(t *testing.T) {
 			t.Errorf("%d writes wait", queued)
 		}
 	})
+}
+
+func newQueue() *proposalQueue {
+	return &proposalQueue{env: &env{cfg: Config{Tuning: DefaultTuning()}}, due: await.NewSignal()}
 }

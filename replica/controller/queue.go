@@ -27,7 +27,6 @@ type proposalQueue struct {
 		closed   bool
 		hold     hold
 		pauses   int // see pauseForTransfer
-		turn     turnState
 	}
 	due await.Signal // an entry may be due: the proposer then calls take
 }
@@ -44,8 +43,7 @@ func (q *proposalQueue) mayPropose() bool {
 	if len(q.mu.queue) == 0 || q.mu.hold.id != "" {
 		return false
 	}
-	hasSpace := q.mu.inFlight == 0 || q.mu.inFlight < window.entries && !q.mu.inGap
-	return q.isFull() || hasSpace && !q.mu.turn.waits
+	return q.isFull() || q.mu.inFlight == 0 || q.mu.inFlight < window.entries && !q.mu.inGap
 }
 
 // isFull reports whether an entry would not hold more writes than wait now. The caller holds mu.
@@ -63,7 +61,6 @@ func (q *proposalQueue) signal() {
 
 // entryDone is called when an entry is no longer in flight.
 func (q *proposalQueue) entryDone() {
-	defer q.cfg.Scheduler.pass(q) // after mu: it wakes another one
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.mu.inFlight--
@@ -126,21 +123,10 @@ func (q *proposalQueue) inFlight() int {
 // that were cancelled. It returns nil if no entry is due. The batch is in flight until entryDone is
 // called.
 func (q *proposalQueue) take() []*Proposal {
-	batch := q.takeFromQueue()
-	if batch != nil && len(batch) == 0 { // all were cancelled, so no entry will end the turn
-		q.cfg.Scheduler.pass(q)
-	}
-	return batch
-}
-
-func (q *proposalQueue) takeFromQueue() []*Proposal {
 	t := &q.cfg.Tuning
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.mayPropose() {
-		return nil
-	}
-	if len(q.mu.urgent) == 0 && !q.isFull() && q.meter.window().entries == 1 && !q.takeTurn() {
 		return nil
 	}
 	batch := make([]*Proposal, 0, min(len(q.mu.urgent)+len(q.mu.queue), t.BatchOperations))

@@ -24,13 +24,12 @@ func (l slowLog) StoreLogs(entries []*raft.Log) error {
 }
 
 // newDistantLeader returns the leader of a shard with the given times of network and disks.
-func newDistantLeader(t *testing.T, scheduler *ProposalScheduler, roundTrip, write time.Duration) *Controller {
+func newDistantLeader(t *testing.T, roundTrip, write time.Duration) *Controller {
 	s, shaper := newUnstartedShard(t, 3), new(memnet.Shaper)
 	shaper.Set("far", memnet.Link{Delay: (roundTrip - time.Millisecond) / 2}) // memnet adds the rest
 	s.change = func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.CommitTimeout = DefaultTuning().CommitTimeout
-		cfg.Scheduler = scheduler
 		cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			conn, err := dialFor(t)(ctx, address)
 			if err != nil {
@@ -46,7 +45,7 @@ func newDistantLeader(t *testing.T, scheduler *ProposalScheduler, roundTrip, wri
 }
 
 // medianPut is the latency for 32 clients that pause between their puts.
-func medianPut(t *testing.T, leaders []*Controller) time.Duration {
+func medianPut(t *testing.T, leader *Controller) time.Duration {
 	const clients, puts = 32, 20
 	all := make(samples, clients*puts)
 	var running sync.WaitGroup
@@ -55,7 +54,7 @@ func medianPut(t *testing.T, leaders []*Controller) time.Duration {
 			for n := range puts {
 				time.Sleep(rand.N(40 * time.Millisecond))
 				began := time.Now()
-				if _, err := leaders[client%len(leaders)].Propose(t.Context(), put("k", "v")); err != nil {
+				if _, err := leader.Propose(t.Context(), put("k", "v")); err != nil {
 					t.Error(err)
 				}
 				all[client*puts+n] = time.Since(began)
@@ -68,23 +67,11 @@ func medianPut(t *testing.T, leaders []*Controller) time.Duration {
 
 func TestPutTakesOneRoundTripAndOneWrite(t *testing.T) {
 	const roundTrip = 60 * time.Millisecond
-	for name, c := range map[string]struct {
-		shards         int
-		write, mayWait time.Duration
-	}{
-		"one shard":    {1, time.Millisecond, 3 * time.Millisecond},
-		"three shards": {3, time.Millisecond, 3 * time.Millisecond},
-		"slow disks":   {1, 10 * time.Millisecond, 10 * time.Millisecond},
-	} {
-		memnet.Run(t, name, func(t *testing.T) {
-			var leaders []*Controller
-			scheduler := new(ProposalScheduler)
-			for range c.shards {
-				leaders = append(leaders, newDistantLeader(t, scheduler, roundTrip, c.write))
-			}
-			median := medianPut(t, leaders)
-			if t.Log(median); median > roundTrip+c.write+c.mayWait {
-				t.Error("the median is too high")
+	for _, write := range []time.Duration{time.Millisecond, 10 * time.Millisecond} {
+		memnet.Run(t, write.String(), func(t *testing.T) {
+			limit := roundTrip + write + max(roundTrip/20, write) // the last part is for the gap
+			if median := medianPut(t, newDistantLeader(t, roundTrip, write)); median > limit {
+				t.Errorf("the median is %v, want at most %v", median, limit)
 			}
 		})
 	}
