@@ -26,6 +26,16 @@ func (d *replicaDirs) path(shard uint32) string {
 	return filepath.Join(d.root, fmt.Sprintf("%s%d", membership.ReplicaDirectoryPrefix, shard))
 }
 
+// recorded returns the directories of the replicas that are not removed.
+func (d *replicaDirs) recorded() (paths []string) {
+	for _, made := range d.member.Replicas() {
+		if !made.Removed {
+			paths = append(paths, d.path(made.Shard))
+		}
+	}
+	return paths
+}
+
 // shardOfDirectory returns the shard that the name of a replica's directory stands for.
 func shardOfDirectory(name string) (shard uint32, ok bool) {
 	number, ok := strings.CutPrefix(name, membership.ReplicaDirectoryPrefix)

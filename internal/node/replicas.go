@@ -40,7 +40,7 @@ type replicaHost struct {
 
 // openAll opens the node's replicas, and creates those that a new cluster begins with.
 func (h *replicaHost) openAll() error {
-	// Before any replica writes: the journal would drop the entries of one whose directory is gone.
+	// Also replicas that wait for a split: the journal would fill up if their directory is gone.
 	for _, made := range h.member.Replicas() {
 		if err := h.checkDirectory(made.Shard); err != nil && !made.Removed {
 			return err

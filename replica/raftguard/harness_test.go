@@ -37,7 +37,8 @@ func newFollower(t *testing.T) (s *follower, term, last uint64) {
 	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{Node: "n2"})
 	must(t, err)
 	disk := raftstore.NewDisk(path, 0, time.Minute)
-	stores, err := raftstore.Open(directory, raftstore.Options{Disk: disk, Journal: raftstore.NewJournal(path, 1<<20, disk), SizeStep: 1, SnapshotRetain: 2, Logger: NewLogger(logger)})
+	journal := raftstore.NewJournal(path, 1<<20, disk, func() []string { return []string{path} })
+	stores, err := raftstore.Open(directory, raftstore.Options{Disk: disk, Journal: journal, SizeStep: 1, SnapshotRetain: 2, Logger: NewLogger(logger)})
 	must(t, err)
 	s = &follower{t: t, stores: stores, log: &slowLog{LogStore: stores.Log}}
 	config, counter := raft.DefaultConfig(), prometheus.NewCounter(prometheus.CounterOpts{Name: "unused"})

@@ -40,9 +40,13 @@ func TestWrongJournalIsRefused(t *testing.T) {
 func TestJournalComesRoundWhileAReplicaIsClosed(t *testing.T) {
 	for _, isRemoved := range []bool{false, true} {
 		closed, want := newCrashedDirectory(t), uint64(32)
+		// Neither a copy nor another file counts as a replica.
+		must(t, os.Symlink("journal", closed.file("../link")))
 		if isRemoved { // a new replica in its place must not get its entries
 			must(t, os.RemoveAll(closed.path))
 			want = 0
+		} else {
+			must(t, os.CopyFS(closed.file("../copy"), os.DirFS(closed.path)))
 		}
 		other := &testDirectory{t: t, path: closed.file("../n1")}
 		s := other.mustOpen()
@@ -65,5 +69,21 @@ func TestCleanStopLeavesAllEntriesInRaftBoltDB(t *testing.T) {
 	defer file.Close()
 	for index := range uint64(32) {
 		must(t, file.GetLog(index+1, new(raft.Log)))
+	}
+}
+
+func TestEntriesWaitForADirectoryThatIsPutBack(t *testing.T) {
+	for name, substitute := range map[string]string{"empty": memdir.New(t), "of another node": newUsedDirectory(t).path} {
+		f, original := newCrashedDirectory(t), filepath.Join(memdir.New(t), "n0")
+		must(t, os.Rename(f.path, original))
+		must(t, os.CopyFS(f.path, os.DirFS(substitute)))
+		other := &testDirectory{t: t, path: f.file("../n1")}
+		must(t, other.mustOpen().Close(t.Context()))
+		_ = other.journal.Close(t.Context()) // it cannot move all entries
+		must(t, os.RemoveAll(f.path))
+		must(t, os.Rename(original, f.path))
+		if last := f.mustOpen().Log.Stored(); last != 32 {
+			t.Errorf("%s: the log ends at %d, want 32", name, last)
+		}
 	}
 }

@@ -72,7 +72,10 @@ func (f *testDirectory) open() (*Store, error) {
 func (f *testDirectory) openStore(directory *Directory) (*Store, error) {
 	f.closeJournal()
 	disk := newTestDisk(f.path)
-	f.journal = NewJournal(f.file(".."), 64<<10, disk)
+	f.journal = NewJournal(f.file(".."), 64<<10, disk, func() []string {
+		paths, _ := filepath.Glob(f.file("../n?"))
+		return paths
+	})
 	return Open(directory, Options{Disk: disk, Journal: f.journal, CacheBytes: fixedBytes(1 << 20), SizeStep: 1 << 10, SnapshotRetain: 2, Logger: hclog.NewNullLogger()})
 }
 

@@ -37,7 +37,7 @@ func lockNodes(directories []string) (nodes []*stoppedNode, err error) {
 				return nodes, fmt.Errorf("%s and %s are the same data directory, or copies of it: name only the newest", other.directory, directory)
 			}
 		}
-		node := &stoppedNode{directory: directory, journal: raftstore.NewJournal(directory, 0, nil)}
+		node := &stoppedNode{directory: directory, journal: raftstore.NewJournal(directory, 0, nil, nil)}
 		if node.unlock, err = raftstore.LockDirectory(directory); err != nil {
 			return nodes, fmt.Errorf("%s cannot be locked: stop the node that uses it", directory)
 		}

@@ -73,8 +73,11 @@ func must(t *testing.T, err error) {
 func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 	made, path := membership.Replica{Shard: r.shard, ID: r.node}, node.replicaDirectory(r.shard)
 	options := raftstore.Options{Disk: raftstore.NewDisk(node.directory, 1, time.Minute), SizeStep: 1, SnapshotRetain: 1, Logger: hclog.NewNullLogger()}
-	options.Journal = raftstore.NewJournal(node.directory, 1<<20, options.Disk)
-	node.journal = raftstore.NewJournal(node.directory, 0, nil)
+	options.Journal = raftstore.NewJournal(node.directory, 1<<20, options.Disk, func() []string {
+		paths, _ := filepath.Glob(filepath.Join(node.directory, "shard-*"))
+		return paths
+	})
+	node.journal = raftstore.NewJournal(node.directory, 0, nil, nil)
 	if r.shard == 2 {
 		made.Parent, options.First = new(uint32(1)), &raftstore.FirstState{Index: 1, Term: 1}
 	}
