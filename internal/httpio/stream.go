@@ -1,8 +1,10 @@
 package httpio
 
 import (
+	"bufio"
 	"encoding/json"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
@@ -30,12 +32,17 @@ type Stream struct {
 	results wire.ResultEncoder
 }
 
+// streamWriters has the buffers of streams that have ended. Most replies to batches use a small
+// part of one, and a new one for each was much of a leader's garbage.
+var streamWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, streamBuffer) }}
+
 // NewStream prepares the headers; nothing is sent yet.
 func NewStream(w http.ResponseWriter) *Stream {
 	h := w.Header()
 	h.Set("Content-Type", ContentTypeNDJSON)
 	h.Set(wire.HeaderOutcome, string(wire.Applied))
-	s := &Stream{Buffer: NewBuffer(w, streamBuffer)}
+	s := &Stream{Buffer: Buffer{streamWriters.Get().(*bufio.Writer), deadlineWriter{w, http.NewResponseController(w)}}}
+	s.Reset(s.sink)
 	s.encoder = json.NewEncoder(s.Writer)
 	return s
 }
@@ -83,8 +90,13 @@ func (s *Stream) Rows(rows kv.Rows) (end wire.End) {
 	}
 }
 
-// End writes the last line and sends everything.
+// End writes the last line and sends everything. The stream cannot be used afterwards.
 func (s *Stream) End(end wire.End) error {
+	defer func() {
+		s.Reset(nil)
+		streamWriters.Put(s.Writer)
+		*s = Stream{}
+	}()
 	if err := s.Line(end); err != nil {
 		return err
 	}
