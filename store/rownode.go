@@ -3,23 +3,33 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
+
+	"github.com/zeebo/xxh3"
 )
 
 // Number of rows in a leaf, and of children in an inner node. The root, and nodes that were split
 // for keys in ascending order, can have fewer than minCount. With larger nodes the tree has fewer
-// levels, with smaller ones a write copies less. Both kinds fill a size class of the allocator.
+// levels, with smaller ones a write copies less.
 const (
 	maxCount = 16
 	minCount = maxCount/2 - 1
 )
 
-// rowNode is a node of a rowTree. It is in one allocation with its rows or branches.
+// rowNode is a node of a rowTree. It is in one allocation with its leaf or branches.
 type rowNode struct {
 	generation uint64
-	count      int            // of rows or children
-	rows       *[maxCount]row // nil in an inner node
-	*branches                 // nil in a leaf
+	count      int // of rows or children
+	*leaf          // nil in an inner node
+	*branches      // nil in a leaf
 }
+
+type leaf struct {
+	tags [maxCount]byte // a hash of each key, so that find seldom reads another row
+	rows [maxCount]row
+}
+
+func tagOf(key []byte) byte { return byte(xxh3.Hash(key)) }
 
 type branches struct {
 	bounds   bounds
@@ -30,9 +40,9 @@ func newRowNode(generation uint64, isLeaf bool) *rowNode {
 	if isLeaf {
 		n := new(struct {
 			node rowNode
-			rows [maxCount]row
+			leaf leaf
 		})
-		n.node.generation, n.node.rows = generation, &n.rows
+		n.node.generation, n.node.leaf = generation, &n.leaf
 		return &n.node
 	}
 	n := new(struct {
@@ -43,24 +53,24 @@ func newRowNode(generation uint64, isLeaf bool) *rowNode {
 	return &n.node
 }
 
-func (n *rowNode) isLeaf() bool { return n.rows != nil }
+func (n *rowNode) isLeaf() bool { return n.leaf != nil }
 
-// search returns the index that the row of key has in a leaf, or would have.
-func (n *rowNode) search(key []byte) (i int, found bool) {
-	n.prefetch()
-	low, high := 0, n.count
-	for low < high {
-		middle := int(uint(low+high) / 2)
-		switch c := bytes.Compare(key, n.rows[middle].key()); {
-		case c > 0:
-			low = middle + 1
-		case c < 0:
-			high = middle
-		default:
-			return middle, true
+// find returns the index of the row of key in a leaf, -1 if there is none.
+func (n *rowNode) find(key []byte) int {
+	wanted := tagOf(key)
+	for i, tag := range n.tags[:n.count] {
+		if tag == wanted && bytes.Equal(key, n.rows[i].key()) {
+			return i
 		}
 	}
-	return low, false
+	return -1
+}
+
+// search returns the index that the row of key has in a leaf, or would have.
+func (n *rowNode) search(key []byte) int {
+	n.prefetch()
+	i, _ := slices.BinarySearchFunc(n.rows[:n.count], key, func(r row, key []byte) int { return bytes.Compare(r.key(), key) })
+	return i
 }
 
 // prefetch reads a byte of each key of a leaf. The CPU waits for these at the same time, whereas a
@@ -85,7 +95,8 @@ func (n *rowNode) endsBefore(key []byte) bool {
 func (n *rowNode) share(right *rowNode, count int) (bound bounds) {
 	rest := n.count + right.count - count
 	if n.isLeaf() {
-		divide(n.rows, right.rows, n.count, count)
+		divide(&n.rows, &right.rows, n.count, count)
+		divide(&n.tags, &right.tags, n.count, count)
 		if rest > 0 {
 			bound = boundBetween(n.rows[count-1].key(), right.rows[0].key())
 		}

@@ -46,7 +46,7 @@ func (t *rowTree) get(key []byte) row {
 	for !n.isLeaf() {
 		n = n.children[n.bounds.search(key)]
 	}
-	if i, found := n.search(key); found {
+	if i := n.find(key); i >= 0 {
 		return n.rows[i]
 	}
 	return nil
@@ -81,7 +81,7 @@ func (t *rowTree) writable(p **rowNode) *rowNode {
 	if n := *p; n.generation != t.generation {
 		c := newRowNode(t.generation, n.isLeaf())
 		if c.count = n.count; n.isLeaf() {
-			*c.rows = *n.rows
+			*c.leaf = *n.leaf
 		} else {
 			*c.branches = *n.branches
 		}
@@ -94,7 +94,7 @@ func (t *rowTree) writable(p **rowNode) *rowNode {
 // store a row with this key there before it uses the tree again.
 func (t *rowTree) locate(key []byte) *row {
 	if n := t.tail; n != nil && n.count < maxCount && n.endsBefore(key) {
-		return t.insert(n, n.count)
+		return t.insert(n, n.count, key)
 	}
 	if t.root == nil {
 		t.root = newRowNode(t.generation, true)
@@ -115,17 +115,17 @@ func (t *rowTree) locate(key []byte) *row {
 	if t.tail = nil; isLast {
 		t.tail = n
 	}
-	i, found := n.search(key)
-	if found {
+	if i := n.find(key); i >= 0 {
 		return &n.rows[i]
 	}
-	return t.insert(n, i)
+	return t.insert(n, n.search(key), key)
 }
 
 // insert adds an empty place for a row to a leaf of this generation that is not full.
-func (t *rowTree) insert(n *rowNode, i int) *row {
+func (t *rowTree) insert(n *rowNode, i int, key []byte) *row {
 	copy(n.rows[i+1:n.count+1], n.rows[i:])
-	n.rows[i] = nil
+	copy(n.tags[i+1:], n.tags[i:])
+	n.rows[i], n.tags[i] = nil, tagOf(key)
 	n.count++
 	t.rows++
 	return &n.rows[i]
@@ -170,7 +170,8 @@ func (t *rowTree) delete(key []byte) row {
 func (t *rowTree) remove(p **rowNode, key []byte) {
 	n := t.writable(p)
 	if n.isLeaf() {
-		i, _ := n.search(key)
+		i := n.find(key)
+		copy(n.tags[i:], n.tags[i+1:])
 		n.count = len(slices.Delete(n.rows[:n.count], i, i+1))
 		return
 	}

@@ -26,8 +26,7 @@ func (it *rowIter) seek(start []byte) bool {
 		i := n.bounds.search(start)
 		it.path, n = append(it.path, rowStep{n, i}), n.children[i]
 	}
-	i, _ := n.search(start)
-	it.path = append(it.path, rowStep{n, i - 1})
+	it.path = append(it.path, rowStep{n, n.search(start) - 1})
 	return it.next()
 }
 
