@@ -101,12 +101,22 @@ func releaseInPauses(ctx context.Context) {
 			return
 		}
 		now := readHeap()
-		if shouldRelease(now, before, released) {
+		if released = skipLargeGrowth(now, released); shouldRelease(now, before, released) {
 			debug.FreeOSMemory()
 			released = readHeap()
 		}
 		before = now
 	}
+}
+
+// skipLargeGrowth counts a heap that has grown large as released. It keeps its space for garbage:
+// getting that back page by page would slow down writes for seconds.
+func skipLargeGrowth(now, released heapState) heapState {
+	const largeBytes = 512 << 20
+	if now.live > max(released.live, largeBytes) {
+		return now
+	}
+	return released
 }
 
 // shouldRelease compares the heap with that of pauseTime before, and with that after the last

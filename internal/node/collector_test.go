@@ -83,10 +83,12 @@ func TestMemoryIsReleasedInAPauseAfterTheDataChanged(t *testing.T) {
 		"deleted":             {200 * mib, 10 * mib, 0, true},
 		"still loading":       {0, 200 * mib, 2 * mib, false},
 		"overwritten":         {200 * mib, 230 * mib, 0, false},
-		"little of much data": {10_000 * mib, 10_200 * mib, 0, false},
+		"little of much data": {10_000 * mib, 9_800 * mib, 0, false},
+		"loaded much":         {0, 2000 * mib, 0, false},
+		"deleted much":        {2000 * mib, 1000 * mib, 0, true},
 	} {
 		now := heapState{live: c.live, allocated: 1<<30 + c.allocated}
-		if got := shouldRelease(now, heapState{allocated: 1 << 30}, heapState{live: c.liveAtRelease}); got != c.want {
+		if got := shouldRelease(now, heapState{allocated: 1 << 30}, skipLargeGrowth(now, heapState{live: c.liveAtRelease})); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

@@ -26,7 +26,7 @@ type Tuning struct {
 	SnapshotRetain    int           `name:"snapshot-retain" default:"2" hidden:"" help:"Snapshots to keep."`
 	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" hidden:"" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`
 	TrailingBytes     uint64        `name:"trailing-bytes" default:"67108864" hidden:"" help:"Limit of trailing-logs in bytes. Half the size of the data is a limit, too."`
-	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" hidden:"" help:"Memory for the newest log entries on their way to followers. The replicas of a node share it. 0: up to 32 MiB, depending on the available memory."`
+	LogCacheBytes     uint64        `name:"log-cache-bytes" default:"0" hidden:"" help:"Memory for the newest log entries on their way to followers. The replicas of a node share it. 0: up to 16 MiB, depending on the available memory."`
 
 	BatchOperations int           `name:"batch-operations" default:"512" hidden:"" help:"Operations in one log entry."`
 	BatchBytes      int           `name:"batch-bytes" default:"262144" hidden:"" help:"Bytes of operations in one log entry (a larger single operation goes alone)."`
@@ -62,7 +62,7 @@ func DefaultTuning() Tuning {
 // in all, with their copies: those in flight, messages to followers, and the cache.
 func (t Tuning) WithMemory(bytes uint64) Tuning {
 	if t.LogCacheBytes == 0 {
-		t.LogCacheBytes = min(bytes/4, 32<<20)
+		t.LogCacheBytes = min(bytes/4, 16<<20)
 	}
 	if t.MaxAppendEntries == 0 {
 		// Raft reads so many for each message, and an entry may have more than a megabyte.
