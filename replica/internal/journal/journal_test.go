@@ -223,3 +223,20 @@ func BenchmarkAppend(b *testing.B) {
 		must(b, log.StoreLogs(entries))
 	}
 }
+
+func TestReadOverwritesOnlyTheGivenEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t)
+		defer n.crash(false)
+		l := n.logs[0]
+		must(t, l.StoreLogs([]*raft.Log{{Index: 1, Data: []byte("one")}, {Index: 2, Data: []byte("two")}}))
+		log, err := l.journal.Read(l.stream.id, l.older)
+		must(t, err)
+		var first, second raft.Log
+		must(t, log.GetLog(1, &first))
+		allocations := testing.AllocsPerRun(10, func() { must(t, log.GetLog(2, &second)) })
+		if string(first.Data)+string(second.Data) != "onetwo" || allocations > 0 {
+			t.Errorf("%q and %q with %v allocations", first.Data, second.Data, allocations)
+		}
+	})
+}

@@ -62,15 +62,33 @@ func (j *Journal) Open(id uint64, open func() (Archive, error)) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, err := j.Read(id, archive)
+	log, err := j.newLog(id, archive)
 	if err == nil {
 		s.archive = archive
 	}
 	return log, err
 }
 
-// Read returns the log of a stream, only for reading.
-func (j *Journal) Read(id uint64, archive raft.LogStore) (*Log, error) {
+// Read returns the log of a stream, only for reading by one goroutine. Like that of raft-boltdb, its
+// GetLog uses the memory of out.Data again: a start reads all entries, and garbage would delay it.
+func (j *Journal) Read(id uint64, archive raft.LogStore) (raft.LogStore, error) {
+	log, err := j.newLog(id, archive)
+	return &reader{Log: log}, err
+}
+
+type reader struct {
+	*Log
+	buffer []byte
+}
+
+func (r *reader) GetLog(index uint64, out *raft.Log) error {
+	data := out.Data[:0]
+	err := r.get(index, out, &r.buffer)
+	out.Data = append(data, out.Data...)
+	return err
+}
+
+func (j *Journal) newLog(id uint64, archive raft.LogStore) (*Log, error) {
 	archived, err := spanOf(archive)
 	if err != nil {
 		return nil, err
@@ -120,7 +138,10 @@ func (l *Log) locate(index uint64) (at location, isInLog bool) {
 }
 
 // GetLog implements raft.LogStore.
-func (l *Log) GetLog(index uint64, out *raft.Log) error {
+func (l *Log) GetLog(index uint64, out *raft.Log) error { return l.get(index, out, new([]byte)) }
+
+// get may leave out.Data in the buffer.
+func (l *Log) get(index uint64, out *raft.Log, buffer *[]byte) error {
 	at, isInLog := l.locate(index)
 	if !isInLog {
 		return raft.ErrLogNotFound
@@ -128,10 +149,11 @@ func (l *Log) GetLog(index uint64, out *raft.Log) error {
 	if at.length == 0 {
 		return l.older.GetLog(index, out)
 	}
-	b := make([]byte, at.length)
+	*buffer = slices.Grow(*buffer, int(at.length))
+	b := (*buffer)[:at.length]
 	err := l.journal.ring.read(b, at.position)
 	if now, _ := l.locate(index); now != at { // its space may have been used again
-		return l.GetLog(index, out)
+		return l.get(index, out, buffer)
 	}
 	if err == nil {
 		err = at.decode(b, out)
