@@ -9,8 +9,8 @@ import (
 
 // The rules are under "Auto-batches" in README.md.
 const (
-	// queueDepth is how many requests of a queue may be under way before calls wait. A leader, too,
-	// works on two log entries at a time.
+	// queueDepth is how many requests of a queue may be under way before calls wait. So the next
+	// one is at the leader when its log entry in flight ends.
 	queueDepth = 2
 	// maxBatchWait is how long a request counts as under way, and so the longest wait of a call.
 	maxBatchWait = 10 * time.Millisecond

@@ -32,8 +32,7 @@ func (u *unresponsiveNodes) init() { u.mu.until = map[string]time.Time{} }
 // note records the result of an attempt at a node. Without a reply it counts as unresponsive, until
 // a reply comes or unresponsiveFor is over. A cancelled attempt says nothing.
 func (u *unresponsiveNodes) note(node string, err error) {
-	var failed *kv.TransportError
-	noReply := errors.As(err, &failed)
+	_, noReply := errors.AsType[*kv.TransportError](err)
 	if noReply && errors.Is(err, context.Canceled) {
 		return
 	}
