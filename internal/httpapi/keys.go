@@ -19,6 +19,7 @@ type keyHandlers struct {
 	budget   *budget.Budget
 	maxValue int64
 	metrics  *metrics
+	streams  httpio.StreamPool // a new buffer for each batch would be much of the garbage
 }
 
 // key answers /v1/kv/{key}.
@@ -102,7 +103,8 @@ func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error
 	}
 	defer results.Close()
 	h.sessions.write(w, results.Session())
-	out, lines := httpio.NewStream(w), resultLines{auto: o.Auto}
+	out, lines := h.streams.Get(w), resultLines{auto: o.Auto}
+	defer h.streams.Put(out)
 	for i := range items {
 		line, code := lines.next(i, &items[i].Request, results)
 		if o.Auto && code != wire.CodeSendAlone { // that one is counted when it comes again

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/kvorum/kvorum/internal/auth"
+	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -64,7 +65,7 @@ type route struct {
 // routes lists all operations. If several have the same path, the last one also gets the methods
 // that none of them has.
 func (s *Server) routes() []route {
-	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics}
+	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics, httpio.StreamPool{}}
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
 	transactions := transactionHandlers{s.cfg.Service, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes}
 	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.sessions}

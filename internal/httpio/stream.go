@@ -32,17 +32,34 @@ type Stream struct {
 	results wire.ResultEncoder
 }
 
-// streamWriters has the buffers of streams that have ended. Most replies to batches use a small
-// part of one, and a new one for each was much of a leader's garbage.
-var streamWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, streamBuffer) }}
-
 // NewStream prepares the headers; nothing is sent yet.
-func NewStream(w http.ResponseWriter) *Stream {
+func NewStream(w http.ResponseWriter) *Stream { return newStream(w, NewBuffer(w, streamBuffer)) }
+
+// StreamPool uses the buffers of streams again. The zero value is ready to use.
+type StreamPool struct{ writers sync.Pool }
+
+// Get is NewStream.
+func (p *StreamPool) Get(w http.ResponseWriter) *Stream {
+	writer, found := p.writers.Get().(*bufio.Writer)
+	if !found {
+		return NewStream(w)
+	}
+	sink := deadlineWriter{w, http.NewResponseController(w)}
+	writer.Reset(sink)
+	return newStream(w, Buffer{writer, sink})
+}
+
+// Put drops what was not sent. The stream must not be used afterwards.
+func (p *StreamPool) Put(s *Stream) {
+	s.Reset(nil)
+	p.writers.Put(s.Writer)
+}
+
+func newStream(w http.ResponseWriter, buffer Buffer) *Stream {
 	h := w.Header()
 	h.Set("Content-Type", ContentTypeNDJSON)
 	h.Set(wire.HeaderOutcome, string(wire.Applied))
-	s := &Stream{Buffer: Buffer{streamWriters.Get().(*bufio.Writer), deadlineWriter{w, http.NewResponseController(w)}}}
-	s.Reset(s.sink)
+	s := &Stream{Buffer: buffer}
 	s.encoder = json.NewEncoder(s.Writer)
 	return s
 }
@@ -90,13 +107,8 @@ func (s *Stream) Rows(rows kv.Rows) (end wire.End) {
 	}
 }
 
-// End writes the last line and sends everything. The stream cannot be used afterwards.
+// End writes the last line and sends everything.
 func (s *Stream) End(end wire.End) error {
-	defer func() {
-		s.Reset(nil)
-		streamWriters.Put(s.Writer)
-		*s = Stream{}
-	}()
 	if err := s.Line(end); err != nil {
 		return err
 	}

@@ -204,7 +204,7 @@ func TestMemorySetsCacheAndMessageSize(t *testing.T) {
 	for _, c := range []struct {
 		bytes, cache uint64
 		entries      int
-	}{{28 << 20, 7 << 20, 7}, {1 << 30, 32 << 20, 64}, {1 << 20, 256 << 10, 4}} {
+	}{{28 << 20, 7 << 20, 7}, {1 << 30, 16 << 20, 64}, {1 << 20, 256 << 10, 4}} {
 		if got := DefaultTuning().WithMemory(c.bytes); got.LogCacheBytes != c.cache || got.MaxAppendEntries != c.entries || got.Validate() != nil {
 			t.Errorf("%d bytes: cache %d, entries %d, %v", c.bytes, got.LogCacheBytes, got.MaxAppendEntries, got.Validate())
 		}

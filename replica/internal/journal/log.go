@@ -69,7 +69,7 @@ func (j *Journal) Open(id uint64, open func() (Archive, error)) (*Log, error) {
 	return log, err
 }
 
-// Read returns the log of a stream, only for reading by one goroutine. Like that of raft-boltdb, its
+// Read returns the log of a stream, only for reading by one goroutine. As in raft-boltdb, its
 // GetLog uses the memory of out.Data again: a start reads all entries, and garbage would delay it.
 func (j *Journal) Read(id uint64, archive raft.LogStore) (raft.LogStore, error) {
 	log, err := j.newLog(id, archive)
