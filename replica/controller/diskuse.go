@@ -171,7 +171,7 @@ func (u *diskUse) takeSnapshot(ctx context.Context) (uint64, error) {
 	if err := u.guard.Await(future, timeout); err != nil && err != raft.ErrNothingNewToSnapshot {
 		return 0, newError(wire.CodeConflict, "no snapshot could be taken: "+err.Error())
 	}
-	index, _, err := u.stores.Snapshots.Newest()
+	index, err := u.stores.Snapshots.NewestDurable() // a later one may be arriving from the leader
 	if err != nil {
 		return 0, newError(wire.CodeInternal, "snapshots cannot be listed: "+err.Error())
 	}

@@ -247,6 +247,12 @@ func (s *Snapshots) Newest() (index, term uint64, err error) {
 	return list[0].Index, list[0].Term, nil
 }
 
+// NewestDurable is like Newest, but leaves out a snapshot that is renamed and not synced yet.
+func (s *Snapshots) NewestDurable() (index uint64, err error) {
+	index, _, err = s.Newest()
+	return min(index, s.finished.Load()), err
+}
+
 // Covers reports whether there is a readable snapshot of all entries up to the index.
 func (s *Snapshots) Covers(index uint64) bool {
 	newest, _, err := s.Newest()
