@@ -96,7 +96,7 @@ func (s *testShard) config(i int) Config {
 		s.change(i, &cfg)
 	}
 	cfg.Disk = raftstore.NewDisk(cfg.DataDir, cfg.Tuning.DiskReserveBytes, cfg.Tuning.DiskStallTimeout)
-	cfg.Journal = raftstore.NewJournal(cfg.DataDir, cfg.Tuning.JournalBytes, cfg.Disk, func() []string { return []string{cfg.DataDir} })
+	cfg.Journal = raftstore.NewJournal(cfg.DataDir, cfg.Tuning.JournalBytes, cfg.Disk, func() []string { return []string{s.directories[i]} })
 	return cfg
 }
 

@@ -77,7 +77,7 @@ func (p *fakeNode) Reload(context.Context) (string, error) { p.note("reload"); r
 // fakeCluster returns a target with 3 nodes. Shard 0 has replicas on n1 and n2, shard 1 on all. The
 // first running node of a shard's list is its leader: n1 and n2.
 func fakeCluster(deaf bool) (*Target, []*fakeNode) {
-	t := &Target{Grower: &fakeGrower{}}
+	t := &Target{Grower: &fakeGrower{}, TransferLeader: func(context.Context, int) error { return nil }}
 	var all []*fakeNode
 	for i := range 3 {
 		p := &fakeNode{id: fmt.Sprintf("n%d", i+1), up: true, deaf: deaf}
