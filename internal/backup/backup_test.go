@@ -103,7 +103,10 @@ func TestBackupIsOfOneMoment(t *testing.T) { synctest.Test(t, testBackupIsOfOneM
 
 func testBackupIsOfOneMoment(t *testing.T) {
 	c, zero, one := newCoordinator()
+	opened := make(chan struct{}) // the race detector does not always see the order that Wait gives
+	one.afterDump = sync.OnceFunc(func() { close(opened) })
 	zero.beforeDump = sync.OnceFunc(func() {
+		<-opened
 		synctest.Wait() // for all calls to shard 1
 		one.summary.Index++
 		zero.summary.Index++

@@ -169,7 +169,8 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 	}{
 		"deleted": {"", os.RemoveAll}, "replaced": {"", replaceByCopy}, "record": {"node.json", os.Remove},
 		"replica replaced": {"shard-1", replaceByCopy}, "log": {"shard-1/raft.db", os.Remove}, "journal": {"journal", os.Remove},
-		"identity": {"shard-1/identity.json", os.Remove}, "snapshots": {"shard-1/snapshots", os.RemoveAll},
+		"journal truncated": {"journal", func(path string) error { return os.Truncate(path, 0) }},
+		"identity":          {"shard-1/identity.json", os.Remove}, "snapshots": {"shard-1/snapshots", os.RemoveAll},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			c := newChangedCluster(t, Security{Insecure: true}, threeMachines[:1], func(string, *Config) {})

@@ -20,7 +20,7 @@ func CheckInPlace(path string, opened fs.FileInfo) error {
 }
 
 func errNotInPlace(path string) error {
-	return fmt.Errorf("%s was deleted, replaced or unmounted while the node ran: put the original back, never an older copy; or %s", path, DamageAdvice)
+	return fmt.Errorf("%s was truncated, deleted, replaced or unmounted while the node ran: put the original back, never an older copy; or %s", path, DamageAdvice)
 }
 
 // CheckInPlace returns an error if the next start would not find what the store has written. Writes
@@ -35,9 +35,16 @@ func (s *Store) CheckInPlace() error {
 		err = s.Snapshots.checkInPlace()
 	}
 	if err == nil {
-		err = CheckInPlace(s.journal.path, s.journal.opened)
+		err = s.journal.checkInPlace()
 	}
 	return err
+}
+
+func (j *Journal) checkInPlace() error {
+	if now, err := os.Stat(j.path); err == nil && j.opened != nil && now.Size() < j.opened.Size() {
+		return errNotInPlace(j.path)
+	}
+	return CheckInPlace(j.path, j.opened)
 }
 
 func (f *raftFile) checkInPlace() error {

@@ -79,6 +79,16 @@ func TestPowerLossWhileAFullRingStarts(t *testing.T) {
 	})
 }
 
+func TestOtherVersionIsRefused(t *testing.T) {
+	n := newTestNode(t)
+	n.crash(false)
+	n.cached[len(magic)-1]++
+	appendChecksum(n.cached[:len(magic)+16])
+	if err := n.start(); err != ErrVersion {
+		t.Error(err)
+	}
+}
+
 func TestMarkIsWrittenUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t)

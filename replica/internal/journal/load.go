@@ -7,8 +7,11 @@ import (
 	"io"
 )
 
-// ErrDamaged is in each error of Load that is not one of the File.
-var ErrDamaged = errors.New("is damaged")
+// Errors of Load, besides those of the File.
+var (
+	ErrDamaged = errors.New("is damaged")
+	ErrVersion = errors.New("was written by another version of kvorum: start that version")
+)
 
 func damaged(format string, a ...any) error {
 	return fmt.Errorf("%w (%s)", ErrDamaged, fmt.Sprintf(format, a...))
@@ -37,8 +40,11 @@ func (j *Journal) loadHeader() error {
 		return err
 	}
 	id, size := number(b[len(magic):], 0), number(b[len(magic):], 1)
-	if !bytes.HasPrefix(b, []byte(magic)) || !hasChecksum(b, len(magic)+16) || size < MinBytes || size > MaxBytes || size%block != 0 {
-		return damaged("its header is corrupt or of another version")
+	if hasChecksum(b, len(magic)+16) && !bytes.HasPrefix(b, []byte(magic)) {
+		return ErrVersion
+	}
+	if !hasChecksum(b, len(magic)+16) || size < MinBytes || size > MaxBytes || size%block != 0 {
+		return damaged("its header is corrupt")
 	}
 	j.ring.id, j.ring.size = id, size
 	if mark := b[markOffset:]; hasChecksum(mark, 16) && number(mark, 0) == id {
