@@ -247,8 +247,12 @@ func (s *Snapshots) Newest() (index, term uint64, err error) {
 	return list[0].Index, list[0].Term, nil
 }
 
-// NewestDurable is like Newest, but leaves out a snapshot that is renamed and not synced yet.
+// NewestDurable is like Newest, but leaves out a snapshot that is renamed and not synced yet, and
+// the first state.
 func (s *Snapshots) NewestDurable() (index uint64, err error) {
+	if !s.OnDisk() {
+		return 0, nil
+	}
 	index, _, err = s.Newest()
 	return min(index, s.finished.Load()), err
 }

@@ -22,3 +22,13 @@ func TestSnapshotIsDurableOnlyAfterItsClose(t *testing.T) {
 		t.Errorf("index %d before, %d after (%v)", before, after, err)
 	}
 }
+
+// Found by the simulator, seed 20488: a snapshot was requested right after a split.
+func TestFirstStateIsNoDurableSnapshot(t *testing.T) {
+	s, err := openSnapshots(memdir.New(t), 1, &FirstState{Index: 1, Term: 1}, hclog.NewNullLogger())
+	must(t, err)
+	s.finished.Store(1) // as Open does
+	if index, err := s.NewestDurable(); index != 0 || err != nil {
+		t.Errorf("index %d (%v)", index, err)
+	}
+}
