@@ -250,7 +250,7 @@ func (s *Snapshots) Newest() (index, term uint64, err error) {
 // NewestDurable is like Newest, but leaves out a snapshot that is renamed and not synced yet, and
 // the first state.
 func (s *Snapshots) NewestDurable() (index uint64, err error) {
-	if !s.OnDisk() {
+	if !s.Durable() {
 		return 0, nil
 	}
 	index, _, err = s.Newest()
