@@ -19,7 +19,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench bench-security fuzz images nettools readable compose-v2-check build clean
+.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
 
 help:
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -113,11 +113,8 @@ bench: ## compare with etcd (25 minutes); QUICK=1 ONLY=regexp
 bench-keys: # latency with 10^5, 10^6 and 10^7 keys against 10^4 (minutes, and memory for three replicas of that)
 	$(MAKE) --no-print-directory bench ONLY=^keys-
 
-bench-security: # what TLS and tokens cost: a cluster with them and one without, in turn (2 minutes)
-	$(GO) test -run '^$$' -bench '^BenchmarkSecurityCost$$' -benchtime 55x ./internal/node
-
 bench-applications: # transactions against puts, a million keys that expire at once, 10,000 watchers (3 minutes)
-	$(GO) test -run '^$$' -bench '^Benchmark(TransactionLatency|Watchers)$$' -benchtime 30x ./internal/node
+	$(GO) test -run '^$$' -bench '^BenchmarkTransactionLatency$$' -benchtime 30x ./internal/node
 	$(GO) test -run '^$$' -bench '^BenchmarkMassExpiry$$' -benchtime 1x ./internal/node
 	$(GO) test -tags integration -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
 

@@ -190,8 +190,8 @@ func (r *request) checkOutcome(response *http.Response, endpoint *url.URL) *Erro
 	return e
 }
 
-// askReady returns the HTTP status of an endpoint's readiness check, or 0 without a reply.
-func (s *sender) askReady(endpoint *url.URL) (status int) {
+// callReady returns the HTTP status of an endpoint's readiness check, or 0 without a reply.
+func (s *sender) callReady(endpoint *url.URL) (status int) {
 	ctx, cancel := context.WithTimeout(context.Background(), min(s.config.ConnectTimeout, s.config.AttemptTimeout))
 	defer cancel()
 	response, err := s.transport.RoundTrip(s.newRequest(ctx, &request{method: http.MethodGet, path: "/v1/health/ready"}, endpoint))

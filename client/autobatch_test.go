@@ -108,7 +108,7 @@ func TestCallsWaitOnlyForTheirOwnQueue(t *testing.T) {
 
 func TestRequestsThatHangHoldNobodyUp(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
-		c, s := serveBatches(t, func(c *Config) { c.DisablePacking = disabled }, heldUntil(nil, nil))
+		c, s := serveBatches(t, func(c *Config) { c.DisableAutoBatch = disabled }, heldUntil(nil, nil))
 		if !disabled {
 			c.batcher.maxWait = maxBatchWait
 		}

@@ -52,30 +52,30 @@ func describeCalls(t *testing.T, c *client.Client, key string) (told []string) {
 	return told
 }
 
-// deadline is the same for packed and single calls.
+// deadline is the same for batched and single calls.
 var deadline = time.Now().Add(5 * time.Hour)
 
-func TestPackedCallsTellWhatSingleOnesDo(t *testing.T) {
+func TestAutoBatchedCallsTellWhatSingleOnesDo(t *testing.T) {
 	config := client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true}
 	alone, batching := testcluster.Connect(t, config), testcluster.Connect(t, config)
 	batching.QueueAlways()
 	want, told := describeCalls(t, alone, "\xfea"), make(chan []string, 1)
 	go func() { told <- describeCalls(t, batching, "\xfec") }()
 	batches := 0
-	var packed []string
-	for packed == nil {
+	var batched []string
+	for batched == nil {
 		select {
-		case packed = <-told:
+		case batched = <-told:
 		case <-time.After(time.Millisecond):
 			batches += batching.SendQueued()
 		}
 	}
-	for i, got := range packed {
+	for i, got := range batched {
 		if got != want[i] {
-			t.Errorf("call %d:\npacked %salone  %s", i, got, want[i])
+			t.Errorf("call %d:\nbatched %salone  %s", i, got, want[i])
 		}
 	}
 	if w, err := alone.Put(t.Context(), "\xfec", []byte(`"é"`), client.IdempotencyKey(`k<`)); !w.Replayed || batches == 0 {
-		t.Errorf("after %d batches, a packed write that is repeated alone gives %+v, %v", batches, w, err)
+		t.Errorf("after %d batches, a batched write that is repeated alone gives %+v, %v", batches, w, err)
 	}
 }

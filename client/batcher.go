@@ -52,7 +52,7 @@ type queue struct {
 
 // attemptShared is attempt, in one request with other calls if there are any.
 func (b *batcher) attemptShared(ctx context.Context, r *request, endpoint *url.URL) (*reply, *Error) {
-	if r.line.Op == "" || b.sender.config.DisablePacking || ctx.Err() != nil {
+	if r.line.Op == "" || b.sender.config.DisableAutoBatch || ctx.Err() != nil {
 		return b.sender.attempt(ctx, r, endpoint)
 	}
 	call, ended := b.enqueue(ctx, r, endpoint)
@@ -82,7 +82,7 @@ func (b *batcher) enqueue(ctx context.Context, r *request, endpoint *url.URL) (c
 		return nil, b.countRequest(q)
 	}
 	if q.open == nil {
-		b.askForTable()
+		b.startTableFetch()
 		if key.shard == unknownShard || time.Now().Before(b.pausedUntil) {
 			return nil, func() {}
 		}
@@ -134,8 +134,8 @@ func (b *batcher) sendOpenBatch(q *queue) {
 	}()
 }
 
-// askForTable fetches a missing or old slot table, while calls go on. The caller holds mu.
-func (b *batcher) askForTable() {
+// startTableFetch fetches a missing or old slot table, while calls go on. The caller holds mu.
+func (b *batcher) startTableFetch() {
 	isNeeded := b.routes.table.Load() == nil || b.routes.stale.Load()
 	if isNeeded && time.Since(b.tableAsked) > tableTimeout {
 		b.tableAsked = time.Now()

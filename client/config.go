@@ -56,12 +56,12 @@ type Config struct {
 	AutoIdempotency bool
 	// Session makes this client read its own writes also with bounded and stale reads, at any node.
 	Session bool
-	// DisablePacking gives each call a request of its own. By default, calls on keys of one shard
+	// DisableAutoBatch gives each call a request of its own. By default, calls on keys of one shard
 	// that are made at the same time share requests, with the same results. A call waits for that
 	// only while two such requests are under way, and for at most 10 ms. Values above 16 KiB,
 	// SetExpiry, and reads that are conditional, bounded or stale always go alone. A shared request
 	// does not carry the values of its callers' contexts, such as an httptrace.ClientTrace.
-	DisablePacking bool
+	DisableAutoBatch bool
 	// Dial opens connections; nil is network.Dial.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// MaxIdleConnections kept per endpoint. Default 64.
@@ -81,7 +81,7 @@ type RetryPolicy struct {
 	UnreachableTimeout time.Duration
 }
 
-// Client is safe for concurrent use. Share one: see Config.DisablePacking. Its goroutines end by
+// Client is safe for concurrent use. Share one: see Config.DisableAutoBatch. Its goroutines end by
 // themselves, seconds after the last call at the latest. Close it to let go of idle connections.
 //
 // A Client stays with the first cluster that answers it. If its endpoints lead only to another one,
@@ -104,7 +104,7 @@ func New(config Config) (*Client, error) {
 	}
 	c := &Client{config: config}
 	c.routes = routes{config: &c.config, fetchTable: c.Table}
-	c.sender = sender{config: &c.config, transport: newTransport(config), probes: newProber(c.sender.askReady)}
+	c.sender = sender{config: &c.config, transport: newTransport(config), probes: newProber(c.sender.callReady)}
 	c.batcher = batcher{sender: &c.sender, routes: &c.routes, maxWait: maxBatchWait, queues: map[queueKey]*queue{}}
 	for _, text := range config.Endpoints {
 		u, err := parseEndpoint(text)

@@ -11,6 +11,6 @@
 // reply 429 or 503 that says not-applied) or that never left this machine; and any write under an
 // idempotency key.
 //
-// Calls that are made at the same time share a request, a batch, unless Config.DisablePacking is
+// Calls that are made at the same time share a request, a batch, unless Config.DisableAutoBatch is
 // set. Each call keeps its own outcome.
 package client

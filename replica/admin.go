@@ -21,7 +21,7 @@ type Admin struct {
 func (a *Admin) Status(context.Context) (wire.NodeStatus, error) {
 	status := a.controller.Status()
 	status.Version, status.APIAddress = a.opt.Version, a.opt.APIAddress
-	status.NeedsPart = a.controller.FromSplit() && !a.controller.HasSnapshot()
+	status.NeedsSplitSnapshot = a.controller.FromSplit() && !a.controller.HasSnapshot()
 	return status, nil
 }
 

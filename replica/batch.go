@@ -67,7 +67,7 @@ type batchRun struct {
 	numbers  map[sequence]uint64 // the last number of each sequence
 }
 
-// sequence names the writes that are numbered together: under one idempotency key in one slot.
+// sequence names the writes with rising numbers under one idempotency key in one slot.
 type sequence struct {
 	key  string
 	slot store.Slot

@@ -21,7 +21,7 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	}
 	own, theirs := m.state.identity, b.state.identity
 	if own != nil && theirs != nil && *own != *theirs {
-		return fmt.Errorf("restore: %w: it is of %+v, this machine is %+v", ErrSnapshot, *theirs, *own)
+		return fmt.Errorf("restore: %w: it is of %+v, this state machine is %+v", ErrSnapshot, *theirs, *own)
 	}
 	if b.state.index < m.state.index {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// WriteSnapshot writes the view to w. Machines in the same state write the same bytes, also after a
+// WriteSnapshot writes the view to w. Equal states give the same bytes, also after a
 // restore. It needs memory for one frame (64 KiB and one row). It returns only errors of w. Any
 // goroutine may call it.
 func (v *View) WriteSnapshot(w io.Writer) error {

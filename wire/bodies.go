@@ -234,8 +234,8 @@ type NodeStatus struct {
 	SnapshotIndex uint64       `json:"snapshot_index"`
 	ReplicaID     string       `json:"replica_id"`    // in Raft
 	Configuration ShardMembers `json:"configuration"` // as far as this replica has applied
-	// NeedsPart: the shard was made by a split, and this replica has no snapshot of its own yet.
-	NeedsPart bool `json:"needs_part,omitempty"`
+	// NeedsSplitSnapshot: a split has made the shard, and this replica has no snapshot yet.
+	NeedsSplitSnapshot bool `json:"needs_part,omitempty"`
 	// HandoverSeconds, of a shard that was made by a split: how long its slots took no writes. Only
 	// its first leader knows that.
 	HandoverSeconds float64 `json:"handover_seconds,omitempty"`

@@ -1193,7 +1193,7 @@ components:
         A repeat of the same request to the same slot gets the first reply again, and
         is not executed again; another request under the same key gets 422. Remembered for at least 10 minutes while a shard gets
         fewer than some 750,000 single and 300,000 batched writes under new keys in that time (with 64 MiB for them, the default
-        of nodes with 1 GiB of memory or more; smaller nodes have less), and for at least 2 minutes whatever it gets. A write that finds no room gets 429, and was not executed. The room is
+        of nodes with 1 GiB of memory or more; smaller nodes have less), and for at least 2 minutes whatever it gets. A write that finds no capacity gets 429, and was not executed. The capacity is
         shared out so that a flood of such writes leaves some for the others.
       schema: {type: string, minLength: 1, maxLength: 255}
     RequestID:
@@ -1476,7 +1476,7 @@ components:
           maximum: 1099511627775
           description: |
             For long streams of writes: they share one idempotency_key, each with a higher number than the one before, and the shard
-            remembers the last number only, in each slot, so they never run out of room. Send the next batch under that key when each
+            remembers the last number only, in each slot, so they never run out of capacity. Send the next batch under that key when each
             write of the one before was executed or refused for good. A write whose number is below the last gets 409
             idempotency-number-passed: it was executed earlier, if they were sent in order. One whose predecessor in the batch was
             not executed gets 409 idempotency-number-gap: send both again

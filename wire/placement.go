@@ -27,14 +27,14 @@ type ReplicaCopy struct {
 
 // PlacementNode is a node in a PlacementPlan.
 type PlacementNode struct {
-	Name          string     `json:"name"`
-	Zone          string     `json:"zone,omitempty"`
-	Replicas      int        `json:"replicas"`
-	Leads         int        `json:"leads"` // shards
-	Draining      bool       `json:"draining,omitempty"`
-	SilentSeconds float64    `json:"silent_seconds,omitempty"` // 0: it answers
-	Version       string     `json:"version,omitempty"`        // of its program
-	Started       *time.Time `json:"started,omitempty"`
+	Name               string     `json:"name"`
+	Zone               string     `json:"zone,omitempty"`
+	Replicas           int        `json:"replicas"`
+	Leads              int        `json:"leads"` // shards
+	Draining           bool       `json:"draining,omitempty"`
+	UnreachableSeconds float64    `json:"silent_seconds,omitempty"` // 0: it answers
+	Version            string     `json:"version,omitempty"`        // of its program
+	Started            *time.Time `json:"started,omitempty"`
 	// MayNotStop says why a shard would lose its majority if the node stopped now, and what to do
 	// first; "": it may stop.
 	MayNotStop string `json:"may_not_stop,omitempty"`

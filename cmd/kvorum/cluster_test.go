@@ -52,7 +52,7 @@ func TestShardsToSplit(t *testing.T) {
 // TestStatusShowsMoves: nodes that are drained or silent, and what moves next.
 func TestStatusShowsMoves(t *testing.T) {
 	plan := wire.PlacementPlan{
-		Nodes: []wire.PlacementNode{{Name: "n1", Replicas: 2, Draining: true}, {Name: "n2", SilentSeconds: 90}, {Name: "n3", Draining: true}},
+		Nodes: []wire.PlacementNode{{Name: "n1", Replicas: 2, Draining: true}, {Name: "n2", UnreachableSeconds: 90}, {Name: "n3", Draining: true}},
 		Steps: []wire.PlacementStep{{Step: "add a replica"}, {Step: "remove one"}}, Blocked: []string{"no space"},
 	}
 	var out strings.Builder

@@ -160,7 +160,7 @@ func splitWaitsFor(p *program, kv *client.Client, newShard uint32) string {
 	plan, err := kv.Plan(p.ctx)
 	if err == nil {
 		for _, n := range plan.Nodes {
-			if n.SilentSeconds > 0 {
+			if n.UnreachableSeconds > 0 {
 				return fmt.Sprintf("node %s does not answer, and shard %d needs its replica there", n.Name, newShard)
 			}
 		}

@@ -96,7 +96,7 @@ func TestClusterStatusSaysWhatToDo(t *testing.T) {
 		}, `90 % of all keys end with "n"`, true},
 		"spread keys": {func(s *wire.ClusterStatus) { s.Shards[1].Replicas[0].Status.LargestSlotKeys = 300 }, "", true},
 		"a split waits": {func(s *wire.ClusterStatus) {
-			s.Table.Splits, s.Shards[1].Replicas[0].Status.NeedsPart = []wire.Split{{Shard: 0, NewShard: 1, Slots: 42}}, true
+			s.Table.Splits, s.Shards[1].Replicas[0].Status.NeedsSplitSnapshot = []wire.Split{{Shard: 0, NewShard: 1, Slots: 42}}, true
 		}, "gets 42 slots, and waits for its first snapshot on ", true},
 		"shard splits": {func(s *wire.ClusterStatus) { s.Table.Splits = []wire.Split{{Shard: 1, NewShard: 3, Slots: 42}} }, "shard 1 is splitting: shard 3 gets 42 slots", true},
 	} {

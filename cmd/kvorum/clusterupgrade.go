@@ -50,7 +50,7 @@ func listNodes(p *program, nodes []wire.PlacementNode) error {
 	for _, n := range nodes {
 		answer := n.MayNotStop
 		switch {
-		case n.SilentSeconds > 0:
+		case n.UnreachableSeconds > 0:
 			fmt.Fprintf(out, "%s\t-\t-\tdoes not answer\n", n.Name)
 			continue
 		case answer == "":

@@ -107,8 +107,8 @@ func ofUnreachableNode(n *Node, plan wire.PlacementPlan) Finding {
 	f := Finding{ID: "silent/" + n.Name, Severity: Failure, Text: fmt.Sprintf("node %s does not answer: start it, or repair the network (%s)", n.Name, why)}
 	// If the leader of shard 0 still reaches the node, only a link is broken.
 	for _, planned := range plan.Nodes {
-		if planned.Name == n.Name && planned.SilentSeconds > 0 {
-			f.Seconds = planned.SilentSeconds
+		if planned.Name == n.Name && planned.UnreachableSeconds > 0 {
+			f.Seconds = planned.UnreachableSeconds
 			f.Remedies = []Remedy{{"if it is lost for good", []string{"cluster", "remove", n.Name}}}
 		}
 	}
@@ -119,9 +119,9 @@ func ofUnreachableNode(n *Node, plan wire.PlacementPlan) Finding {
 func ofLinks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	for _, planned := range plan.Nodes {
 		isUnreachable := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Name == planned.Name && (n.Ready == Unreachable || n.lostData) })
-		if planned.SilentSeconds > 0 && !isUnreachable {
+		if planned.UnreachableSeconds > 0 && !isUnreachable {
 			text := fmt.Sprintf("node %s does not answer the leader of shard 0: check the network between them", planned.Name)
-			all = append(all, Finding{ID: "silent/" + planned.Name, Severity: Warning, Text: text, Seconds: planned.SilentSeconds})
+			all = append(all, Finding{ID: "silent/" + planned.Name, Severity: Warning, Text: text, Seconds: planned.UnreachableSeconds})
 		}
 	}
 	return all
@@ -278,7 +278,7 @@ func ofSplits(status wire.ClusterStatus) (all []Finding) {
 func withoutFirstSnapshot(status wire.ClusterStatus, shard uint32) (nodes []string) {
 	for _, s := range status.Shards {
 		for _, r := range s.Replicas {
-			if s.Shard == shard && (r.Status == nil || r.Status.NeedsPart) {
+			if s.Shard == shard && (r.Status == nil || r.Status.NeedsSplitSnapshot) {
 				nodes = append(nodes, r.ID)
 			}
 		}

@@ -40,7 +40,7 @@ func (c *cluster) autoBatchCodes(t *testing.T, base, lines string) (codes []wire
 	return codes[:len(codes)-1]
 }
 
-func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
+func TestAutoBatchWaitsForNoLockAndNoOtherShard(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 2, 3)
 		c.put(t, c.front(), "large:b", string(make([]byte, wire.MaxAutoBatchValueBytes+1)))
@@ -79,7 +79,7 @@ func TestPackWaitsForNoLockAndNoOtherShard(t *testing.T) {
 	})
 }
 
-func TestPackCannotFillTheQueueOfWrites(t *testing.T) {
+func TestAutoBatchCannotFillTheQueueOfWrites(t *testing.T) {
 	c := sharedCluster(t)
 	got := map[wire.Code]int{}
 	for _, code := range c.autoBatchCodes(t, c.front(), strings.Repeat(`{"op":"put","key":"long-pack","value":""}`+"\n", wire.MaxBatchOperations)) {
@@ -90,16 +90,16 @@ func TestPackCannotFillTheQueueOfWrites(t *testing.T) {
 	}
 }
 
-// packHistory is a workload.Recorder whose clock counts calls and returns.
-type packHistory struct {
+// countedHistory is a workload.Recorder whose clock counts calls and returns.
+type countedHistory struct {
 	clock      atomic.Int64
 	mu         sync.Mutex
 	operations []lin.Operation
 }
 
-func (h *packHistory) Called(o *lin.Operation) uint64 { o.Call = h.clock.Add(1); return 0 }
+func (h *countedHistory) Called(o *lin.Operation) uint64 { o.Call = h.clock.Add(1); return 0 }
 
-func (h *packHistory) Returned(_ uint64, o *lin.Operation) {
+func (h *countedHistory) Returned(_ uint64, o *lin.Operation) {
 	o.Return = h.clock.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -130,7 +130,7 @@ func TestSharedClientIsLinearizable(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, 1, 3)
 	var batches atomic.Int64
-	var history packHistory
+	var history countedHistory
 	config := workload.Config{
 		Shared: true, Clients: 32, Pause: 1, Keys: workload.DefaultKeys(32), PrefixBytes: 3,
 		Endpoints: []string{lossyProxy(t, c, &batches)}, Unexpected: func(err error) { t.Error(err) },
@@ -148,7 +148,7 @@ func TestSharedClientIsLinearizable(t *testing.T) {
 			return err
 		})
 		enough := batches.Load() + 150
-		eventually(t, "calls are packed", func() error {
+		eventually(t, "calls share an auto-batch", func() error {
 			if n := batches.Load(); n < enough {
 				return fmt.Errorf("%d of %d auto-batches", n, enough)
 			}

@@ -57,7 +57,7 @@ func (p *Planner) localPlan(ctx context.Context) wire.PlacementPlan {
 }
 
 func (o *observation) describeNode(n placement.Node, routing *kv.Routing) wire.PlacementNode {
-	node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, SilentSeconds: n.UnreachableFor.Seconds()}
+	node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, UnreachableSeconds: n.UnreachableFor.Seconds()}
 	if report := o.reports[n.Name]; report != nil {
 		node.Version, node.Started, node.StaleJoin = report.Version, &report.Started, report.StaleJoin
 		node.LacksJoin = report.LacksJoin

@@ -102,7 +102,7 @@ func (sp *splitter) haveSettled(ctx context.Context, table store.Table) bool {
 			continue
 		}
 		replicas := sp.replicasOf(ctx, table, split.NewShard)
-		lacksSnapshot := func(s *wire.NodeStatus) bool { return s.NeedsPart }
+		lacksSnapshot := func(s *wire.NodeStatus) bool { return s.NeedsSplitSnapshot }
 		leads := func(s *wire.NodeStatus) bool { return s.Role == "leader" }
 		if slices.ContainsFunc(replicas, lacksSnapshot) || !slices.ContainsFunc(replicas, leads) {
 			return false
@@ -143,7 +143,7 @@ func mayReleaseSnapshot(replicas []*wire.NodeStatus) bool {
 		return false
 	}
 	hasOwnSnapshot := func(id string) bool {
-		return slices.ContainsFunc(replicas, func(s *wire.NodeStatus) bool { return s.ReplicaID == id && !s.NeedsPart })
+		return slices.ContainsFunc(replicas, func(s *wire.NodeStatus) bool { return s.ReplicaID == id && !s.NeedsSplitSnapshot })
 	}
 	for _, id := range leader.Configuration.Voters {
 		if !hasOwnSnapshot(id) {

@@ -20,7 +20,7 @@ func TestSplitSnapshotIsKeptUntilAllHaveSnapshots(t *testing.T) {
 	withLearner := *leader
 	withLearner.Configuration.Learners = []string{"d"}
 	new := &wire.NodeStatus{ReplicaID: "a", Role: "leader", Term: 3}
-	b, c, needs := &wire.NodeStatus{ReplicaID: "b"}, &wire.NodeStatus{ReplicaID: "c"}, &wire.NodeStatus{ReplicaID: "c", NeedsPart: true}
+	b, c, needs := &wire.NodeStatus{ReplicaID: "b"}, &wire.NodeStatus{ReplicaID: "c"}, &wire.NodeStatus{ReplicaID: "c", NeedsSplitSnapshot: true}
 	for name, test := range map[string]struct {
 		replicas []*wire.NodeStatus
 		want     bool

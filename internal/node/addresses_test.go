@@ -173,7 +173,7 @@ func testSecondNodeOfANameWaitsDuringARestart(t *testing.T) {
 		if table, err := c.client.Table(t.Context()); err == nil && table.Nodes[2].Disk != disk {
 			t.Fatal("the second node has taken the name")
 		}
-		return len(plan.Nodes) == 3 && plan.Nodes[2].SilentSeconds >= 4
+		return len(plan.Nodes) == 3 && plan.Nodes[2].UnreachableSeconds >= 4
 	})
 	start()
 	c.replicasOn("n3", 2)

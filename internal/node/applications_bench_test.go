@@ -5,28 +5,23 @@ package node
 import (
 	"bufio"
 	"fmt"
-	"net"
-	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// The benchmarks of this file measure transactions, expiry and watches: make bench-applications.
+// The benchmarks of this file measure transactions and expiry: make bench-applications.
 // Three nodes with three shards, and the clients, run in this process.
 
-func openBenchCluster(b *testing.B, cfg DevConfig) *Dev {
+func openBenchCluster(b *testing.B) *Dev {
 	collectAsServe(b)
-	cfg.Listen, cfg.DataDir, cfg.Shards, cfg.Nodes, cfg.Tuning = "127.0.0.1:0", b.TempDir(), 3, 3, controller.DefaultTuning()
+	cfg := DevConfig{Listen: "127.0.0.1:0", DataDir: b.TempDir(), Shards: 3, Nodes: 3, Tuning: controller.DefaultTuning()}
 	d, err := OpenDev(b.Context(), cfg)
 	if err != nil {
 		b.Fatal(err)
@@ -63,7 +58,7 @@ func before(end time.Time) func() bool { return func() bool { return time.Now().
 
 // BenchmarkTransactionLatency has one client, which sends each kind of request for 200 ms in turn.
 func BenchmarkTransactionLatency(b *testing.B) {
-	d := openBenchCluster(b, DevConfig{})
+	d := openBenchCluster(b)
 	waitReady(b, d)
 	twoPuts := func(a, b string) []byte {
 		return rawRequestWith("POST", "/v1/txn", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"value":"v"},{"op":"put","key":%q,"value":"v"}]}`, a, b))
@@ -78,16 +73,16 @@ func BenchmarkTransactionLatency(b *testing.B) {
 	}
 	b.ReportMetric(0, "ns/op")
 	for i, name := range names {
-		b.ReportMetric(quartile(took[i], 2), name+"-ms")
+		b.ReportMetric(median(took[i]), name+"-ms")
 	}
-	b.ReportMetric(quartile(took[2], 2)/quartile(took[0], 2), "two-shards/put")
+	b.ReportMetric(median(took[2])/median(took[0]), "two-shards/put")
 }
 
 // BenchmarkMassExpiry compares the p99 of puts by 8 clients before a million keys expire at the
 // same moment, and until all are gone.
 func BenchmarkMassExpiry(b *testing.B) {
 	const keys, calm = 1_000_000, 8 * time.Second
-	d := openBenchCluster(b, DevConfig{})
+	d := openBenchCluster(b)
 	waitReady(b, d)
 	var without, with, seconds []float64
 	for b.Loop() {
@@ -102,9 +97,9 @@ func BenchmarkMassExpiry(b *testing.B) {
 		seconds = append(seconds, time.Since(expiry).Seconds())
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(quartile(without, 2), "p99-before-ms")
-	b.ReportMetric(quartile(with, 2), "p99-during-ms")
-	b.ReportMetric(quartile(seconds, 2), "expiry-s")
+	b.ReportMetric(median(without), "p99-before-ms")
+	b.ReportMetric(median(with), "p99-during-ms")
+	b.ReportMetric(median(seconds), "expiry-s")
 }
 
 func storeUntil(b *testing.B, d *Dev, keys int, expiry time.Time) {
@@ -147,66 +142,4 @@ func putsP99(b *testing.B, d *Dev, goOn func() bool) float64 {
 		b.Fatal("no put was measured")
 	}
 	return all[len(all)*99/100]
-}
-
-// BenchmarkWatchers opens 10,000 watches of a prefix at one node. An iteration is one put, until
-// each watcher has read it. The network is in memory, so that no limit of open files counts.
-func BenchmarkWatchers(b *testing.B) {
-	const watchers = 10_000
-	memory := &memnet.Network{}
-	d := openBenchCluster(b, DevConfig{Network: memory, Limits: Config{Connections: httpserver.NewConnectionLimiter(maxConnections, nil, nil)}})
-	send := func(request []byte) (net.Conn, *bufio.Reader) {
-		conn, err := memory.Dial(b.Context(), d.Nodes[0].APIAddress())
-		if err == nil {
-			b.Cleanup(func() { conn.Close() })
-			_, err = conn.Write(request)
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		return conn, bufio.NewReaderSize(conn, 256)
-	}
-	put := func(value string) {
-		conn, reader := send(nil)
-		defer conn.Close()
-		if err := rawCall(conn, reader, rawRequestWith("PUT", "/v1/kv/settings:a", value)); err != nil {
-			b.Fatal(err)
-		}
-	}
-	put("first") // waits for a leader
-	idle, streams := heapAndStacks(), make([]*bufio.Reader, watchers)
-	for some := range slices.Chunk(streams, 500) { // one by one would take minutes
-		for i := range some {
-			_, some[i] = send(rawRequestWith("GET", wire.PathWatch+"?prefix=settings:&from=now", ""))
-		}
-		for _, stream := range some {
-			readUntil(b, stream, "event: ready")
-		}
-	}
-	for n := 0; b.Loop(); n++ {
-		put(fmt.Sprint("value", n))
-		for _, stream := range streams {
-			readUntil(b, stream, fmt.Sprintf(`"value%d"`, n))
-		}
-	}
-	b.ReportMetric(float64(heapAndStacks()-idle)/watchers/1024, "KiB/watcher")
-}
-
-func readUntil(b *testing.B, stream *bufio.Reader, text string) {
-	for {
-		line, err := stream.ReadString('\n')
-		if err != nil || strings.HasPrefix(line, "event: end") || strings.HasPrefix(line, "HTTP/1.1 4") || strings.HasPrefix(line, "HTTP/1.1 5") {
-			b.Fatalf("no %s: %q, %v", text, line, err)
-		}
-		if strings.Contains(line, text) {
-			return
-		}
-	}
-}
-
-func heapAndStacks() uint64 {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&m)
-	return m.HeapInuse + m.StackInuse
 }

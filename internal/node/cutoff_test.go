@@ -36,13 +36,13 @@ func TestCutOffNodesRefuseTokensAfterAMinute(t *testing.T) {
 		expect := func(when string, config client.Config, want wire.Code) {
 			t.Helper()
 			for _, host := range minority {
-				if got := c.askForTable(config, host); got != want {
+				if got := c.fetchTable(config, host); got != want {
 					t.Errorf("%s, %s: got %q, want %q", when, host, got, want)
 				}
 			}
 		}
 
-		accept := func() bool { return c.askForTable(app, minority[0]) == "" && c.askForTable(app, minority[1]) == "" }
+		accept := func() bool { return c.fetchTable(app, minority[0]) == "" && c.fetchTable(app, minority[1]) == "" }
 		c.waitUntil(with, "accepted the token", accept)
 		c.links.cutOff(minority...)
 		time.Sleep(54 * time.Second) // the last confirmation may be 5 s older than the cut
@@ -70,8 +70,8 @@ func (c *virtualCluster) isBalanced() bool {
 	return replicas == 2*3
 }
 
-// askForTable returns the code of the refusal, or "". The call needs a token, but no other node.
-func (c *virtualCluster) askForTable(config client.Config, host string) wire.Code {
+// fetchTable returns the code of the refusal, or "". The call needs a token, but no other node.
+func (c *virtualCluster) fetchTable(config client.Config, host string) wire.Code {
 	c.t.Helper()
 	_, body := c.send(config, "GET", host, "/v1/cluster/table", "")
 	var problem wire.Problem

@@ -155,7 +155,7 @@ func (c *growingCluster) replicasOn(node string, least int) {
 	c.eventually(fmt.Sprintf("%d replicas on %s", least, node), func(plan wire.PlacementPlan) bool {
 		for _, n := range plan.Nodes {
 			if n.Name == node {
-				return n.SilentSeconds == 0 && n.Replicas >= least && len(plan.Blocked) == 0 && !copies(plan)
+				return n.UnreachableSeconds == 0 && n.Replicas >= least && len(plan.Blocked) == 0 && !copies(plan)
 			}
 		}
 		return false

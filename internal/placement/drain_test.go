@@ -35,7 +35,7 @@ func TestDrainAndStop(t *testing.T) {
 		{
 			name:  "another node is unreachable",
 			nodes: []string{"n1", "n2", "n3 unreachable=1s", "n4"}, shards: three, node: "n2",
-			drain: "drain n2: 2 replicas cannot leave it: no replica is moved in shards 0 and 1 until node n3 answers or has been silent for 5m0s",
+			drain: "drain n2: 2 replicas cannot leave it: no replica is moved in shards 0 and 1 until node n3 answers or has been unreachable for 5m0s",
 			stop:  "without node n2 there is no majority of shards 0 and 1: first start node n3",
 		},
 		{

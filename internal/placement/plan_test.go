@@ -52,7 +52,7 @@ func TestRebalance(t *testing.T) {
 			shards: []string{"n1* n2 n3 +n4"},
 			want: []string{
 				"remove the replica of shard 0 from node n4: it was begun for an earlier plan",
-				"add a replica of shard 0 on node n5: node n3 has been silent for 7m0s",
+				"add a replica of shard 0 on node n5: node n3 has been unreachable for 7m0s",
 				"remove the replica of shard 0 from node n3: the one on node n5 replaces it",
 			},
 		},
@@ -65,7 +65,7 @@ func TestRebalance(t *testing.T) {
 			name:    "a copy goes on although its node has missed a question",
 			nodes:   []string{"n1", "n2", "n3 drained", "n4 unreachable=1s", "n5"},
 			shards:  []string{"n1* n2 n3 +n4"},
-			blocked: []string{"no replica is moved in shard 0 until node n4 answers or has been silent for 10s"},
+			blocked: []string{"no replica is moved in shard 0 until node n4 answers or has been unreachable for 10s"},
 		},
 		{
 			name:   "a second node joins",
@@ -147,7 +147,7 @@ func TestRebalance(t *testing.T) {
 			nodes:  []string{"n1", "n2", "n3 unreachable=20s", "n4"},
 			shards: []string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n4*"},
 			blocked: []string{
-				"no replica is moved in shards 0 and 1 until node n3 answers or has been silent for 5m0s",
+				"no replica is moved in shards 0 and 1 until node n3 answers or has been unreachable for 5m0s",
 			},
 		},
 		{
@@ -155,9 +155,9 @@ func TestRebalance(t *testing.T) {
 			nodes:  []string{"n1", "n2", "n3 unreachable=7m", "n4"},
 			shards: []string{"n1* n2 n3", "n1 n2* n3", "n1 n2 n4*"},
 			want: []string{
-				"add a replica of shard 0 on node n4: node n3 has been silent for 7m0s",
+				"add a replica of shard 0 on node n4: node n3 has been unreachable for 7m0s",
 				"remove the replica of shard 0 from node n3: the one on node n4 replaces it",
-				"add a replica of shard 1 on node n4: node n3 has been silent for 7m0s",
+				"add a replica of shard 1 on node n4: node n3 has been unreachable for 7m0s",
 				"remove the replica of shard 1 from node n3: the one on node n4 replaces it",
 			},
 		},
@@ -166,7 +166,7 @@ func TestRebalance(t *testing.T) {
 			nodes:  []string{"n1", "n2", "n3 unreachable=7m"},
 			shards: []string{"n1* n2 n3", "n1 n2* n3"},
 			blocked: []string{
-				"node n3 has been silent for 7m0s, but there is no other node for shards 0 and 1: add a node",
+				"node n3 has been unreachable for 7m0s, but there is no other node for shards 0 and 1: add a node",
 			},
 		},
 		{
@@ -174,7 +174,7 @@ func TestRebalance(t *testing.T) {
 			nodes:  []string{"n1", "n2", "n3 unreachable=7m", "n4 free=3"},
 			shards: []string{"n1* n2 n3 bytes=2", "n1 n2* n3 bytes=5"},
 			want: []string{
-				"add a replica of shard 0 on node n4: node n3 has been silent for 7m0s",
+				"add a replica of shard 0 on node n4: node n3 has been unreachable for 7m0s",
 				"remove the replica of shard 0 from node n3: the one on node n4 replaces it",
 			},
 			blocked: []string{
@@ -196,7 +196,7 @@ func TestRebalance(t *testing.T) {
 			shards: []string{"n1 n2 n3", "n1* n2 n4"},
 			blocked: []string{
 				"there is no majority of shard 0: start nodes n2 and n3",
-				"node n2 has been silent for 7m0s, but there is no other node for shard 1: add a node",
+				"node n2 has been unreachable for 7m0s, but there is no other node for shard 1: add a node",
 			},
 		},
 		{

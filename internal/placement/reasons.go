@@ -51,7 +51,7 @@ func whyLeaves(n *Node) string {
 	case n.Draining:
 		return "node " + n.Name + " is drained"
 	default:
-		return fmt.Sprintf("node %s has been silent for %v", n.Name, n.UnreachableFor)
+		return fmt.Sprintf("node %s has been unreachable for %v", n.Name, n.UnreachableFor)
 	}
 }
 

@@ -52,12 +52,12 @@ func (c *Cluster) waits(s *Shard) reason {
 	}
 	for _, name := range unreachable {
 		if !c.leaves(c.node(name)) {
-			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, c.ReplaceAfter)}
+			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been unreachable for %v", name, c.ReplaceAfter)}
 		}
 	}
 	for _, name := range s.Learners {
 		if n := c.node(name); !n.isReachable() && !c.leaves(n) && n.UnreachableFor < learnerTimeout {
-			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been silent for %v", name, learnerTimeout)}
+			return reason{"no replica is moved in ", fmt.Sprintf(" until node %s answers or has been unreachable for %v", name, learnerTimeout)}
 		}
 	}
 	return reason{}

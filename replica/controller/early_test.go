@@ -16,8 +16,8 @@ import (
 
 // The rules of raftguard/EARLY.md that need a whole shard. Time is virtual.
 
-// newPatientShard is led by n0. No timeout ends within a few seconds.
-func newPatientShard(t *testing.T, n int) *linkedShard {
+// newShardWithLongTimeouts is led by n0. No timeout ends within a few seconds.
+func newShardWithLongTimeouts(t *testing.T, n int) *linkedShard {
 	s := newLinkedShard(t, n, func(_ int, cfg *Config) {
 		neverElects(cfg)
 		cfg.Tuning.DiskStallTimeout = time.Minute
@@ -55,7 +55,7 @@ func (s *linkedShard) mustCommitOnlyAfterSync(i int, p *Proposal) {
 
 func TestR1FollowerSyncsFirst(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newPatientShard(t, 2)
+		s := newShardWithLongTimeouts(t, 2)
 		s.logs[1].hold()
 		s.mustCommitOnlyAfterSync(1, s.nodes[0].Start(put("k", "new")))
 	})
@@ -63,7 +63,7 @@ func TestR1FollowerSyncsFirst(t *testing.T) {
 
 func TestR1OnlyVoterSyncsFirst(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newPatientShard(t, 2)
+		s := newShardWithLongTimeouts(t, 2)
 		must(t, s.nodes[0].raft().DemoteVoter("n1", 0, 0).Error()) // a learner stays
 		s.mustCommitOnlyAfterSync(0, s.startPending())
 	})
@@ -72,7 +72,7 @@ func TestR1OnlyVoterSyncsFirst(t *testing.T) {
 // After this change the leader alone is a majority, also for the entry before it.
 func TestR1ChangeOfMembersWaitsForPendingEntries(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newPatientShard(t, 2)
+		s := newShardWithLongTimeouts(t, 2)
 		p := s.startPending(1)
 		change := s.nodes[0].raft().RemoveServer("n1", 0, 0)
 		s.mustCommitOnlyAfterSync(0, p)
@@ -82,7 +82,7 @@ func TestR1ChangeOfMembersWaitsForPendingEntries(t *testing.T) {
 
 func TestR1PendingEntriesAreBounded(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newPatientShard(t, 2)
+		s := newShardWithLongTimeouts(t, 2)
 		s.logs[0].hold()
 		r := s.nodes[0].raft()
 		for range 4 {
@@ -98,7 +98,7 @@ func TestR1PendingEntriesAreBounded(t *testing.T) {
 func TestR2NothingIsCommittedBeforeTheLeaderHasSynced(t *testing.T) {
 	for _, isPipelined := range []bool{true, false} {
 		memnet.Run(t, fmt.Sprint("pipeline=", isPipelined), func(t *testing.T) {
-			s := newPatientShard(t, 2)
+			s := newShardWithLongTimeouts(t, 2)
 			if !isPipelined { // the message breaks the pipeline, and is sent again outside it
 				s.cutBoth(0, 1)
 				s.heal()
@@ -119,7 +119,7 @@ func TestR2NothingIsCommittedBeforeTheLeaderHasSynced(t *testing.T) {
 // The next leader sends the entry that n0 has only in memory.
 func TestR3PendingEntryIsNotAcknowledged(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newPatientShard(t, 2)
+		s := newShardWithLongTimeouts(t, 2)
 		s.startPending(1)
 		s.cutBoth(0, 1)
 		s.fillDisk(0)
@@ -150,7 +150,7 @@ func TestR3PendingEntryIsNotAcknowledged(t *testing.T) {
 
 func TestR5LeaderStepsDownAfterAFailedWrite(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newPatientShard(t, 2)
+		s := newShardWithLongTimeouts(t, 2)
 		s.nodes[1].StartDraining() // so that it is not told to take over
 		p := s.startPending(1)
 		s.fillDisk(0)

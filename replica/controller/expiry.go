@@ -42,7 +42,7 @@ const clockInterval = time.Second
 const noExpiryWait = time.Hour
 
 // run makes the leader write an entry when a row is due to expire and no other entry
-// comes: entries bring the time with which the machine removes rows.
+// comes: entries bring the time with which the state machine removes rows.
 func (e *expiry) run() {
 	for {
 		wait := min(e.untilExpiry(), e.untilDeadline())

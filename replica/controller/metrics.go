@@ -39,7 +39,7 @@ func newMetrics(node, shard string, registerer prometheus.Registerer) *metrics {
 		m.add(n)
 		return n
 	}
-	m.logWrite = histogram("kvorum_log_write_seconds", "Time to write log entries durably (two fdatasyncs).", prometheus.ExponentialBuckets(0.0001, 2, 17))
+	m.logWrite = histogram("kvorum_log_write_seconds", "Time to write log entries to the journal, durably.", prometheus.ExponentialBuckets(0.0001, 2, 17))
 	m.batchOperations = histogram("kvorum_batch_operations", "Operations packed into one log entry.", prometheus.ExponentialBuckets(1, 2, 11))
 	m.batchBytes = histogram("kvorum_batch_bytes", "Size of one log entry.", prometheus.ExponentialBuckets(64, 4, 9))
 	m.readRound = histogram("kvorum_read_round_readers", "Reads that shared one ReadIndex round of the leader.", prometheus.ExponentialBuckets(1, 2, 11))

@@ -2,8 +2,8 @@
 // its snapshots, and whose data directory it is.
 //
 // Where does a log entry become durable? Raft calls Log.StoreLogs (log.go), which returns once the
-// entry is synced in the node's journal. A follower acknowledges an entry only after
-// that, and a leader counts itself only after that.
+// entry is synced in the node's journal. A follower acknowledges an entry only after that. A leader
+// replicates meanwhile, but commits only after that (../raftguard/EARLY.md).
 //
 // README.md beside this file lists the files of a data directory, and says what a crash leaves in
 // each.

@@ -57,7 +57,7 @@ type chooser struct {
 
 // split is what the replicas of a parent know about a new shard.
 type split struct {
-	// byNode: a replica of the new shard that has log entries has begun with the part of its node.
+	// byNode: a replica of the new shard that has log entries began with its node's split snapshot.
 	byNode    map[*stoppedNode]*store.SplitSnapshot
 	committed *store.SplitSnapshot // nil: none is known to be
 	first     *shardCopy           // nil: the split was only in logs that are behind
@@ -97,7 +97,7 @@ func (ch *chooser) readShard(ctx context.Context, shard uint32) {
 		if id, c := ch.readReplica(ctx, node, shard, cmp.Or(origin.byNode[node], origin.committed)); c != nil {
 			intact = append(intact, id)
 			offer(c)
-			ch.noteParts(node, c)
+			ch.noteSplits(node, c)
 		}
 	}
 	if origin.first != nil {
@@ -108,24 +108,24 @@ func (ch *chooser) readShard(ctx context.Context, shard uint32) {
 	}
 	exists := best != origin.first || best.commitIndex > 0
 	best.isCurrent = exists && isMajority(intact, best.machine.View().Configuration().Voters)
-	for child, part := range best.parts {
+	for child, initial := range best.splitSnapshots {
 		if s := ch.splitOf(child); s.committed == nil {
-			if s.first = best.copyOfPart(part); best.isCurrent {
-				s.committed = part
+			if s.first = best.copyOfSplit(initial); best.isCurrent {
+				s.committed = initial
 			}
 		}
 	}
 }
 
 // readReplica returns the Raft id and the state of a node's replica; nil if it has no intact one.
-func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard uint32, part *store.SplitSnapshot) (string, *shardCopy) {
+func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard uint32, initial *store.SplitSnapshot) (string, *shardCopy) {
 	for _, made := range node.Replicas {
 		if made.Shard != shard || made.Removed {
 			continue
 		}
 		path := node.replicaDirectory(shard)
 		ch.observer.Reading(path)
-		c, err := replayReplica(ctx, node, made, part)
+		c, err := replayReplica(ctx, node, made, initial)
 		if err == nil {
 			return made.ID, c
 		}
@@ -138,14 +138,14 @@ func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard uin
 	return "", nil
 }
 
-func (ch *chooser) noteParts(node *stoppedNode, parent *shardCopy) {
-	for child, part := range parent.parts {
+func (ch *chooser) noteSplits(node *stoppedNode, parent *shardCopy) {
+	for child, initial := range parent.splitSnapshots {
 		s := ch.splitOf(child)
-		if s.committed == nil && part.Index <= parent.commitIndex {
-			s.committed, s.first = part, parent.copyOfPart(part)
+		if s.committed == nil && initial.Index <= parent.commitIndex {
+			s.committed, s.first = initial, parent.copyOfSplit(initial)
 		}
-		if s.committed == nil { // otherwise one part is enough, which saves memory
-			s.byNode[node] = part
+		if s.committed == nil { // otherwise one is enough, which saves memory
+			s.byNode[node] = initial
 		}
 	}
 }

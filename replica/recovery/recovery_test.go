@@ -91,7 +91,7 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 		must(t, files.Log.StoreLogs(r.log))
 	}
 	if r.snapshot != nil {
-		state := &shardCopy{machine: store.New(), parts: map[uint32]*store.SplitSnapshot{}}
+		state := &shardCopy{machine: store.New(), splitSnapshots: map[uint32]*store.SplitSnapshot{}}
 		for _, entry := range r.snapshot {
 			must(t, state.apply(entry))
 		}
@@ -112,6 +112,17 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 	}
 }
 
+func readLogFiles(nodes []*stoppedNode) (all []byte) {
+	for _, node := range nodes {
+		names, _ := filepath.Glob(filepath.Join(node.directory, "shard-*", "raft.db"))
+		for _, name := range append(names, filepath.Join(node.directory, "journal")) {
+			content, _ := os.ReadFile(name)
+			all = append(all, content...)
+		}
+	}
+	return all
+}
+
 type damageCount int
 
 func (*damageCount) Reading(string)  {}
@@ -129,8 +140,12 @@ func recoverFrom(t *testing.T, replicas []testReplica, hasCrashed bool) string {
 		r.write(t, nodes[at], hasCrashed)
 	}
 	var damaged damageCount
+	before := readLogFiles(nodes)
 	backup, err := readNodes(t.Context(), nodes, &damaged)
 	must(t, err)
+	if !bytes.Equal(before, readLogFiles(nodes)) {
+		t.Error("the recovery has changed a journal or a raft.db")
+	}
 	var file bytes.Buffer
 	must(t, backup.Write(t.Context(), &file))
 	reader, err := archive.NewReader(&file)
@@ -192,6 +207,8 @@ func TestMostAdvancedIntactReplicaIsTaken(t *testing.T) {
 		"log contradicts snapshot": {"a=1 c=2 missing[0] stale[1]", []testReplica{{node: "n1", shard: 1, log: longer, snapshot: laterTerm}}},
 		"damaged log": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
 			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, log: longer, damage: "raft.db"})},
+		"damaged journal": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
+			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, log: longer, damage: "../journal"})},
 		"damaged snapshot": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
 			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, snapshot: longer, damage: "snapshots/*/state.bin"})},
 		"damaged description": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",

@@ -29,17 +29,17 @@ type shardCopy struct {
 	written time.Time // of the last entry or the snapshot
 	// committed is the state at commitIndex. If even the split that made the shard is not known to
 	// be committed, it is a state of the parent, and commitIndex is 0.
-	committed   *store.View
-	commitIndex uint64
-	parts       map[uint32]*store.SplitSnapshot // all that the replay has seen, by new shard
-	isCurrent   bool                            // rule 3
+	committed      *store.View
+	commitIndex    uint64
+	splitSnapshots map[uint32]*store.SplitSnapshot // all that the replay has seen, by new shard
+	isCurrent      bool                            // rule 3
 }
 
-// copyOfPart returns the first state of a shard that was split off from c.
-func (c *shardCopy) copyOfPart(part *store.SplitSnapshot) *shardCopy {
-	machine := store.NewFromSplitSnapshot(part)
-	child := &shardCopy{shard: uint32(part.NewShard), machine: machine, end: position{1, 1}, written: c.written, committed: c.committed}
-	if c.isCurrent || part.Index <= c.commitIndex {
+// copyOfSplit returns the first state of a shard that was split off from c.
+func (c *shardCopy) copyOfSplit(initial *store.SplitSnapshot) *shardCopy {
+	machine := store.NewFromSplitSnapshot(initial)
+	child := &shardCopy{shard: uint32(initial.NewShard), machine: machine, end: position{1, 1}, written: c.written, committed: c.committed}
+	if c.isCurrent || initial.Index <= c.commitIndex {
 		child.committed, child.commitIndex = machine.View(), 1
 	}
 	return child
@@ -64,15 +64,15 @@ func checkReplica(path string, node *stoppedNode, made membership.Replica) (*raf
 	return files, nil
 }
 
-// replayReplica applies the snapshot and the whole log of a replica. part is the first state of a
-// shard that a split has made, or nil. A replica that has stored nothing gives an empty copy.
-func replayReplica(ctx context.Context, node *stoppedNode, made membership.Replica, part *store.SplitSnapshot) (*shardCopy, error) {
+// replayReplica applies the snapshot and the whole log of a replica. initial is the first state of
+// a shard that a split has made, or nil. A replica that has stored nothing gives an empty copy.
+func replayReplica(ctx context.Context, node *stoppedNode, made membership.Replica, initial *store.SplitSnapshot) (*shardCopy, error) {
 	path := node.replicaDirectory(made.Shard)
 	files, err := checkReplica(path, node, made)
 	if err != nil {
 		return nil, err
 	}
-	c := &shardCopy{shard: made.Shard, machine: store.New(), parts: map[uint32]*store.SplitSnapshot{}}
+	c := &shardCopy{shard: made.Shard, machine: store.New(), splitSnapshots: map[uint32]*store.SplitSnapshot{}}
 	if files.SnapshotIndex > 0 {
 		if err := c.loadSnapshot(path, files); err != nil {
 			return nil, err
@@ -83,10 +83,10 @@ func replayReplica(ctx context.Context, node *stoppedNode, made membership.Repli
 		return nil, err
 	}
 	if made.Parent != nil && files.SnapshotIndex == 0 && last > 0 {
-		if part == nil {
+		if initial == nil {
 			return nil, fmt.Errorf("it has no snapshot yet, and needs an intact replica of shard %d", *made.Parent)
 		}
-		c.machine = store.NewFromSplitSnapshot(part)
+		c.machine = store.NewFromSplitSnapshot(initial)
 	}
 	c.commitIndex = max(commitIndex, c.machine.View().Index())
 	c.publish()
@@ -160,8 +160,8 @@ func (c *shardCopy) publish() {
 	if view.Index() <= c.commitIndex {
 		c.committed = view
 	}
-	for _, part := range view.SplitSnapshots() {
-		c.parts[uint32(part.NewShard)] = part
+	for _, initial := range view.SplitSnapshots() {
+		c.splitSnapshots[uint32(initial.NewShard)] = initial
 	}
 }
 

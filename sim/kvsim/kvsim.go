@@ -74,7 +74,7 @@ type program struct {
 	stdout, stderr io.Writer // stderr must be safe for concurrent use
 }
 
-// Main runs the command and ends the process. The engine runs the machines; nil means wazero.
+// Main runs the command and ends the process. The engine runs the VMs; nil means wazero.
 func Main(engine lab.NewEngine) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(300) // the heap is small, and most of it is messages that live briefly

@@ -1,4 +1,4 @@
-// Package commitlog executes the committed log of a shard with the reference model, sim/model. This
+// Package commitlog executes the committed log of a shard with the reference model, ../model. This
 // gives the commit order for package linearizability, and the state that a replica must have at
 // each index. Package store executes the same log, and is compared with the model.
 package commitlog

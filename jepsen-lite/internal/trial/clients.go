@@ -23,7 +23,7 @@ const (
 	mostLists   = 8
 	prefixBytes = 5 // of a key: a letter and the episode
 
-	packingClients = 16 // of each shard
+	batchingClients = 16 // of each shard
 )
 
 // clients are all clients of a trial.
@@ -155,9 +155,9 @@ func (c *clients) episode(number int) (each []workload.Config) {
 // keys are separate, because one lost auto-batch leaves many outcomes unknown, which makes the
 // search long.
 func (c *clients) autoBatching(config workload.Config, episode, shard int) workload.Config {
-	config.Shared, config.Clients, config.First = true, packingClients, c.next
-	c.next += packingClients
-	config.Pause, config.Tick = time.Millisecond, time.Duration(4*packingClients*c.config.Shards)*time.Second/time.Duration(c.config.Rate)
+	config.Shared, config.Clients, config.First = true, batchingClients, c.next
+	c.next += batchingClients
+	config.Pause, config.Tick = time.Millisecond, time.Duration(4*batchingClients*c.config.Shards)*time.Second/time.Duration(c.config.Rate)
 	config.Keys, config.Lists, config.Backups = c.draw("s", episode, shard, keysOfShard, 4), nil, false
 	c.registers = append(c.registers, config.Keys...)
 	return config

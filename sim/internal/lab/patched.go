@@ -111,7 +111,7 @@ func changedBuild(ctx context.Context, plain build.Config, changes []patch.Chang
 		return plain, &BuildError{fmt.Errorf("does not build: %w", err)}
 	}
 	if !touches {
-		return plain, &BuildError{fmt.Errorf("changes nothing that the machines run: none of %s is compiled into %s for wasip1", names(changes), strings.Join(build.Packages(), " or "))}
+		return plain, &BuildError{fmt.Errorf("changes nothing that the VMs run: none of %s is compiled into %s for wasip1", names(changes), strings.Join(build.Packages(), " or "))}
 	}
 	return changed, nil
 }

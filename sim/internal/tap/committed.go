@@ -43,7 +43,7 @@ type commitIndexAt struct {
 	index uint64
 }
 
-// recordCommitIndex saves a commit index that a leader sends now. Machines run slightly ahead of
+// recordCommitIndex saves a commit index that a leader sends now. VMs run slightly ahead of
 // each other, so the times are not always in order.
 func (s *shard) recordCommitIndex(commit uint64) {
 	last := commitIndexAt{}

@@ -142,7 +142,7 @@ func (s *shard) snapshotSent(in *incoming) {
 		return
 	}
 	if m.View().Index() > in.q.LastLogIndex {
-		s.fail("raft-snapshot", "its machine stands at entry %d: %s", m.View().Index(), in.q)
+		s.fail("raft-snapshot", "its state machine stands at entry %d: %s", m.View().Index(), in.q)
 	}
 	s.known.snapshots = append(s.known.snapshots, Snapshot{in.q.LastLogIndex, in.q.LastLogTerm, m.View()})
 }

@@ -20,14 +20,14 @@ func TestPatchedLogWritesTheSameFiles(t *testing.T) {
 	m := buildGuest(t)
 	t.Run("thousands of transactions past the map's size", m.testGrowth)
 	t.Run("same bytes as native", m.testSameBytes)
-	t.Run("native and machine take turns", m.testTurns)
+	t.Run("native and VM take turns", m.testTurns)
 	t.Run("killed", m.testKilled)
 	t.Run("failing writes", m.testFailingWrites)
 	t.Run("locks", m.testLocks)
 	t.Run("raft log", m.testRaftLog)
 }
 
-func (m *machines) testGrowth(t *testing.T) {
+func (m *vms) testGrowth(t *testing.T) {
 	const transactions = 4000
 	d := newDisk(t)
 	m.inside(t, d, "fill", "db", fmt.Sprint(transactions))
@@ -43,14 +43,14 @@ func (m *machines) testGrowth(t *testing.T) {
 	}
 	want := fmt.Sprint("verified ", transactions)
 	if got := m.inside(t, d, "verify", "db", fmt.Sprint(transactions)); got != want {
-		t.Errorf("reopened in a machine: %q, want %q", got, want)
+		t.Errorf("reopened in a VM: %q, want %q", got, want)
 	}
 	if got := m.outside(t, d, "verify", "db", fmt.Sprint(transactions)); got != want {
 		t.Errorf("reopened natively: %q, want %q", got, want)
 	}
 }
 
-func (m *machines) testSameBytes(t *testing.T) {
+func (m *vms) testSameBytes(t *testing.T) {
 	inside, outside := newDisk(t), newDisk(t)
 	m.inside(t, inside, "fill", "db.array", "600")
 	m.outside(t, outside, "fill", "db.array", "600")
@@ -63,11 +63,11 @@ func (m *machines) testSameBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(a, b) {
-		t.Errorf("a machine's file (%d bytes) differs from the native one (%d bytes)", len(a), len(b))
+		t.Errorf("a VM's file (%d bytes) differs from the native one (%d bytes)", len(a), len(b))
 	}
 }
 
-func (m *machines) testTurns(t *testing.T) {
+func (m *vms) testTurns(t *testing.T) {
 	d := newDisk(t)
 	for n := 100; n <= 600; n += 200 {
 		m.outside(t, d, "fill", "db", fmt.Sprint(n))
@@ -77,9 +77,9 @@ func (m *machines) testTurns(t *testing.T) {
 	m.outside(t, d, "verify", "db", "600")
 }
 
-// testKilled drops the machine in the middle of its work, again and again. What it acknowledged is
+// testKilled drops the VM in the middle of its work, again and again. What it acknowledged is
 // there.
-func (m *machines) testKilled(t *testing.T) {
+func (m *vms) testKilled(t *testing.T) {
 	d := newDisk(t)
 	acknowledged := 0
 	for _, kill := range []int{1, 40, 333} {
@@ -107,7 +107,7 @@ func (m *machines) testKilled(t *testing.T) {
 
 // testFailingWrites: after a failed write, whole, partial or of nothing, the map shows what the
 // file has.
-func (m *machines) testFailingWrites(t *testing.T) {
+func (m *vms) testFailingWrites(t *testing.T) {
 	for name, partial := range map[string]int{"nothing arrives": 0, "a part arrives": 40, "all arrives": 1 << 30} {
 		t.Run(name, func(t *testing.T) {
 			d, failed := newDisk(t), 0
@@ -130,22 +130,22 @@ func (m *machines) testFailingWrites(t *testing.T) {
 	}
 }
 
-func (m *machines) testLocks(t *testing.T) {
-	for name, run := range map[string]func(*testing.T, *disk, ...string) string{"machine": m.inside, "native": m.outside} {
+func (m *vms) testLocks(t *testing.T) {
+	for name, run := range map[string]func(*testing.T, *disk, ...string) string{"VM": m.inside, "native": m.outside} {
 		if got := run(t, newDisk(t), "lock", "db"); got != "locked" {
 			t.Errorf("%s: the guest said %q", name, got)
 		}
 	}
 }
 
-func (m *machines) testRaftLog(t *testing.T) {
+func (m *vms) testRaftLog(t *testing.T) {
 	d := newDisk(t)
 	m.inside(t, d, "raft-write", "in", "1500")
 	m.outside(t, d, "raft-write", "out", "1500")
 	for _, file := range []string{"in", "out"} {
 		want := "read 1115" // of 1500, without the first quarter and the last ten
 		if got := m.inside(t, d, "raft-read", file, "1500"); got != want {
-			t.Errorf("%s read by a machine: %q, want %q", file, got, want)
+			t.Errorf("%s read by a VM: %q, want %q", file, got, want)
 		}
 		if got := m.outside(t, d, "raft-read", file, "1500"); got != want {
 			t.Errorf("%s read natively: %q, want %q", file, got, want)

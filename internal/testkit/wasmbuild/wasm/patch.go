@@ -99,7 +99,7 @@ func LogPatches() []Patch {
 		Edits: []Edit{
 			{"bolt_unix.go", "!solaris && !aix && !android\n", "!solaris && !aix && !android" + notWasip1},
 			{"mlock_unix.go", "//go:build !windows\n", "//go:build !windows" + notWasip1},
-			// wasm's own page has 64 KiB; a machine shall write and tear the pages that a server
+			// wasm's own page has 64 KiB; a VM shall write and tear the pages that a server
 			// does.
 			{"internal/common/types.go", "var DefaultPageSize = os.Getpagesize()", "var DefaultPageSize = 4096"},
 			{"internal/common/types.go", "\t\"os\"\n", ""},

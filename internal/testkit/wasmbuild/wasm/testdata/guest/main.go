@@ -1,4 +1,4 @@
-// Command guest drives the patched bbolt and raft-boltdb inside a machine. Each subcommand checks
+// Command guest drives the patched bbolt and raft-boltdb inside a VM. Each subcommand checks
 // what it can see from inside and prints one line for the host, which looks at the file from
 // outside.
 package main

@@ -19,15 +19,15 @@ import (
 	"github.com/tetratelabs/wazero/imports/wasi_snapshot_preview1"
 )
 
-// machines runs testdata/guest in machines, and natively, where the same source means the unpatched
+// vms runs testdata/guest in VMs, and natively, where the same source means the unpatched
 // modules.
-type machines struct {
+type vms struct {
 	runtime wazero.Runtime
 	program wazero.CompiledModule
 	native  string
 }
 
-func buildGuest(t *testing.T) *machines {
+func buildGuest(t *testing.T) *vms {
 	t.Helper()
 	const source = "./internal/testkit/wasmbuild/wasm/testdata/guest"
 	root, err := filepath.Abs("../../../..")
@@ -42,23 +42,23 @@ func buildGuest(t *testing.T) *machines {
 	if err := Build(t.Context(), Config{Root: root}, source, binary); err != nil {
 		t.Fatal(err)
 	}
-	m := newMachines(t)
+	m := newVMs(t)
 	m.native = native
 	m.load(t, binary)
 	return m
 }
 
-func newMachines(t *testing.T) *machines {
+func newVMs(t *testing.T) *vms {
 	// the runtime is closed by Cleanup, when the test's context has ended
 	ctx := context.Background()
-	m := &machines{runtime: wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfig().WithCloseOnContextDone(true))}
+	m := &vms{runtime: wazero.NewRuntimeWithConfig(ctx, wazero.NewRuntimeConfig().WithCloseOnContextDone(true))}
 	t.Cleanup(func() { m.runtime.Close(ctx) })
 	wasi_snapshot_preview1.MustInstantiate(ctx, m.runtime)
 	return m
 }
 
-// load compiles the program that the machines run.
-func (m *machines) load(t *testing.T, binary string) {
+// load compiles the program that the VMs run.
+func (m *vms) load(t *testing.T, binary string) {
 	t.Helper()
 	code, err := os.ReadFile(binary)
 	if err != nil {
@@ -70,7 +70,7 @@ func (m *machines) load(t *testing.T, binary string) {
 }
 
 // run runs the guest on a disk that holds the directory, and returns what it printed.
-func (m *machines) run(ctx context.Context, d *disk, out *output, args ...string) error {
+func (m *vms) run(ctx context.Context, d *disk, out *output, args ...string) error {
 	config := wazero.NewModuleConfig().WithName("").WithArgs(append([]string{"guest"}, args...)...).
 		WithStdout(out).WithStderr(out).
 		WithFSConfig(wazero.NewFSConfig().(sysfs.FSConfig).WithSysFSMount(d, "/"))
@@ -81,18 +81,18 @@ func (m *machines) run(ctx context.Context, d *disk, out *output, args ...string
 	return err
 }
 
-// inside runs the guest in a machine and fails the test if it fails.
-func (m *machines) inside(t *testing.T, d *disk, args ...string) string {
+// inside runs the guest in a VM and fails the test if it fails.
+func (m *vms) inside(t *testing.T, d *disk, args ...string) string {
 	t.Helper()
 	var out output
 	if err := m.run(t.Context(), d, &out, args...); err != nil {
-		t.Fatalf("guest %v in a machine: %v\n%s", args, err, out.tail())
+		t.Fatalf("guest %v in a VM: %v\n%s", args, err, out.tail())
 	}
 	return out.tail()
 }
 
 // outside runs the native guest in the disk's directory.
-func (m *machines) outside(t *testing.T, d *disk, args ...string) string {
+func (m *vms) outside(t *testing.T, d *disk, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), m.native, args...)
 	cmd.Dir = d.directory
