@@ -114,7 +114,7 @@ func (o *options) scenarios() []scenario {
 			large.as("calm").on("kvorum"), large.as("catch-up").while(followerCatchesUp).on("kvorum"))},
 		o.overloadScenario(), o.refusalScenario(),
 		{"memory", oneByOne(measureMemory), large.againstEtcd("redis")},
-		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(1).on("kvorum", "secure", "bare")},
+		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(int(load.Batch)).on("kvorum", "secure", "bare")},
 		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
 	}
 }
