@@ -1,0 +1,39 @@
+package queue_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/queue"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+)
+
+// One program adds a job, and a worker does it.
+func ExampleQueue_Take() {
+	config, stopCluster, _ := testcluster.Open(nil) // stands for your client.Config
+	defer stopCluster()
+	c, err := client.New(config)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	ctx := context.Background()
+	q, err := queue.New(c, "mail", queue.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := q.Add(ctx, []byte("welcome Ada")); err != nil {
+		log.Fatal(err)
+	}
+	job, err := q.Take(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%s\n", job.Value)
+	if err := job.Done(ctx); err != nil { // without it, the job comes back
+		log.Fatal(err)
+	}
+	// Output: welcome Ada
+}
