@@ -70,7 +70,7 @@ func (u *diskUse) bound() {
 	due, _ := u.logBounds()
 	logged := u.stores.Log.Size.Between(u.fsm.snapshots.index.Load(), u.fsm.view().Index())
 	// A pause is the cheapest time for a snapshot, and a restart is faster with it.
-	isEarly := logged >= u.scaled(u.cfg.Tuning.SnapshotBytes)/2 && u.life.caughtUp.Load() && !u.fsm.isBusy()
+	isEarly := logged >= due/2 && u.life.caughtUp.Load() && !u.fsm.isBusy()
 	isDue := logged >= due || isEarly
 	// before it has caught up the node does not know the size of the data
 	hasFreed := u.fsm.snapshots.freed.Load() && u.life.caughtUp.Load()

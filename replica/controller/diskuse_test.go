@@ -67,7 +67,7 @@ func TestDiskUseFollowsData(t *testing.T) {
 func TestSnapshotIsTakenEarlyInAPause(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newTestShard(t, 1, func(_ int, cfg *Config) {
-			cfg.Tuning.SnapshotBytes, cfg.Tuning.LogLeastBytes, cfg.Tuning.SnapshotThreshold = 1<<20, 1<<20, 1<<20
+			cfg.Tuning.SnapshotBytes, cfg.Tuning.LogLeastBytes, cfg.Tuning.SnapshotThreshold = 1<<30, 1<<20, 1<<20
 		})
 		s.mustPut("k", strings.Repeat("v", 600<<10))
 		c := s.nodes[s.leader()]

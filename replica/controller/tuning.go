@@ -21,7 +21,7 @@ type Tuning struct {
 
 	SnapshotInterval  time.Duration `name:"snapshot-interval" default:"30s" hidden:"" help:"How often to check whether a snapshot is due (one to two times this, at random)."`
 	SnapshotThreshold uint64        `name:"snapshot-threshold" default:"8192" hidden:"" help:"A snapshot is due after this many new log entries. In a large shard it is multiplied by the number of full 256 MiB of data."`
-	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" hidden:"" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. After half of them it is taken when writes pause. In a large shard it is multiplied by the number of full 256 MiB of data."`
+	SnapshotBytes     uint64        `name:"snapshot-bytes" default:"134217728" hidden:"" help:"A snapshot is due after this many new log bytes at the latest, and earlier if they exceed the size of the data. When writes pause, half as many are enough. In a large shard it is multiplied by the number of full 256 MiB of data."`
 	LogLeastBytes     uint64        `name:"log-least-bytes" default:"16777216" hidden:"" help:"The log may always grow to this size, however small the data is."`
 	SnapshotRetain    int           `name:"snapshot-retain" default:"2" hidden:"" help:"Snapshots to keep."`
 	TrailingLogs      uint64        `name:"trailing-logs" default:"10240" hidden:"" help:"Log entries to keep after a snapshot, so that a follower that fell a little behind needs no snapshot."`
