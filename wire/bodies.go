@@ -157,6 +157,8 @@ type NodeReport struct {
 	// As in NodeStatus, also for a node without replicas.
 	Quota     uint64 `json:"quota_bytes,omitempty"`
 	DiskState string `json:"disk_state,omitempty"`
+	// Capacity is how many bytes of data its memory and its disk are made for: at most Quota.
+	Capacity uint64 `json:"capacity_bytes,omitempty"`
 	// The addresses that the node registers.
 	PeerAddress string `json:"peer_address,omitempty"`
 	APIAddress  string `json:"api_address,omitempty"`

@@ -1657,6 +1657,7 @@ components:
               silent_seconds: {type: number, description: 'For how long it has not answered; left out: it answers'}
               version: {type: string, description: Of its program}
               started: {type: string, format: date-time}
+              capacity_bytes: {type: integer, description: 'How much data its memory and its disk are made for; left out: it does not answer'}
               may_not_stop: {type: string, description: 'Why a shard would lose its majority if the node stopped now, and what to do first; left out: it may stop'}
               lacks_join: {type: boolean, description: Its --join is missing or names no other node}
               stale_join: {type: array, items: {type: string}, description: The addresses in its --join of first nodes that have left the cluster}

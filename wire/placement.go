@@ -35,6 +35,8 @@ type PlacementNode struct {
 	UnreachableSeconds float64    `json:"silent_seconds,omitempty"` // 0: it answers
 	Version            string     `json:"version,omitempty"`        // of its program
 	Started            *time.Time `json:"started,omitempty"`
+	// CapacityBytes is how much data its memory and its disk are made for; 0: it does not answer.
+	CapacityBytes int64 `json:"capacity_bytes,omitempty"`
 	// MayNotStop says why a shard would lose its majority if the node stopped now, and what to do
 	// first; "": it may stop.
 	MayNotStop string `json:"may_not_stop,omitempty"`

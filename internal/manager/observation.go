@@ -24,18 +24,13 @@ type observation struct {
 func (o *observation) addNode(n wire.Node, report *wire.NodeReport, unreachable time.Duration) {
 	node := placement.Node{Name: n.Name, Zone: n.Zone, UnreachableFor: unreachable, Draining: n.Draining}
 	if report != nil {
+		node.Capacity, node.FreeBytes = int64(report.Capacity), int64(report.Quota)
 		for _, s := range report.Replicas {
-			node.FreeBytes = int64(s.Quota)
+			node.FreeBytes -= int64(s.Bytes)
 			// A leader that has not applied its log yet does not know the members of its shard.
 			if known, has := o.leaders[s.Shard]; s.Role == "leader" && s.Configuration.Index > 0 && (!has || s.Term > known.Term) {
 				o.leaders[s.Shard] = s
 			}
-		}
-		for _, s := range report.Replicas {
-			node.FreeBytes -= int64(s.Bytes)
-		}
-		if len(report.Replicas) == 0 {
-			node.FreeBytes = int64(report.Quota)
 		}
 	}
 	o.cluster.Nodes = append(o.cluster.Nodes, node)

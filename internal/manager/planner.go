@@ -60,7 +60,7 @@ func (o *observation) describeNode(n placement.Node, routing *kv.Routing) wire.P
 	node := wire.PlacementNode{Name: n.Name, Zone: n.Zone, Draining: n.Draining, UnreachableSeconds: n.UnreachableFor.Seconds()}
 	if report := o.reports[n.Name]; report != nil {
 		node.Version, node.Started, node.StaleJoin = report.Version, &report.Started, report.StaleJoin
-		node.LacksJoin = report.LacksJoin
+		node.LacksJoin, node.CapacityBytes = report.LacksJoin, n.Capacity
 	}
 	for _, shard := range routing.Shards() {
 		leader, led := o.leaders[shard]

@@ -18,6 +18,7 @@ type Config struct {
 	Name       string // of the node, unique in the cluster
 	Zone       string // nodes of one zone may fail together
 	APIAddress string // where clients reach the node
+	Capacity   uint64 // bytes of data that it is made for, at its start; 0: not known
 	// PeerAddress is where other nodes reach a node that is started without Join.
 	PeerAddress string
 	// Join has the peer addresses of the first nodes, this one included, in the same order on all
@@ -47,6 +48,7 @@ type Info struct {
 	Disk       string   `json:"disk"`
 	Zone       string   `json:"zone,omitempty"`
 	APIAddress string   `json:"api_address"`
+	Capacity   uint64   `json:"capacity_bytes,omitempty"`
 	Join       []string `json:"join"`
 	Plan       *Plan    `json:"plan,omitempty"`
 	Created    bool     `json:"created"`
@@ -119,7 +121,7 @@ func (m *Member) change(change func(*record) bool) (changed bool, err error) {
 // Info is what this node says of itself.
 func (m *Member) Info() Info {
 	r := m.record()
-	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Plan: r.Plan, Created: r.Created}
+	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, Capacity: m.cfg.Capacity, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Plan: r.Plan, Created: r.Created}
 }
 
 // FirstReplicas are the replicas that the node had when its cluster was created, by shard. There

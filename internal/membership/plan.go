@@ -16,6 +16,7 @@ type Node struct {
 	Zone        string `json:"zone,omitempty"`
 	PeerAddress string `json:"peer_address"` // host:port, resolved at each dial
 	APIAddress  string `json:"api_address"`
+	Capacity    uint64 `json:"capacity_bytes,omitempty"` // when the cluster was created
 }
 
 // Settings of a cluster. They are chosen when it is created, and never change.
@@ -38,7 +39,7 @@ func newPlan(id string, settings Settings, nodes []Node) Plan {
 	p := Plan{ID: id, Settings: settings, Nodes: nodes}
 	var places []placement.Node
 	for _, n := range nodes {
-		places = append(places, placement.Node{Name: n.Name, Zone: n.Zone})
+		places = append(places, placement.Node{Name: n.Name, Zone: n.Zone, Capacity: int64(n.Capacity)})
 	}
 	for _, s := range placement.Create(places, int(settings.ShardCount), placement.DefaultFactor) {
 		names := []string{s.Leader}

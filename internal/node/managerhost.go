@@ -16,6 +16,7 @@ type managerHost struct {
 	cfg      *Config
 	replicas *replicaHost
 	disk     *raftstore.Disk
+	capacity *capacity
 }
 
 // Waiting says what the node waits for before it has joined its cluster; "" if it has.
@@ -32,7 +33,7 @@ func (h managerHost) Waiting() string {
 func (h managerHost) Describe(table wire.Table, self *wire.Node) wire.NodeReport {
 	report := wire.NodeReport{
 		Name: h.cfg.Node, Disk: h.Disk(), Version: h.cfg.Version, TableVersion: table.Version,
-		Quota: h.cfg.MemoryQuota, DiskState: h.disk.State().String(), StaleJoin: h.staleJoin(table),
+		Quota: h.cfg.MemoryQuota, Capacity: h.capacity.bytes(), DiskState: h.disk.State().String(), StaleJoin: h.staleJoin(table),
 		// In this order: a replica that a joined node does not have counts as lost.
 		Joined: h.Waiting() == "", Has: h.replicas.has(),
 	}

@@ -32,15 +32,17 @@ func (a cost) less(b cost) bool {
 }
 
 // assign gives each item its copies' places at the least cost of all. It returns the places of each
-// item. zones has the zone of each place.
+// item. zones has the zone of each place, and shares how much a copy counts there.
 //
 // This is a flow of least cost: each copy flows from its item through a zone and a place to the
-// sink. An arc's price may rise with its flow, so that even numbers cost least.
-func assign(items []item, zones []int) [][]int {
+// sink. An arc's price may rise with its flow, so that even numbers cost least. The n-th copy on a
+// place costs n shares, as in D'Hondt's method: so the place with the most shares has as few as
+// possible.
+func assign(items []item, zones []int, shares []int64) [][]int {
 	const sink = 0
 	g := newGraph(1 + len(zones))
 	for place := range zones {
-		g.add(arc{from: 1 + place, to: sink, limit: len(items), price: cost{uneven: 1}, rise: cost{uneven: 2}})
+		g.add(arc{from: 1 + place, to: sink, limit: len(items), price: cost{uneven: shares[place]}, rise: cost{uneven: shares[place]}})
 	}
 	arcs := make([][]int, len(items)) // of each choice
 	for i, it := range items {
@@ -77,16 +79,51 @@ func assign(items []item, zones []int) [][]int {
 // assignWithCapacity is assign without more bytes for a place than it has capacity for. Each shard
 // alone fits, or it would have no such choice. Where several do not fit together, one loses the
 // choice, and all is assigned again. So it may miss a placement where the capacity is hardly
-// enough.
-func assignWithCapacity(items []item, zones []int, capacity []int64) [][]int {
+// enough. Copies beyond a soft limit cost more.
+func assignWithCapacity(items []item, zones []int, shares, capacity []int64, limits ...softLimit) [][]int {
 	for {
-		at := assign(items, zones)
+		at := assign(items, zones, shares)
+		if slices.ContainsFunc(limits, func(l softLimit) bool { return l.charge(items, at) }) {
+			continue
+		}
 		i, place := tooMuch(items, at, capacity)
 		if i < 0 {
 			return at
 		}
 		items[i].choices = slices.DeleteFunc(items[i].choices, func(c choice) bool { return c.place == place })
 	}
+}
+
+// softLimit is how many bytes may be copied to each place without a cost in some component.
+type softLimit struct {
+	component int
+	room      []int64
+}
+
+// charge finds the places that get more than their room at no cost, and reports whether there are
+// any. The copies that fit there stay free. Other choices that do not fit beside them get the cost.
+func (l softLimit) charge(items []item, at [][]int) (charged bool) {
+	type copyOn struct{ item, place int }
+	left, exceeded, fits := slices.Clone(l.room), make([]bool, len(l.room)), map[copyOn]bool{}
+	each(items, at, func(i int, c choice) {
+		switch size := c.cost[bytes]; {
+		case size == 0 || c.cost[l.component] > 0:
+		case size <= left[c.place]:
+			left[c.place] -= size
+			fits[copyOn{i, c.place}] = true
+		default:
+			exceeded[c.place], charged = true, true
+		}
+	})
+	for i, it := range items {
+		for j, c := range it.choices {
+			size := c.cost[bytes]
+			if size > max(l.room[c.place], 0) || exceeded[c.place] && size > max(left[c.place], 0) && !fits[copyOn{i, c.place}] {
+				it.choices[j].cost[l.component] = 1
+			}
+		}
+	}
+	return charged
 }
 
 // tooMuch finds a copy that does not fit on its place beside the others: the smallest that frees

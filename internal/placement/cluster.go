@@ -22,6 +22,7 @@ type Cluster struct {
 type Node struct {
 	Name           string        // unique
 	Zone           string        // nodes of one zone may fail together
+	Capacity       int64         // bytes of data that its memory and its disk are made for; 0: not known
 	FreeBytes      int64         // bytes that it can store in addition to what it has
 	UnreachableFor time.Duration // 0 if it answers
 	Draining       bool          // it shall have no replicas

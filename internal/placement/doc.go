@@ -6,8 +6,11 @@
 //  1. each shard has as many replicas as the replication factor asks for, or as there are nodes,
 //  2. no replica is on a node that is drained or has been unreachable for too long,
 //  3. the replicas of a shard are in different zones,
-//  4. the nodes have the same number of replicas, or one more or less,
-//  5. no node has much more data than another (see exchange).
+//  4. the numbers of replicas on the nodes are in proportion to their capacities,
+//  5. no node has much more data than another of its size (see exchange).
+//
+// Shards grow, so capacity.go limits rules 3 to 5: they fill no node, and one that is almost full
+// gives replicas to others.
 //
 // [Rebalance] finds such a placement near the present one. While no exchange for the fifth rule is
 // needed and no node runs out of capacity, no placement that is as good by rules 1 to 4 can be

@@ -5,6 +5,7 @@ import "slices"
 // spread says where the copies of items are, and evens out the weight of the places.
 type spread struct {
 	zones    []int
+	shares   []int64   // see assign
 	weights  []int64   // of a copy of each item
 	on       [][]int   // items on each place
 	held     []int64   // weight on each place
@@ -12,8 +13,8 @@ type spread struct {
 	capacity []int64   // how much may be copied to each place
 }
 
-func newSpread(items []item, at [][]int, zones []int, capacity []int64) *spread {
-	s := &spread{zones: zones, on: make([][]int, len(zones)), held: make([]int64, len(zones)), capacity: slices.Clone(capacity)}
+func newSpread(items []item, at [][]int, zones []int, shares, capacity []int64) *spread {
+	s := &spread{zones: zones, shares: shares, on: make([][]int, len(zones)), held: make([]int64, len(zones)), capacity: slices.Clone(capacity)}
 	for i, it := range items {
 		prices := slices.Repeat([]int64{-1}, len(zones))
 		for _, c := range it.choices {
@@ -32,9 +33,9 @@ func newSpread(items []item, at [][]int, zones []int, capacity []int64) *spread 
 	return s
 }
 
-// exchange swaps copies between two places, or moves one from a place to another that has one less.
-// So each number of copies remains as even as it was. It begins only if the heavier of two places
-// can get rid of begin/100 of its weight, and then goes on while one can get rid of end/100.
+// exchange swaps copies between two places of one size, or moves one to such a place that has one
+// less. So each number of copies remains as even as it was. It begins only if the heavier of two
+// places can get rid of begin/100 of its weight, and then goes on while one can get rid of end/100.
 // Without this distance, small changes of the weights would cause exchanges again and again.
 //
 // Cheap exchanges come first. An exchange may copy at most four times the bytes by which it
@@ -51,7 +52,7 @@ func (s *spread) exchange(begin, end int64) {
 func (s *spread) exchangeAll(percent, copied int64) (changed bool) {
 	for a := range s.on {
 		for b := range s.on {
-			for s.held[a] > s.held[b] && s.exchangeBetween(a, b, percent, copied) {
+			for s.shares[a] == s.shares[b] && s.held[a] > s.held[b] && s.exchangeBetween(a, b, percent, copied) {
 				changed = true
 			}
 		}

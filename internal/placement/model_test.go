@@ -12,6 +12,8 @@ type model struct {
 	start  Cluster
 	nodes  map[string]Node
 	shards map[int]*modelShard
+	// A node that is full, or that other steps would fill, may give a replica to another zone.
+	hadFullNode bool
 }
 
 type modelShard struct {
@@ -39,7 +41,13 @@ func newModel(c Cluster) *model {
 		one.reachable, one.zones = m.reachableVoters(one)
 		m.shards[s.Number] = one
 	}
+	m.noteFullNodes()
 	return m
+}
+
+func (m *model) noteFullNodes() {
+	c := m.cluster()
+	m.hadFullNode = m.hadFullNode || slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.fullness(c.stored(n.Name)) > quiteFull })
 }
 
 // reachableVoters counts the voters that answer, and the zones of those that need not leave their
@@ -98,7 +106,7 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 	if len(s.voters) > m.start.Factor+1 && step.Kind == AddReplica {
 		t.Errorf("the shard has %d voters", len(s.voters))
 	}
-	if zones < min(s.zones, m.start.Factor) {
+	if m.noteFullNodes(); zones < min(s.zones, m.start.Factor) && !m.hadFullNode {
 		t.Errorf("the voters that answer are in %d zones; before the plan in %d", zones, s.zones)
 	}
 }

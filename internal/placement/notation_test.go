@@ -12,7 +12,8 @@ const gigabyte = 1 << 30
 // parse reads clusters as the tests write them. Shards have 1 GB, and nodes capacity for 100,
 // unless something else is said:
 //
-//	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 disk-fails", "n1 unreachable=7m", "n1 free=3" (in GB)
+//	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 disk-fails", "n1 unreachable=7m", "n1 free=3",
+//	        "n1 capacity=8" (in GB)
 //	shards: "n1* n2 n3" (n1 leads), "n1* n2 n3 +n4" (n4 learns), "n1* n2 n3 bytes=5 load=900" (in GB)
 func parse(t testing.TB, nodes, shards []string) Cluster {
 	t.Helper()
@@ -33,6 +34,8 @@ func parse(t testing.TB, nodes, shards []string) Cluster {
 				n.UnreachableFor, _ = time.ParseDuration(value)
 			case "free":
 				n.FreeBytes = number(t, value) * gigabyte
+			case "capacity":
+				n.Capacity = number(t, value) * gigabyte
 			default:
 				t.Fatalf("%q: what is %q?", text, word)
 			}

@@ -33,10 +33,14 @@ func (c *Cluster) whyAdd(s *Shard, from, to string) string {
 	replicas, bytes := c.held(to)
 	oldReplicas, oldBytes := c.held(from)
 	switch {
+	case old.fullness(oldBytes) > almostFull:
+		return fmt.Sprintf("node %s is %.0f %% full", from, 100*old.fullness(oldBytes))
 	case replicas == 0:
 		return "node " + to + " has no replicas yet"
 	case oldReplicas > replicas:
 		return fmt.Sprintf("node %s has %s, node %s has %d", from, count(oldReplicas, "replica"), to, replicas)
+	case old.Capacity > 0 && float64(old.Capacity) < sameSize*float64(next.Capacity):
+		return fmt.Sprintf("node %s has less capacity than node %s", from, to)
 	case oldBytes > bytes:
 		return fmt.Sprintf("node %s has more data than node %s", from, to)
 	default:

@@ -12,13 +12,15 @@ type cost [costComponents]int64
 
 // The components of a cost, the most important first.
 const (
-	unplaced = iota // copies without a place
-	leaving         // copies on places that shall become empty
-	sameZone        // pairs of copies of an item in one zone
-	uneven          // sum of the squares of the numbers of copies on each place
-	bytes           // that are copied
-	moves           // copies that are not where they were
-	fullness        // weight that the places had before
+	unplaced    = iota // copies without a place
+	leaving            // copies on places that shall become empty
+	overfilling        // new copies that fill a node beyond zonesUpTo
+	sameZone           // pairs of copies of an item in one zone
+	filling            // new copies that fill a node beyond evenUpTo
+	uneven             // rises with the square of the number of copies on each place, by its share
+	bytes              // that are copied
+	moves              // copies that are not where they were
+	fullness           // weight that the places had before
 	costComponents
 )
 
@@ -70,19 +72,20 @@ const learnerTimeout = 10 * time.Second
 // target is where the replicas and leaders shall be: for each shard the names of nodes, and one of
 // them, "" if none can lead.
 func (c *Cluster) target() (voters [][]string, leaders []string) {
-	zones := c.zones()
+	zones, shares, room := c.zones(), c.shares(), c.room(evenUpTo)
 	capacity := make([]int64, len(c.Nodes))
 	for i, n := range c.Nodes {
 		capacity[i] = n.FreeBytes
 	}
 	items := c.replicaItems()
-	at := assignWithCapacity(items, zones, capacity)
-	replicas := newSpread(items, at, zones, capacity)
+	at := assignWithCapacity(items, zones, shares, capacity, softLimit{overfilling, c.room(zonesUpTo)}, softLimit{filling, room})
+	replicas := newSpread(items, at, zones, shares, room)
 	replicas.exchange(replicaExchange, replicaExchange)
 	at = replicas.places()
+	c.relieve(items, at)
 
-	items = c.leaderItems(at)
-	leads := newSpread(items, assign(items, zones), zones, slices.Repeat([]int64{math.MaxInt64 / 2}, len(zones)))
+	items, shares = c.leaderItems(at), slices.Repeat([]int64{1}, len(zones)) // leading takes no space
+	leads := newSpread(items, assign(items, zones, shares), zones, shares, slices.Repeat([]int64{math.MaxInt64 / 2}, len(zones)))
 	leads.exchange(leaderExchange, leaderExchangeEnd)
 	for i, places := range leads.places() {
 		names, leader := []string{}, ""
