@@ -23,7 +23,7 @@ type commitPoint struct {
 // Raft gets the message without entries that the leader could have sent at that moment. So raft's
 // own rules decide: it compares the term of the entry before it commits anything, and refuses the
 // message of a deposed leader. Raft also takes it for a sign that the leader is alive. That is
-// true: the leader has just answered, and a majority has confirmed it. A leader that commits
+// true: the leader has just answered, and a majority is in its term. A leader that commits
 // nothing new causes no such message, so followers still notice one that hangs.
 type commitPoints struct {
 	*env

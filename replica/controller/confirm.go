@@ -6,28 +6,37 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// promptReply is how long confirmTerm waits for the voters that it asks first. If enough of them
+// promptReply is how long askVoters waits for the voters that it asks first. If enough of them
 // answer "yes" within this time, the others are not asked.
 const promptReply = 5 * time.Millisecond
 
-// confirmTerm asks the other voters whether their term is still term. The caller must read the
-// commit index first. If confirmTerm then returns nil, a majority (with this node, if it is a
-// voter) was still in that term. So no leader of a later term had been elected when the commit
-// index was read. It takes at most ConfirmTimeout.
-//
-// Any majority is enough. So it first asks only as many voters as a majority needs, and prefers
-// those that answered promptly the last time. As soon as one of them says "no", or promptReply is
-// over, it asks all.
+// confirmTerm returns nil if a majority of the leader's voters (with the leader, if it is one) was
+// still in its term after the call. It takes at most ConfirmTimeout.
 func (ri *readIndex) confirmTerm(ctx context.Context, r *raft.Raft, term uint64) *Error {
-	voters, missing := ri.otherVoters(r)
+	others, missing := ri.otherVoters(raftguard.Voters(r.GetConfiguration().Configuration().Servers), ri.cfg.ID)
 	if r.CurrentTerm() != term { // these may be the voters of a later leader
 		return ri.role.misdirected()
 	}
 	if missing <= 0 {
 		return nil
+	}
+	return ri.askVoters(ctx, others, missing, term)
+}
+
+// askVoters returns nil when the missing number of these voters have said that they are in term. It
+// takes at most ConfirmTimeout.
+//
+// Any of them will do. So it first asks only as many as are missing, and prefers those that
+// answered promptly the last time. As soon as one of them says "no", or promptReply is over, it
+// asks all.
+func (ri *readIndex) askVoters(ctx context.Context, ids []string, missing int, term uint64) *Error {
+	voters := make([]*controlPeer, len(ids))
+	for i, id := range ids {
+		voters[i] = ri.peers.get(id)
 	}
 	replies := make(chan controlFrame, len(voters))
 	asked := 0
@@ -78,22 +87,18 @@ func (ri *readIndex) noMajority() *Error {
 	return newError(wire.CodeNoLeader, "node "+ri.cfg.Node+" reaches no majority of its shard: ask another node, or try again")
 }
 
-// otherVoters returns the voters besides this node, and how many of them a majority needs: one less
-// if this node is a voter itself.
-func (ri *readIndex) otherVoters(r *raft.Raft) (others []*controlPeer, missing int) {
-	total, own := 0, 0
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		total++
-		if string(s.ID) == ri.cfg.ID {
-			own = 1
+// otherVoters returns the voters besides this replica and the leader, and how many of them a
+// majority needs. These two are witnesses without a further question, but only if they vote (W3).
+func (ri *readIndex) otherVoters(voters []string, leader string) (others []string, missing int) {
+	missing = len(voters)/2 + 1
+	for _, id := range voters {
+		if id == ri.cfg.ID || id == leader {
+			missing--
 		} else {
-			others = append(others, ri.peers.get(string(s.ID)))
+			others = append(others, id)
 		}
 	}
-	return others, total/2 + 1 - own
+	return others, missing
 }
 
 // movePromptFirst moves the voters that answered promptly the last time to the front. It returns
@@ -114,7 +119,7 @@ func movePromptFirst(voters []*controlPeer, needed int) int {
 
 // requestTerm asks a voter whether it is in term, and remembers whether it answers promptly. If no
 // reply comes, replies gets the zero frame, which counts as "no". The channel needs space for it,
-// since confirmTerm may have returned.
+// since askVoters may have returned.
 func (p *controlPeer) requestTerm(term uint64, replies chan<- controlFrame) {
 	asked := time.Now()
 	p.send(controlFrame{kind: controlConfirm, term: term}, func(reply controlFrame, ok bool) {

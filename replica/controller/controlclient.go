@@ -187,7 +187,7 @@ type controlSession struct {
 	ended chan struct{} // closed when the reader has ended
 }
 
-// controlTimeout is twice the longest time that a living peer takes for a reply (answerReadIndex).
+// controlTimeout is twice the longest time that a living peer takes for a reply (see serveConn).
 // Together with controlDialTimeout it limits how long reads miss a voter whose connection died. A
 // paused peer costs one dial at a time, of controlDialTimeout at most, and only while there are
 // requests for it.

@@ -171,7 +171,7 @@ func FuzzControlFrame(f *testing.F) {
 			return
 		}
 		switch frame.kind &^ controlReply {
-		case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe:
+		case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe, controlTick:
 		default:
 			t.Fatalf("kind %d accepted", frame.kind)
 		}

@@ -124,38 +124,6 @@ func TestOtherFlagsThanTheShardsAreFatal(t *testing.T) {
 	})
 }
 
-// TestBoundedReadCountsFromStartOfRound: a bounded read may use a round that began within the
-// bound, not one that ended within it.
-func TestBoundedReadCountsFromStartOfRound(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := newTestShard(t, 1, nil)
-		s.leader()
-		s.allReady()
-		c := s.nodes[0]
-		rounds := 0
-		inner := c.readIndex.leaderReads.round
-		c.readIndex.leaderReads.round = func(ctx context.Context) (readPoint, *Error) {
-			point, err := inner(ctx)
-			rounds++
-			point.started = time.Now().Add(-200 * time.Millisecond) // a round that took so long
-			return point, err
-		}
-		c.reads.freshAt.Store(0)
-		eventually(t, "such a round to be possible since the start", func() bool { return time.Since(c.started) > time.Second })
-		for range 2 {
-			if _, _, err := c.Read(t.Context(), ReadOptions{Consistency: wire.Bounded, MaxStale: 190 * time.Millisecond}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if rounds != 2 {
-			t.Fatalf("%d rounds: the second read went by a round that began before its bound", rounds)
-		}
-		if _, _, err := c.Read(t.Context(), ReadOptions{Consistency: wire.Bounded, MaxStale: 2 * time.Minute}); err != nil || rounds != 2 {
-			t.Fatalf("%d rounds, %v: a round that began within the bound was not used", rounds, err)
-		}
-	})
-}
-
 // TestTransferUnderLoadReplacesNothing: a successful transfer refuses writes for a moment; this
 // must not count as a stuck one.
 func TestTransferUnderLoadReplacesNothing(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// controlPending is how many ReadIndex requests of one member may wait. A member sends one for many
-// readers, so few are needed.
+// controlPending is how many requests of one member may wait for a round or a log entry. A member
+// sends one for many readers, so few are needed.
 const controlPending = 64
 
 // controlServer answers the control requests of the other members.
@@ -61,6 +61,16 @@ func (s *controlServer) serveConn(conn *peer.Conn) {
 		}
 	}
 	tokens := make(chan struct{}, controlPending)
+	replyLater := func(answer func(context.Context) controlFrame) {
+		tokens <- struct{}{}
+		waiting.Go(func() {
+			// The member waits no longer, and closes a connection that is silent for twice as long.
+			ctx, cancel := context.WithTimeout(ctx, s.cfg.Tuning.ConfirmTimeout)
+			defer cancel()
+			reply(answer(ctx))
+			<-tokens
+		})
+	}
 	r := bufio.NewReader(conn)
 	var buffer [controlFrameBytes]byte
 	for {
@@ -68,25 +78,35 @@ func (s *controlServer) serveConn(conn *peer.Conn) {
 		if err != nil {
 			return
 		}
-		switch f.kind {
-		case controlConfirm:
-			reply(s.answerConfirm(f))
-		case controlStatus:
-			reply(s.answerStatus(f))
-		case controlLeaderLink:
-			reply(s.slowLeader.answer(f))
-		case controlProbe:
-			reply(controlFrame{kind: controlProbe | controlReply, id: f.id, index: f.index})
-		case controlReadIndex:
-			tokens <- struct{}{}
-			waiting.Go(func() {
-				reply(s.answerReadIndex(ctx, f, raft.ServerID(conn.Peer.Node)))
-				<-tokens
-			})
-		default:
-			return // a reply, which nobody has asked for on this connection
+		if f.kind&controlReply != 0 {
+			return // nobody has asked for it on this connection
+		}
+		if now, later := s.answer(f, raft.ServerID(conn.Peer.Node)); later != nil {
+			replyLater(later)
+		} else {
+			reply(now)
 		}
 	}
+}
+
+// answer returns the reply to a request, or a function that waits for it.
+func (s *controlServer) answer(f controlFrame, from raft.ServerID) (now controlFrame, later func(context.Context) controlFrame) {
+	switch f.kind {
+	case controlConfirm:
+		return s.answerConfirm(f), nil
+	case controlStatus:
+		return s.answerStatus(f), nil
+	case controlLeaderLink:
+		return s.slowLeader.answer(f), nil
+	case controlProbe:
+		return controlFrame{kind: controlProbe | controlReply, id: f.id, index: f.index}, nil
+	case controlTick:
+		return now, func(ctx context.Context) controlFrame { return s.answerTick(ctx, f) }
+	}
+	if point, mayCount := s.readIndex.pointForAsker(f, from); mayCount {
+		return controlFrame{kind: controlReadIndex | controlReply, id: f.id, answer: controlWitness, term: point.term, index: point.index}, nil
+	}
+	return now, func(ctx context.Context) controlFrame { return s.answerReadIndex(ctx, f, from) }
 }
 
 // answerConfirm says whether this voter is in exactly the given term. A voter stores a term before
@@ -114,16 +134,19 @@ func (s *controlServer) answerStatus(f controlFrame) controlFrame {
 	return out
 }
 
-// answerReadIndex returns the index that the reads of a follower must wait for. It takes at most
-// ConfirmTimeout: the follower waits no longer, and closes a connection without any reply for twice
-// that time. A replica that was removed is refused: it would wait for entries that it never gets.
-func (s *controlServer) answerReadIndex(ctx context.Context, f controlFrame, follower raft.ServerID) controlFrame {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tuning.ConfirmTimeout)
-	defer cancel()
-	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
-	if f.index == readAfterTick && (!s.role.leading() || s.expiry.awaitTick(ctx, time.Time{}) != nil) {
-		return out
+// answerTick writes an entry with the leader's time.
+func (s *controlServer) answerTick(ctx context.Context, f controlFrame) controlFrame {
+	out := controlFrame{kind: controlTick | controlReply, id: f.id}
+	if s.role.leading() && s.expiry.awaitTick(ctx, time.Time{}) == nil {
+		out.answer = controlYes
 	}
+	return out
+}
+
+// answerReadIndex runs a round for the reads of another replica (W6). One that was removed is
+// refused: it would wait for entries that it never gets.
+func (s *controlServer) answerReadIndex(ctx context.Context, f controlFrame, follower raft.ServerID) controlFrame {
+	out := controlFrame{kind: controlReadIndex | controlReply, id: f.id}
 	point, err := s.readIndex.leaderReads.wait(ctx)
 	switch {
 	case err != nil && err.Code != wire.CodeMisdirected:

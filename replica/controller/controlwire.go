@@ -13,8 +13,9 @@ type controlKind byte
 const (
 	// Are you in this term? The reply has the replier's term.
 	controlConfirm controlKind = 1
-	// Which index must a linearizable read wait for? "Yes" if a majority confirmed the leader; then
-	// the reply has that index and the leader's term.
+	// Which index must a linearizable read wait for? The request has the sender's term, and the
+	// index of the configuration that it has applied; or no term, if the leader is to find the
+	// majority. With controlYes and controlWitness the reply has its term and commit index.
 	controlReadIndex controlKind = 2
 	// Could you lead? The reply has the replier's term and the index of its last log entry.
 	controlStatus controlKind = 3
@@ -23,6 +24,8 @@ const (
 	controlLeaderLink controlKind = 4
 	// Send this back. Request and reply are followed by index bytes of padding, probeBytes at most.
 	controlProbe controlKind = 5
+	// Write a log entry with your time: see ReadOptions.AfterTick. "Yes" when it is applied.
+	controlTick controlKind = 6
 	// set in a reply, together with the kind of its request
 	controlReply controlKind = 0x80
 )
@@ -33,11 +36,10 @@ const (
 	// to controlReadIndex: the replier sends no entries to the replica that has asked. It does not
 	// lead, or that replica was removed.
 	controlNoFollower = 2
+	// to controlReadIndex: the leader has the term and the voters of the request, and has asked
+	// nobody. The index counts only when the sender has found a majority.
+	controlWitness = 3
 )
-
-// readAfterTick, as the index of a request of kind controlReadIndex, asks the leader to write an
-// entry first: see ReadOptions.AfterTick.
-const readAfterTick = 1
 
 // controlFrame is a control message. Numbers that its kind does not need are 0. Layout, big endian:
 //
@@ -87,7 +89,7 @@ func decodeControlFrame(b []byte) (controlFrame, error) {
 	}
 	f := controlFrame{kind: controlKind(b[0])}
 	switch f.kind &^ controlReply {
-	case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe:
+	case controlConfirm, controlReadIndex, controlStatus, controlLeaderLink, controlProbe, controlTick:
 	default:
 		return controlFrame{}, errControlFrame
 	}

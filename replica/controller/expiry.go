@@ -151,7 +151,7 @@ func (e *expiry) tickRound(ctx context.Context) (readPoint, *Error) {
 	if leader == e.cfg.ID {
 		isWritten = e.proposer.writeTick(ctx) == nil
 	} else if leader != "" {
-		reply, ok := e.peers.get(leader).call(ctx, controlFrame{kind: controlReadIndex, index: readAfterTick})
+		reply, ok := e.peers.get(leader).call(ctx, controlFrame{kind: controlTick})
 		isWritten = ok && reply.answer == controlYes
 	}
 	if !isWritten {

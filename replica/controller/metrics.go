@@ -42,7 +42,7 @@ func newMetrics(node, shard string, registerer prometheus.Registerer) *metrics {
 	m.logWrite = histogram("kvorum_log_write_seconds", "Time to write log entries to the journal, durably.", prometheus.ExponentialBuckets(0.0001, 2, 17))
 	m.batchOperations = histogram("kvorum_batch_operations", "Operations packed into one log entry.", prometheus.ExponentialBuckets(1, 2, 11))
 	m.batchBytes = histogram("kvorum_batch_bytes", "Size of one log entry.", prometheus.ExponentialBuckets(64, 4, 9))
-	m.readRound = histogram("kvorum_read_round_readers", "Reads that shared one ReadIndex round of the leader.", prometheus.ExponentialBuckets(1, 2, 11))
+	m.readRound = histogram("kvorum_read_round_readers", "Reads that shared one ReadIndex round.", prometheus.ExponentialBuckets(1, 2, 11))
 	m.refused = counter("kvorum_writes_refused_total", "Writes refused because too many were waiting.")
 	m.lateSnapshots = counter("kvorum_late_snapshots_total", "InstallSnapshot messages refused because this replica was further already.")
 	m.restores = counter("kvorum_snapshot_restores_total", "Snapshots restored into the state machine.")

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,15 +20,10 @@ import (
 // before it came would see an older time.
 func TestReadRoundStartsAfterItsReaders(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		limit := rapid.IntRange(1, 3).Draw(t, "limit")
 		readers := rapid.IntRange(2, 40).Draw(t, "readers")
-		var clock, running, most atomic.Int64
+		var clock atomic.Int64
 		step := make(chan struct{})
-		b := &readRounds{limit: limit, ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
-			now := running.Add(1)
-			defer running.Add(-1)
-			for old := most.Load(); now > old && !most.CompareAndSwap(old, now); old = most.Load() {
-			}
+		b := &readRounds{ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
 			at := clock.Add(1)
 			<-step
 			return readPoint{index: uint64(at)}, nil
@@ -64,60 +60,50 @@ func TestReadRoundStartsAfterItsReaders(t *testing.T) {
 		if early.Load() > 0 {
 			t.Fatalf("%d readers got a round that began before they came", early.Load())
 		}
-		if most.Load() > int64(limit) {
-			t.Fatalf("%d rounds at once, limit %d", most.Load(), limit)
-		}
 	})
 }
 
-// TestReadRoundsAreClosedWhileTheyRun: with all rounds that may run under way, the next reader
-// joins none of them and starts none: it gets the round after.
+// TestReadRoundsAreClosedWhileTheyRun: a reader joins no round that is under way. If rounds are
+// short it gets the one after; if they are long, one that begins within a gap.
 func TestReadRoundsAreClosedWhileTheyRun(t *testing.T) {
-	for limit := 1; limit <= 3; limit++ {
-		var rounds uint64
-		started, release := make(chan uint64), make(chan struct{})
-		b := &readRounds{limit: limit, ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
-			n := atomic.AddUint64(&rounds, 1)
-			started <- n
-			<-release
-			return readPoint{index: n}, nil
-		}}
-		early := make(chan readPoint, limit)
-		for range limit {
-			go func() { point, _ := b.waitUntimed(); early <- point }()
-			<-started
-		}
-		late := make(chan readPoint, 1)
-		go func() { point, _ := b.waitUntimed(); late <- point }()
-		eventually(t, "the late reader to join", func() bool {
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			return b.mu.open != nil && b.mu.open.readers > 0
+	for _, c := range []struct {
+		roundTrip, longest time.Duration
+		atOnce             int
+	}{
+		{time.Millisecond, 2 * time.Millisecond, 1},
+		{64 * time.Millisecond, 68 * time.Millisecond, maxEntriesPerRoundTrip + 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var running atomic.Int64
+			b := &readRounds{ctx: t.Context(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
+				started := time.Now()
+				if now := running.Add(1); now > int64(c.atOnce) {
+					t.Errorf("%d rounds of %v at once", now, c.roundTrip)
+				}
+				defer running.Add(-1)
+				time.Sleep(c.roundTrip)
+				return readPoint{started: started}, nil
+			}}
+			_, _ = b.waitUntimed() // it measures the round trip
+			var readers sync.WaitGroup
+			for range 200 {
+				time.Sleep(c.roundTrip / 70)
+				readers.Go(func() {
+					came := time.Now()
+					if point, _ := b.waitUntimed(); point.started.Before(came) || time.Since(came) > c.longest {
+						t.Errorf("rounds of %v: a reader got one that began %v after it came", c.roundTrip, point.started.Sub(came))
+					}
+				})
+			}
+			readers.Wait()
 		})
-		b.mu.Lock()
-		running := b.mu.running
-		b.mu.Unlock()
-		if running != limit {
-			t.Errorf("%d rounds at once, limit %d", running, limit)
-		}
-		release <- struct{}{}
-		if point := <-early; point.index > uint64(limit) {
-			t.Errorf("an early reader got round %d", point.index)
-		}
-		<-started
-		for range limit {
-			release <- struct{}{}
-		}
-		if point := <-late; point.index != uint64(limit)+1 {
-			t.Errorf("limit %d: the late reader got round %d, which began before it came", limit, point.index)
-		}
 	}
 }
 
 // TestReadRoundWaitEndsWithContext: a reader's own time counts, whatever the round does.
 func TestReadRoundWaitEndsWithContext(t *testing.T) {
 	never := make(chan struct{})
-	b := &readRounds{limit: 1, ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
+	b := &readRounds{ctx: context.Background(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
 		<-never
 		return readPoint{}, nil
 	}}

@@ -45,6 +45,7 @@ type reads struct {
 	expiry    *expiry
 	// nanoseconds since the start: when the newest round began whose index is applied here, or 0
 	freshAt atomic.Int64
+	renewal renewal
 }
 
 func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadReceipt, error) {
@@ -68,6 +69,9 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadRece
 			return nil, ReadReceipt{}, err
 		}
 	}
+	if consistency == wire.Bounded {
+		rd.renewal.request(o.MaxStale)
+	}
 	if consistency == wire.Stale || (consistency == wire.Bounded && rd.freshWithin(o.MaxStale)) {
 		v, err := rd.waitSession(ctx, end, o.MinIndex)
 		if err != nil {
@@ -75,19 +79,28 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadRece
 		}
 		return rd.receipt(v, 0, consistency)
 	}
-	point, err := rd.readIndex.await(ctx, end)
+	v, term, err := rd.confirmedView(ctx, end, o.MinIndex)
 	if err != nil {
 		return nil, ReadReceipt{}, err
 	}
-	if o.MinIndex > point.index {
-		return nil, ReadReceipt{}, rd.sessionUnknown(o.MinIndex, point.index)
+	return rd.receipt(v, term, consistency)
+}
+
+// confirmedView joins a round. It returns a view that has applied its index, and its term.
+func (rd *reads) confirmedView(ctx context.Context, end time.Time, mark uint64) (*store.View, uint64, *Error) {
+	point, err := rd.readIndex.await(ctx, end)
+	if err != nil {
+		return nil, 0, err
+	}
+	if mark > point.index {
+		return nil, 0, rd.sessionUnknown(mark, point.index)
 	}
 	v, err := rd.waitIndex(ctx, end, point.index)
 	if err != nil {
-		return nil, ReadReceipt{}, err
+		return nil, 0, err
 	}
 	rd.noteFresh(point.started)
-	return rd.receipt(v, point.term, consistency)
+	return v, point.term, nil
 }
 
 // receipt completes a read.

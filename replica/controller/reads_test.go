@@ -168,7 +168,7 @@ func TestSessionIndexBeyondLogIsRefused(t *testing.T) {
 func TestTimeoutLimitsWholeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newUnopened(t)
-		c.readIndex.followerReads = &readRounds{limit: 1, ctx: t.Context(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
+		c.readIndex.followerReads = &readRounds{ctx: t.Context(), note: func(int) {}, round: func(context.Context) (readPoint, *Error) {
 			started := time.Now()
 			<-time.After(2 * time.Second)
 			return readPoint{term: 1, index: 1, started: started}, nil // never applied here

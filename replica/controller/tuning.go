@@ -34,8 +34,7 @@ type Tuning struct {
 	QueueBytes      int           `name:"queue-bytes" default:"67108864" hidden:"" help:"Bytes of writes waiting to be proposed; more are refused with 429."`
 	ProposalTimeout time.Duration `name:"proposal-timeout" default:"10s" hidden:"" help:"A proposed entry that is not applied by then is reported as unknown."`
 
-	ReadRoundsInFlight int           `name:"read-rounds-in-flight" default:"1" hidden:"" help:"ReadIndex rounds under way at once; later readers share the next. More shorten the wait where the network is slow, and cost messages."`
-	ConfirmTimeout     time.Duration `name:"confirm-timeout" default:"1s" hidden:"" help:"How long a ReadIndex round waits for a majority of voters."`
+	ConfirmTimeout time.Duration `name:"confirm-timeout" default:"1s" hidden:"" help:"How long a ReadIndex round waits for a majority of voters."`
 
 	WatchHistoryBytes uint64 `name:"watch-history-bytes" default:"8388608" hidden:"" help:"Memory of each replica for the latest changes, so that a watch can resume after a lost connection."`
 
@@ -53,7 +52,7 @@ func DefaultTuning() Tuning {
 		SnapshotInterval: 30 * time.Second, SnapshotThreshold: 8192, SnapshotBytes: 128 << 20, LogLeastBytes: 16 << 20, SnapshotRetain: 2,
 		TrailingLogs: 10240, TrailingBytes: 64 << 20,
 		BatchOperations: 512, BatchBytes: 256 << 10, QueueOperations: 16384, QueueBytes: 64 << 20,
-		ProposalTimeout: 10 * time.Second, ReadRoundsInFlight: 1, ConfirmTimeout: time.Second, WatchHistoryBytes: 8 << 20,
+		ProposalTimeout: 10 * time.Second, ConfirmTimeout: time.Second, WatchHistoryBytes: 8 << 20,
 		DiskStallTimeout: 2 * time.Second, DiskProbeInterval: 500 * time.Millisecond, DiskReserveBytes: 4 << 20, JournalBytes: 64 << 20,
 	}
 }
@@ -93,7 +92,6 @@ func (t Tuning) Validate() error {
 	refuse(t.BatchOperations < 1 || t.BatchBytes < 1, "batch-operations and batch-bytes must be at least 1")
 	refuse(t.QueueOperations < 1 || t.QueueBytes < 1, "queue-operations and queue-bytes must be at least 1")
 	refuse(t.ProposalTimeout <= 0 || t.ConfirmTimeout <= 0, "proposal-timeout and confirm-timeout must be positive")
-	refuse(t.ReadRoundsInFlight < 1, "read-rounds-in-flight %d is below 1", t.ReadRoundsInFlight)
 	refuse(t.DiskStallTimeout <= 0 || t.DiskProbeInterval <= 0 || t.DiskReserveBytes < 0, "disk-stall-timeout and disk-probe-interval must be positive, disk-reserve-bytes not negative")
 	refuse(t.JournalBytes < journal.MinBytes || t.JournalBytes > journal.MaxBytes, "journal-bytes %d is not between 64KiB and 4GiB", t.JournalBytes)
 	return errors.Join(errs...)

@@ -23,9 +23,9 @@ func (l slowLog) StoreLogs(entries []*raft.Log) error {
 	return l.LogStore.StoreLogs(entries)
 }
 
-// newDistantLeader returns the leader of a shard with the given times of network and disks.
-func newDistantLeader(t *testing.T, roundTrip, write time.Duration) *Controller {
-	s, shaper := newUnstartedShard(t, 3), new(memnet.Shaper)
+// newDistantShard returns a shard with the given times of network and disks. n0 leads.
+func newDistantShard(t *testing.T, voters int, roundTrip, write time.Duration) *testShard {
+	s, shaper := newUnstartedShard(t, voters), new(memnet.Shaper)
 	shaper.Set("far", memnet.Link{Delay: (roundTrip - time.Millisecond) / 2}) // memnet adds the rest
 	s.change = func(_ int, cfg *Config) {
 		neverElects(cfg)
@@ -41,28 +41,35 @@ func newDistantLeader(t *testing.T, roundTrip, write time.Duration) *Controller 
 	s.prepared = func(_ int, c *Controller) { c.stores.Log.LogStore = slowLog{c.stores.Log.LogStore, write} }
 	s.startAll()
 	s.electFirst(0)
-	return s.nodes[0]
+	return s
 }
 
-// medianPut is the latency for 32 clients that pause between their puts.
-func medianPut(t *testing.T, leader *Controller) time.Duration {
-	const clients, puts = 32, 20
-	all := make(samples, clients*puts)
+// latencies are those of 32 clients that pause between their requests.
+func latencies(t *testing.T, request func() error) samples {
+	const clients, requests = 32, 20
+	all := make(samples, clients*requests)
 	var running sync.WaitGroup
 	for client := range clients {
 		running.Go(func() {
-			for n := range puts {
+			for n := range requests {
 				time.Sleep(rand.N(40 * time.Millisecond))
 				began := time.Now()
-				if _, err := leader.Propose(t.Context(), put("k", "v")); err != nil {
+				if err := request(); err != nil {
 					t.Error(err)
 				}
-				all[client*puts+n] = time.Since(began)
+				all[client*requests+n] = time.Since(began)
 			}
 		})
 	}
 	running.Wait()
-	return all.median()
+	return all
+}
+
+func medianPut(t *testing.T, leader *Controller) time.Duration {
+	return latencies(t, func() error {
+		_, err := leader.Propose(t.Context(), put("k", "v"))
+		return err
+	}).median()
 }
 
 func TestPutTakesOneRoundTripAndOneWrite(t *testing.T) {
@@ -70,7 +77,7 @@ func TestPutTakesOneRoundTripAndOneWrite(t *testing.T) {
 	for _, write := range []time.Duration{time.Millisecond, 10 * time.Millisecond} {
 		memnet.Run(t, write.String(), func(t *testing.T) {
 			limit := roundTrip + write + max(roundTrip/20, write) // the last part is for the gap
-			if median := medianPut(t, newDistantLeader(t, roundTrip, write)); median > limit {
+			if median := medianPut(t, newDistantShard(t, 3, roundTrip, write).nodes[0]); median > limit {
 				t.Errorf("the median is %v, want at most %v", median, limit)
 			}
 		})

@@ -26,7 +26,6 @@ func drawFlags(draw *rand.Rand) (flags []string) {
 	pick("trailing-logs", "1", "1", "4", "4", "32", "10240")
 	pick("snapshot-retain", "1", "2")
 	pick("batch-operations", "1", "2", "16", "512")
-	pick("read-rounds-in-flight", "1", "2")
 	pick("confirm-timeout", "300ms", "1s")
 	pick("disk-stall-timeout", "1s", "2s")
 	pick("proposal-timeout", "300ms", "1s", "2s", "10s")

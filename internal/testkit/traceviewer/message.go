@@ -66,7 +66,7 @@ func (m *Message) words() [3]string {
 	case Transfer:
 		return [3]string{"asks %s to become leader", "answers the request of %s to become leader", "answers the request of %s to become leader"}
 	case Confirm:
-		return [3]string{"asks %s to confirm its leadership for a read", "confirms that %s is still leader", "does not confirm that %s is still leader"}
+		return [3]string{"asks %s to confirm its term for a read", "confirms the term of %s", "does not confirm the term of %s"}
 	case ReadIndex:
 		return [3]string{"asks %s which log entry a read must wait for", "tells %s that the read must wait for " + last, "cannot tell %s what the read must wait for"}
 	}

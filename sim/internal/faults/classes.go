@@ -62,7 +62,7 @@ func ClassesOf(tier Tier) (ids []string) {
 // separate a leader from its followers, or make a node lose memory or unsynced data. Most seeds
 // draw some of them.
 func CommonClasses() []string {
-	return []string{"crash-on-event", "cut-on-event", "error-on-event", "freeze", "isolate", "kill", "late-connection", "late-snapshot", "left-behind", "partition", "pause-leader", "power", "stall-cut", "stall-on-event", "suspend", "transfer-cut", "transfer-lag"}
+	return []string{"crash-on-event", "cut-on-event", "deposed-minority", "error-on-event", "freeze", "isolate", "kill", "late-connection", "late-snapshot", "left-behind", "partition", "pause-leader", "power", "stall-cut", "stall-on-event", "suspend", "transfer-cut", "transfer-lag"}
 }
 
 // CreationClasses lists the ids of the classes that few seeds have while the nodes create their

@@ -2,6 +2,7 @@ package faults
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/sim/internal/cluster"
@@ -101,6 +102,14 @@ func clockFaults() map[string]class {
 				return schedule.Fault{On: drawLeaderEvent(d), Again: d.IntN(4), For: after + d.Between(300*time.Millisecond, 6*time.Second), Amount: time.Duration(after).Seconds()}
 			},
 			inject: suspend,
+		},
+		"deposed-minority": {
+			line: "a leader is cut off together with the largest minority of its voters, and with all nodes that have no vote in its shard. They are frozen until the others have a new leader. Then they go on, still cut off, and clients read from them",
+			tier: Tolerated,
+			draw: func(d *schedule.Drawer) schedule.Fault {
+				return schedule.Fault{Nodes: []string{"leader:" + busyShard}, For: deposedTime + d.Between(time.Second, 3*time.Second)}
+			},
+			inject: deposeMinority,
 		},
 	}
 }
@@ -247,4 +256,23 @@ func suspend(inj *injection) func() {
 			inj.countEffect()
 		}
 	}
+}
+
+// deposedTime is for how long a deposed minority runs: until the longest lease of a leader is over.
+const deposedTime = schedule.Duration(time.Second)
+
+// deposeMinority freezes the nodes so that their timers tell them nothing. Only the count of
+// witnesses then keeps them from answering linearizable reads.
+func deposeMinority(inj *injection) func() {
+	if len(inj.nodes) == 0 {
+		return nil
+	}
+	voters := inj.Topology.Voters(inj.subject())
+	others := cluster.Without(voters, inj.nodes[0])
+	inj.draw.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	majority := others[:min(len(others), len(voters)/2+1)]
+	minority := slices.DeleteFunc(inj.Topology.Present(), func(n *cluster.Node) bool { return slices.Contains(majority, n) })
+	goOn := sync.OnceFunc(inj.freezeNodes(minority))
+	inj.Timeline.After(time.Duration(max(inj.fault.For-deposedTime, inj.fault.For/2)), goOn)
+	return allOf([]func(){goOn, inj.isolate(minority, "both")})
 }

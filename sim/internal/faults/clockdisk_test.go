@@ -83,6 +83,12 @@ func clockObservations() map[string]observation {
 			want(t, len(p.of("n2", "beat", begin+200*time.Millisecond, begin+3*time.Second)) == 0, "it beats")
 			want(t, most(list, 3) < 130_000, "a sleep of 100 ms took %d us of its own clock", most(list, 3))
 		}},
+		"deposed-minority": {schedule.Fault{Nodes: one, For: 6 * second}, func(t *testing.T, p *probed) {
+			want(t, len(p.of("n2", "beat", begin+200*time.Millisecond, begin+5*time.Second)) == 0, "it beats")
+			want(t, len(p.of("n2", "beat", begin+5*time.Second, begin+6*time.Second)) > 5, "it does not go on before the end")
+			want(t, count(p.during("n2", "ping"), "n1", "<nil>") <= 1, "it reaches the majority")
+			want(t, p.failedPings("n1", "n3") == 0, "the majority is divided")
+		}},
 		"suspend": {schedule.Fault{Nodes: one, For: 5 * second, Amount: 2}, func(t *testing.T, p *probed) {
 			list := p.of("n2", "beat", 0, p.Timeline.Elapsed())
 			want(t, near(last(list).at-mono(last(list))-(list[0].at-mono(list[0])), 3*time.Second), "the monotonic clock lost %s, want 3s", last(list).at-mono(last(list)))

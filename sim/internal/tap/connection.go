@@ -19,8 +19,10 @@ type connection struct {
 	replied  uint64     // highest term in a reply on this connection
 	snapshot *incoming
 	commit   struct{ term, index uint64 } // last commit index that was sent here
-	http     *httpConnection              // nil if nobody wants signals
-	tls      *tlsConnection               // nil if it is not encrypted
+	// of a control connection: the requests for reads without a reply, by number
+	questions map[uint64]readQuestion
+	http      *httpConnection // nil if nobody wants signals
+	tls       *tlsConnection  // nil if it is not encrypted
 }
 
 // direction holds the bytes of one side that are not decoded yet.
@@ -66,7 +68,7 @@ type incoming struct {
 }
 
 func newConnection(t *Tap) *connection {
-	return &connection{report: t.report, shards: t.shards, keys: t.keys, there: direction{kind: -1}, back: direction{kind: -1}}
+	return &connection{report: t.report, shards: t.shards, keys: t.keys, there: direction{kind: -1}, back: direction{kind: -1}, questions: map[uint64]readQuestion{}}
 }
 
 // sentBytes decrypts more bytes of one direction if necessary, and decodes them.
@@ -168,7 +170,7 @@ func (c *connection) dialer(d *direction) (int, error) {
 		c.shard = c.shards.get(c.greeting.shard)
 		return n, nil
 	case c.greeting.kind == kindControl:
-		return c.recordControl(d.buf), nil
+		return c.controlRequest(d.buf), nil
 	case c.greeting.kind != kindRaft: // on other connections, only the replies matter
 		return len(d.buf), nil
 	case d.skip > 0:

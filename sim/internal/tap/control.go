@@ -1,6 +1,9 @@
 package tap
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // The control connections of kvorum's peer port. A frame has a kind, the number of a request and
 // three other numbers, in big-endian order. This code is separate from kvorum's own on purpose.
@@ -11,24 +14,88 @@ const (
 	controlReadIndex  = 2
 	controlProbe      = 5    // its last number is the length of the padding that follows
 	controlReply      = 0x80 // added to the kind of the request
-	// its numbers: 1 if a majority has confirmed the leader, the term, and the commit index
+	// its numbers: the answer, the term, and the commit index
 	readIndexReply = controlReadIndex | controlReply
+
+	answerYes     = 1 // to a ReadIndex request: a majority has confirmed the leader
+	answerWitness = 3 // the replica that has asked may look for that majority
 )
 
-// controlled decodes one frame of the node that accepted the connection. It returns its length, or
-// 0 if it is not complete.
+// readQuestion is a request on a control connection, and what was known when it was sent.
+type readQuestion struct {
+	term, configuration uint64 // that it names
+	repliedTerm         uint64 // the highest with which its receiver had replied
+	leaderTerm          uint64 // the highest that had a leader
+}
+
+// controlRequest decodes one frame of the node that opened the connection. It returns its length,
+// or 0 if it is not complete.
+func (c *connection) controlRequest(b []byte) int {
+	length := c.recordControl(b)
+	if length == 0 || b[0] != controlConfirm && b[0] != controlReadIndex {
+		return length
+	}
+	known := c.shards.get(c.greeting.shard).known
+	q := readQuestion{controlNumber(b, 2), controlNumber(b, 3), known.node(c.greeting.to).repliedTerm, known.highest}
+	if b[0] == controlConfirm {
+		q.term = controlNumber(b, 1)
+	}
+	c.questions[controlNumber(b, 0)] = q
+	return length
+}
+
+// controlled is controlRequest for the node that accepted the connection.
 func (c *connection) controlled(b []byte) int {
 	length := c.recordControl(b)
-	if length == 0 {
-		return 0
+	if length == 0 || b[0] != controlConfirm|controlReply && b[0] != readIndexReply {
+		return length
 	}
-	if b[0] == readIndexReply && controlNumber(b, 1) == 1 {
-		c.shards.get(c.greeting.shard).checkReadIndex(c.greeting.to, c.greeting.from, controlNumber(b, 2), controlNumber(b, 3))
+	s, from, to := c.shards.get(c.greeting.shard), c.greeting.from, c.greeting.to
+	q, answer, term, index := c.questions[controlNumber(b, 0)], controlNumber(b, 1), controlNumber(b, 2), controlNumber(b, 3)
+	delete(c.questions, controlNumber(b, 0))
+	switch {
+	case b[0] != readIndexReply && answer == answerYes:
+		s.checkWitness(to, q.term, q)
+	case b[0] == readIndexReply && answer == answerYes:
+		s.checkReadIndex(to, from, term, index)
+		if term < q.leaderTerm {
+			s.fail("read-witness", "%s tells %s that a majority is in term %d, but term %d had a leader before it was asked", to, from, term, q.leaderTerm)
+		}
+	case b[0] == readIndexReply && answer == answerWitness:
+		s.checkReadIndex(to, from, term, index)
+		s.checkWitness(to, term, q)
+		s.checkAsker(from, term, index, q)
 	}
 	return length
 }
 
 func controlNumber(frame []byte, i int) uint64 { return binary.BigEndian.Uint64(frame[1+8*i:]) }
+
+// checkWitness checks a replica that says for a read that it is in a term.
+func (s *shard) checkWitness(name string, term uint64, q readQuestion) {
+	if term < q.repliedTerm {
+		s.fail("read-witness", "%s says for a read that it is in term %d, and had replied with %d before it was asked", name, term, q.repliedTerm)
+	}
+}
+
+// checkAsker checks a replica that a leader allows to count the witnesses of a read at index.
+func (s *shard) checkAsker(name string, term, index uint64, q readQuestion) {
+	if q.term != term {
+		s.fail("read-witness", "%s may count witnesses of term %d for a leader of term %d", name, q.term, term)
+	}
+	committed := s.known.committedConfigurationBefore(index + 1)
+	counted := s.known.committedConfigurationBefore(q.configuration + 1)
+	// The first configuration may list its voters in another order than the log does.
+	isCurrent := func(c *configuration) bool {
+		return c.index >= committed.index && slices.Equal(slices.Sorted(slices.Values(c.voters)), slices.Sorted(slices.Values(counted.voters)))
+	}
+	if q.configuration < committed.index && !slices.ContainsFunc(s.known.configurations, isCurrent) {
+		s.fail("read-witness", "%s may count witnesses among the voters of entry %d, but entry %d has other voters", name, q.configuration, committed.index)
+	}
+	if !slices.Contains(committed.voters, name) {
+		s.report.reach("witnesses counted by a replica without a vote")
+	}
+}
 
 // checkReadIndex checks the commit index that a leader sends to a follower for its reads. The
 // follower treats it as committed if its own entry with this index is of the leader's term.

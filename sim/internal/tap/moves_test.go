@@ -13,9 +13,11 @@ type move struct {
 }
 
 // change sends a configuration to b, which does not answer. The names are separated by spaces.
-func (m *move) change(voters, learners string) {
+func (m *move) change(voters, learners string) { m.changeAt("b", voters, learners) }
+
+func (m *move) changeAt(to, voters, learners string) {
 	e := configurationOf(m.t, m.last+1, 2, strings.Fields(voters), strings.Fields(learners))
-	m.ask("a", "b", appendEntries, request{Term: 2, PrevLogEntry: m.last, PrevLogTerm: 2, Entries: []*logEntry{e}, LeaderCommitIndex: 4})
+	m.ask("a", to, appendEntries, request{Term: 2, PrevLogEntry: m.last, PrevLogTerm: 2, Entries: []*logEntry{e}, LeaderCommitIndex: 4})
 	m.last++
 }
 

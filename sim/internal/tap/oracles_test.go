@@ -127,7 +127,26 @@ func violations() map[string]func(p *play) {
 			p.readIndex("a", "b", 2, 5)
 		},
 		"raft-commit: where its entry is of term 1": func(p *play) { p.readIndex("a", "b", 2, 1) },
-		"raft-commit: goes back from 4":             func(p *play) { p.send("a", "b", 2, 4, 2, 3) },
+		"read-witness: had replied with 3": func(p *play) {
+			p.vote("c", "b", 3, 4, 2)
+			p.control("a", "b", controlConfirm, [3]uint64{2}, [3]uint64{answerYes, 3})
+		},
+		"read-witness: term 3 had a leader": func(p *play) {
+			p.elect("b", "c", "d", 3, 4, 2)
+			p.send("b", "c", 3, 4, 2, 4, 3)
+			p.readIndex("a", "e", 2, 4)
+		},
+		"read-witness: witnesses of term 3 for a leader of term 2": func(p *play) {
+			p.control("b", "a", controlReadIndex, [3]uint64{0, 3, 1}, [3]uint64{answerWitness, 2, 4})
+		},
+		"read-witness: has other voters": func(p *play) {
+			(&move{p, 4}).change("a b c d", "")
+			p.ack("a", "b", 2)
+			(&move{p, 4}).changeAt("c", "a b c d", "")
+			p.ack("a", "c", 2)
+			p.control("b", "a", controlReadIndex, [3]uint64{0, 2, 1}, [3]uint64{answerWitness, 2, 5})
+		},
+		"raft-commit: goes back from 4": func(p *play) { p.send("a", "b", 2, 4, 2, 3) },
 		"raft-term-back: after its restart": func(p *play) {
 			p.vote("c", "b", 5, 4, 2)
 			p.tap.Started(0, "b")

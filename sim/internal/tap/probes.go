@@ -82,6 +82,7 @@ func Oracles() []Doc {
 		{"raft-log-matching", "two entries with the same index and term are equal, and so are the entries before them. Entries have no gaps, and terms never decrease"},
 		{"raft-committed-changed", "a committed entry is in the log of every later leader, and no other entry is ever committed at its index"},
 		{"raft-commit", "a leader's commit index never decreases. It covers only entries that a majority has acknowledged, the last one of the leader's own term, or entries of which the leader had learnt before that they are committed. Followers get no higher index for their reads (invariant I11)"},
+		{"read-witness", "no replica confirms a term for a read after it has left that term. A leader says that a majority has confirmed it only if no later leader was there before it was asked. It leaves the counting only to a replica that has its term and its members (rules W1 to W5)"},
 		{"raft-term-back", "a node never sends a lower term than before, not even after a restart"},
 		{"raft-vote-twice", "a node votes only once in a term; a candidate's vote for itself counts"},
 		{"raft-vote-stale", "a node votes only for a candidate whose log is at least as up to date as what the node has acknowledged"},
@@ -169,6 +170,7 @@ func Probes() []Doc {
 		{"vote granted to another than the term's leader", "a node voted for a candidate that did not become leader of the term"},
 		{"vote request never answered", "the connection ended before the reply"},
 		{"vote split: several candidates in one term", "several nodes were candidates in the same term"},
+		{"witnesses counted by a replica without a vote", "such a replica asked the leader and other voters for a read"},
 		{"several entries sent to a node that is a hundred behind", "a leader sent several entries at once to a follower that was at least a hundred entries behind"},
 	}
 }

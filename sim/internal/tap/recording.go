@@ -68,7 +68,7 @@ func (c *connection) recordControl(b []byte) int {
 		return 0
 	}
 	m := traceviewer.Message{Reply: b[0]&controlReply != 0}
-	m.Yes = m.Reply && controlNumber(b, 1) == 1
+	m.Yes = m.Reply && (controlNumber(b, 1) == answerYes || controlNumber(b, 1) == answerWitness)
 	switch b[0] &^ controlReply {
 	case controlProbe:
 		if padding := controlNumber(b, 3); padding <= uint64(len(b)-controlFrameBytes) {
@@ -80,7 +80,9 @@ func (c *connection) recordControl(b []byte) int {
 		c.signalControl("confirm", m.Reply)
 		c.record(m, controlFrameBytes)
 	case controlReadIndex:
-		m.Kind, m.Last = traceviewer.ReadIndex, controlNumber(b, 3)
+		if m.Kind = traceviewer.ReadIndex; m.Reply {
+			m.Last = controlNumber(b, 3)
+		}
 		c.signalControl("read-index", m.Reply)
 		c.record(m, controlFrameBytes)
 	}

@@ -91,17 +91,22 @@ func (p *play) link(from, to string) uint64 {
 	return n
 }
 
-// readIndex: the leader answers a ReadIndex request of the follower.
+// readIndex: the leader answers a ReadIndex request of the follower, after a round of its own.
 func (p *play) readIndex(leader, follower string, term, index uint64) {
-	p.ends = append(p.ends, leader)
+	p.control(follower, leader, controlReadIndex, [3]uint64{}, [3]uint64{answerYes, term, index})
+}
+
+// control is a request on a new control connection, and its reply.
+func (p *play) control(from, to string, kind byte, request, reply [3]uint64) {
+	p.ends = append(p.ends, to)
 	n := uint64(len(p.ends))
 	p.tap.open(n, 7080)
-	p.tap.Sent(n, false, helloBytes(kindControl, follower, leader), 0)
-	b := append(answerBytes(leader), readIndexReply)
-	for _, number := range []uint64{1, 1, term, index} { // of the request; confirmed
-		b = binary.BigEndian.AppendUint64(b, number)
+	frame := func(b []byte, kind byte, numbers [3]uint64) []byte {
+		b, _ = binary.Append(append(b, kind), binary.BigEndian, append([]uint64{1}, numbers[:]...))
+		return b
 	}
-	p.tap.Sent(n, true, b, 0)
+	p.tap.Sent(n, false, frame(helloBytes(kindControl, from, to), kind, request), 0)
+	p.tap.Sent(n, true, frame(answerBytes(to), kind|controlReply, reply), 0)
 }
 
 func (p *play) hangUp(from, to string) {

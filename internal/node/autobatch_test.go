@@ -1,0 +1,30 @@
+package node
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Any replica answers an auto-batch of gets, but only with a majority.
+func TestAutoBatchAtACutOffReplicaIsRefused(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newVirtualCluster(t, withSecrets(access.NewSecret()), threeMachines...)
+		gets := []*kv.Request{{Operation: kv.Get, Key: []byte("b"), Consistency: wire.Linearizable}}
+		isAnswered := func() bool {
+			results, err := c.nodes[0].replicas.Get(0).ExecuteBatch(t.Context(), gets, kv.BatchOptions{Auto: true, AttemptTimeout: time.Second})
+			if err == nil {
+				results.Close()
+			}
+			return err == nil
+		}
+		c.waitUntil(0, "answered an auto-batch", isAnswered)
+		if c.links.cutOff(c.hosts[0]); isAnswered() {
+			t.Error("a replica that reaches no other one has answered")
+		}
+	})
+}
