@@ -136,7 +136,7 @@ func (n *fakeNode) handle(w http.ResponseWriter, r *http.Request) {
 		key(w, r)
 	case other != nil:
 		other(w, r)
-	case r.URL.Path == "/v1/shard/write-stream", r.URL.Path == "/v1/shard/key":
+	case r.URL.Path == "/v1/shard/key-stream", r.URL.Path == "/v1/shard/key":
 		n.keys.ServeHTTP(w, r)
 	default:
 		refuse(wire.CodeNotReady, "")(w, r)
@@ -165,6 +165,9 @@ func (f fakeReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, er
 	}
 	reply := kv.Reply{Outcome: wire.Applied, Revision: 3, Body: io.NopCloser(answer.Body), Size: max(0, answer.Result().ContentLength),
 		Receipt: kv.Receipt{Node: n.id, Shard: store.Shard(n.shard), Epoch: 1, Term: 1, Index: 7, Consistency: "linearizable; leader"}}
+	if reply.Size <= int64(answer.Body.Len()) { // else it stands for a value that is cut
+		reply.Value, reply.Body = answer.Body.Bytes()[:reply.Size], nil
+	}
 	if req.Operation == kv.Delete {
 		reply.Status = kv.Deleted
 	}

@@ -64,7 +64,7 @@ func BenchmarkSharedClient(b *testing.B) {
 		b.Run("put-"+name, load(256, 1, func(i int) error { _, err := kv.Put(ctx, key(i), value); return err }))
 		b.Run("get-"+name, load(256, 1, func(i int) error { _, err := kv.Get(ctx, key(i)); return err }))
 	}
-	// All small writes are forwarded in the write stream, so these should cost about the same.
+	// All small writes are forwarded in the key stream, so these should cost about the same.
 	forwarder := connect(byLeading[false], true)
 	b.Run("forwarded-put", load(256, 1, func(i int) error { _, err := forwarder.Put(ctx, key(i), value); return err }))
 	b.Run("forwarded-ttl", load(256, 1, func(i int) error { _, err := forwarder.Put(ctx, key(i), value, client.TTL(time.Hour)); return err }))

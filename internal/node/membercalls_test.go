@@ -41,7 +41,7 @@ const (
 	batchHeader = "\x00\x00\x00\x03\x00%\x00"
 	somePut     = "\x00\x00\x00\x10\x00\x02\x01b\x00\x00\x00\x00\x00\x00%\x00\x00\x00\x001"
 	someWrite   = "\x00\x00\x00\x0f\x00%\x01b\x00\x00%%%%%%%\x00\x00"
-	someGet     = "\x00\x00\x00\x0c\x00%\x01b\x00\x00\x00%\x01%%\x00"
+	someGet     = "\x00\x00\x00\x0d\x00%\x01b\x00\x00\x00%%\x01%%\x00"
 )
 
 var memberCalls = []memberCall{
@@ -56,7 +56,7 @@ var memberCalls = []memberCall{
 	{"POST", wire.PathNewReplica, `{"shard":#,"configuration":#,"members":[` + someMember + `,` + someMember + `]}`},
 	{"POST", wire.PathNewReplica, `{"shard":#,"parent":#}`},
 	{"POST", "/v1/node/cluster", `{"created":!,"plan":{"id":"$","shard_count":#,"slot_function":"hash","nodes":[{"name":"$","disk":"$"}],"shards":[["$"]]},"table":{"version":#,"slots":[#]}}`},
-	{"POST", "/v1/shard/write-stream", somePut + someWrite},
+	{"POST", "/v1/shard/key-stream", somePut + someWrite + someGet},
 	{"POST", "/v1/shard/batch", batchHeader + someWrite + someGet},
 	{"POST", "/v1/shard/batch", batchHeader + somePut + someGet},
 	{"POST", "/v1/shard/transaction?waits", ""}, // see transactionStep

@@ -30,7 +30,7 @@ type Client struct {
 	dialer     dialer
 	transports [poolCount]*http.Transport
 	watches    remoteWatches
-	streams    writeStreams
+	streams    keyStreams
 
 	budget        *budget.Budget
 	maxValueBytes int64
@@ -48,7 +48,7 @@ func NewClient(cfg ClientConfig) *Client {
 	return c
 }
 
-// Close closes the idle connections, and each write stream after its last write.
+// Close closes the idle connections, and each key stream after its last request.
 func (c *Client) Close() {
 	c.streams.close()
 	for _, transport := range c.transports {

@@ -132,7 +132,7 @@ func cutFrame(data []byte) (content, rest []byte, err error) {
 	return data[lengthBytes:end:end], data[end:], nil
 }
 
-// maxFrameBytes bounds the content of replies, and of the requests in a write stream.
+// maxFrameBytes bounds the content of replies, and of the requests in a key stream.
 const maxFrameBytes = 16 << 10
 
 // frameReader reads frames of at most maxFrameBytes.

@@ -21,6 +21,7 @@ func (c *codec) request(id *uint64, r *kv.Request) {
 	if r.Operation.Reads() {
 		text(c, &r.Consistency)
 		number(c, &r.MaxStale)
+		number(c, &r.AttemptTimeout)
 		c.session(&r.Session)
 		c.ranges(&r.Ranges)
 		return
@@ -173,8 +174,8 @@ func newReplyReader(from io.Reader) *replyReader {
 	return &replyReader{frames: frameReader{from: from}}
 }
 
-// next reads a frame into last. isRead says what it answers.
-func (r *replyReader) next(isRead bool) error {
+// decode reads a frame into last. The caller must ask whether it is valid.
+func (r *replyReader) decode() error {
 	content, err := r.frames.next()
 	if err != nil {
 		return err
@@ -182,8 +183,16 @@ func (r *replyReader) next(isRead bool) error {
 	c := decoder(content)
 	r.last.refusal = nil
 	c.reply(&r.last)
-	c.failed = c.failed || !r.last.isValid(isRead)
 	return c.err()
+}
+
+// next reads a valid frame into last. isRead says what it answers.
+func (r *replyReader) next(isRead bool) error {
+	err := r.decode()
+	if err == nil && !r.last.isValid(isRead) {
+		return errMalformedFrame
+	}
+	return err
 }
 
 // nextFor is next if it is known which request must be answered.

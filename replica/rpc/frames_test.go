@@ -52,11 +52,11 @@ func fill(t *rapid.T, v reflect.Value, except ...string) {
 func TestRequestsSurviveARoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := kv.Request{Operation: kv.Operation(rapid.IntRange(0, int(kv.Operations)-1).Draw(t, "operation")), Consistency: wire.Linearizable}
-		unused := "Consistency MaxStale Session Ranges"
+		unused := "Consistency MaxStale AttemptTimeout Session Ranges"
 		if want.Operation.Reads() {
 			unused = "Condition Revision SlotRevision NeedsRead TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
 		}
-		fill(t, reflect.ValueOf(&want).Elem(), strings.Fields("Operation AttemptTimeout "+unused)...)
+		fill(t, reflect.ValueOf(&want).Elem(), strings.Fields("Operation "+unused)...)
 		content, _, _ := cutFrame(append(appendRequest(nil, 300, &want), want.Value...))
 		if id, got, _ := decodeRequest(content, 10); id != 300 || !reflect.DeepEqual(got, want) {
 			t.Fatalf("request %d is %+v, want %+v", id, got, want)

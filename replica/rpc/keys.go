@@ -24,18 +24,21 @@ const smallValueBytes = 2 << 10
 
 func (s *replicaServer) keyRoutes() {
 	s.mux.Path(pathKey).Methods(http.MethodGet, http.MethodPost).HandlerFunc(s.serveKey)
-	s.mux.Path(pathWrites).Methods(http.MethodPost).HandlerFunc(s.serveWrites)
+	s.mux.Path(pathStream).Methods(http.MethodPost).HandlerFunc(s.serveStream)
 	s.handle(http.MethodPost, pathBatch, "batch", s.serveBatch)
 }
 
-// Execute sends a small write in the write stream, and any other request in a call of its own.
+// Execute sends a small request in the key stream, and any other in a call of its own.
 func (c replicaClient) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	if !fitsStream(req) {
 		return c.callKey(ctx, req)
 	}
 	reply, err := c.client.streams.execute(ctx, c.endpoint, req)
-	if isDraining(err) { // that stream has ended, and the node may lead with a new replica
-		return c.client.streams.execute(ctx, c.endpoint, req)
+	if isRefusal(err, wire.CodeDraining) { // that stream has ended, and the node may have a new replica
+		reply, err = c.client.streams.execute(ctx, c.endpoint, req)
+	}
+	if req.Operation.Reads() && isRefusal(err, wire.CodeSendAlone) { // the value is large
+		return c.callKey(ctx, req)
 	}
 	return reply, err
 }

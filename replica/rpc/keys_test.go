@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -29,7 +30,9 @@ type keyLink struct {
 	kv.Replica // the client's end
 	value      []byte
 	write      func(context.Context, *kv.Request) error // if not nil, it may delay or refuse writes
-	once       http.HandlerFunc                         // if not nil, it answers the first call
+	read       func(*kv.Request)                        // if not nil, it may delay reads
+	server     *Server
+	once       http.HandlerFunc // if not nil, it answers the first call
 	memory     *budget.Budget
 
 	calls, writes atomic.Int64 // that came
@@ -42,6 +45,9 @@ type keyReplica struct {
 
 func (r keyReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	if req.Operation.Reads() {
+		if r.link.read != nil {
+			r.link.read(req)
+		}
 		return kv.ReadReply(req, store.Row{Value: r.link.value, Revision: 1}, true, kv.Receipt{}), nil
 	}
 	if r.link.writes.Add(1); r.link.write != nil {
@@ -62,6 +68,7 @@ func withKeyLink(t *testing.T, test func(*testing.T, *keyLink)) {
 		l := &keyLink{memory: budget.New(4 << 20)}
 		calls := NewServer(ServerConfig{Routing: nodeClient{}, Manager: nodeClient{}, MaxValueBytes: 1 << 20, RequestTimeout: time.Minute, MaxRequests: 2, Budget: l.memory, Registerer: prometheus.NewRegistry()})
 		calls.Add(kv.Target{Replica: keyReplica{link: l}, Admin: adminClient{}})
+		l.server = calls
 		port := peer.Serve(listener, func() peer.Identity { return peer.Identity{Cluster: "c", Node: "n", Disk: "d"} }, nil, nil)
 		defer port.Close()
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -168,7 +175,7 @@ func TestSlowWriteOfAStreamHasItsTimeAndDelaysNoOther(t *testing.T) {
 		}
 		slow := make(chan wire.Outcome, 2)
 		for _, want := range []wire.Outcome{wire.Applied, wire.NotApplied} { // two fill the limiter
-			go func() { slow <- l.put(t.Context(), (2 * writeStreamIdle).String()) }()
+			go func() { slow <- l.put(t.Context(), (2 * streamIdle).String()) }()
 			time.Sleep(100 * time.Millisecond)
 			if got := l.put(t.Context(), "0s"); got != want || len(slow) > 0 {
 				t.Errorf("%s after %d slow writes, want %s before them", got, len(slow), want)
@@ -262,6 +269,91 @@ func TestResultsOfABatchFailOneByOne(t *testing.T) {
 			if got := outcomeOf(results.Next()); got != want[i] {
 				t.Errorf("result %d is %s", i, got)
 			}
+		}
+	})
+}
+
+// get returns the size of the value that has come.
+func (l *keyLink) get(ctx context.Context, req kv.Request) (int, error) {
+	req.Key = append(req.Key, 'k')
+	reply, err := l.Execute(ctx, &req)
+	if reply.Body != nil {
+		defer reply.Body.Close()
+		reply.Value, err = io.ReadAll(reply.Body)
+	}
+	return len(reply.Value), err
+}
+
+func TestGetsShareTheCallOfWritesUnlessTheValueIsLarge(t *testing.T) {
+	withKeyLink(t, func(t *testing.T, l *keyLink) {
+		l.put(t.Context(), "k")
+		for _, c := range []struct {
+			size  int
+			calls int64
+		}{{0, 1}, {maxStreamedValueBytes, 1}, {maxStreamedValueBytes + 1, 2}, {1, 2}} {
+			l.value = make([]byte, c.size)
+			if got, err := l.get(t.Context(), kv.Request{}); err != nil || got != c.size || l.calls.Load() != c.calls {
+				t.Errorf("%d of %d bytes, %v, after %d calls", got, c.size, err, l.calls.Load())
+			}
+		}
+	})
+}
+
+func TestSlowGetOfAStreamEndsInTimeAndDelaysNoOther(t *testing.T) {
+	withKeyLink(t, func(t *testing.T, l *keyLink) {
+		const timeout = 300 * time.Millisecond
+		l.read = func(req *kv.Request) {
+			if len(req.Key) > 1 {
+				if req.AttemptTimeout != timeout || req.Consistency != wire.Linearizable {
+					t.Errorf("the replica got %+v", req)
+				}
+				time.Sleep(time.Second)
+			}
+		}
+		slow, began := make(chan error, 1), time.Now()
+		go func() {
+			_, err := l.get(t.Context(), kv.Request{Key: []byte("slow"), Consistency: wire.Linearizable, AttemptTimeout: timeout})
+			slow <- err
+		}()
+		time.Sleep(timeout / 3)
+		if _, err := l.get(t.Context(), kv.Request{}); err != nil || l.put(t.Context(), "k") != wire.Applied || len(slow) > 0 {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+		if err := <-slow; !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != timeout {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+		time.Sleep(time.Second)
+	})
+}
+
+// A stream outlives its replica, whose data stands still from then on.
+func TestStreamDoesNotReadFromARemovedReplica(t *testing.T) {
+	withKeyLink(t, func(t *testing.T, l *keyLink) {
+		stale := kv.Request{Consistency: wire.Stale}
+		if _, err := l.get(t.Context(), stale); err != nil {
+			t.Fatal(err)
+		}
+		l.server.Remove(0)
+		l.server.Add(kv.Target{Replica: keyReplica{link: &keyLink{value: []byte("new")}}, Admin: adminClient{}})
+		if got, err := l.get(t.Context(), stale); err != nil || got != len("new") {
+			t.Errorf("%d bytes, %v; want those of the new replica", got, err)
+		}
+	})
+}
+
+// The router holds values of a stream outside its budget.
+func TestStreamTakesNoLargeValue(t *testing.T) {
+	withKeyLink(t, func(t *testing.T, l *keyLink) {
+		l.once = func(w http.ResponseWriter, r *http.Request) {
+			control := http.NewResponseController(w)
+			_, _ = control.EnableFullDuplex(), control.Flush()
+			_, _ = (&frameReader{from: r.Body}).next()
+			const size = maxStreamedValueBytes + 1
+			_, _ = w.Write(append(appendReply(nil, 0, &kv.Reply{Outcome: wire.Applied, Size: size}, nil), make([]byte, size)...))
+			_ = control.Flush()
+		}
+		if _, err := l.get(t.Context(), kv.Request{}); !errors.Is(err, errMalformedFrame) {
+			t.Error(err)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/mux"
@@ -51,11 +52,13 @@ func (s *Server) Add(local kv.Target) {
 	s.replicas[local.Shard] = newReplicaServer(local, s.cfg)
 }
 
-// Remove stops serving the replica of a shard, and removes its metrics. Calls in flight go on.
+// Remove stops serving the replica of a shard, and removes its metrics. Calls in flight go on, but
+// key streams take no more requests.
 func (s *Server) Remove(shard uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if served := s.replicas[shard]; served != nil {
+		served.isRemoved.Store(true)
 		served.metrics.unregister()
 		delete(s.replicas, shard)
 	}
@@ -113,6 +116,8 @@ type replicaServer struct {
 	limiter *httpio.Limiter
 	metrics *metrics
 	mux     *mux.Router
+
+	isRemoved atomic.Bool
 }
 
 func newReplicaServer(local kv.Target, cfg ServerConfig) *replicaServer {

@@ -39,13 +39,15 @@ func ofKeys() []Protocol {
 	return []Protocol{
 		Protocol{Name: "write", Frequent: true}.with(
 			clientCall("", "forwarder"),
-			message("forwarded", "more request POST /v1/shard/write-stream", "forwarder", ""),
-			message("result", "more reply POST /v1/shard/write-stream", "", "forwarder"),
+			message("forwarded", "more request POST /v1/shard/key-stream", "forwarder", ""),
+			message("result", "more reply POST /v1/shard/key-stream", "", "forwarder"),
 			call("batch", "POST /v1/shard/batch", "forwarder", ""),
 			call("any forwarded", "P", "forwarder", ""), // PUT and POST
 			entry("put", ""),
 		),
 		Protocol{Name: "read", Frequent: true}.with(
+			message("forwarded", "more request POST /v1/shard/key-stream", "forwarder", "reader"),
+			message("result", "more reply POST /v1/shard/key-stream", "reader", "forwarder"),
 			call("ReadIndex", "read-index", "reader", ""),
 			call("confirmation", "confirm", "", "confirmer"),
 		),
@@ -72,8 +74,8 @@ func ofFeatures() []Protocol {
 			entry("expiring-put", ""), entry("set-expiry", ""), entry("tick", ""),
 		),
 		Protocol{Name: "counter", UsedBy: []string{"counters", "repeats", "writes"}, Frequent: true}.with(
-			message("forwarded", "more request POST /v1/shard/write-stream", "forwarder", ""),
-			message("result", "more reply POST /v1/shard/write-stream", "", "forwarder"),
+			message("forwarded", "more request POST /v1/shard/key-stream", "forwarder", ""),
+			message("result", "more reply POST /v1/shard/key-stream", "", "forwarder"),
 			entry("increment", ""),
 		),
 		Protocol{Name: "listing", UsedBy: []string{"listings"}, Frequent: true}.with(clientCall("GET /v1/kv ", "lister")),

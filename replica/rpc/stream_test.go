@@ -16,9 +16,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// heldStreams is a writeStreams whose requests a test answers step by step.
+// heldStreams is a keyStreams whose requests a test answers step by step.
 type heldStreams struct {
-	writeStreams
+	keyStreams
 	t        *testing.T
 	requests chan *heldRequest
 	clients  sync.WaitGroup
@@ -144,7 +144,7 @@ func TestNewWritesAvoidASilentStream(t *testing.T) {
 
 func TestStreamEndsWhenItIsOfNoUse(t *testing.T) {
 	for name, steps := range map[string]func(*heldStreams, *heldRequest){
-		"idle": func(*heldStreams, *heldRequest) { time.Sleep(writeStreamIdle) },
+		"idle": func(*heldStreams, *heldRequest) { time.Sleep(streamIdle) },
 		"its last client gives up": func(h *heldStreams, _ *heldRequest) {
 			h.write(2, time.Millisecond, wire.Unknown)
 			time.Sleep(time.Millisecond)

@@ -18,8 +18,8 @@ import (
 const (
 	// streamOpenTimeout bounds the time until the reply to a new stream begins.
 	streamOpenTimeout = 3 * dialTimeout
-	// streamSuspectAfter is how long writes may wait without any reply before later ones get a new
-	// stream.
+	// streamSuspectAfter is how long requests may wait without any reply before later ones get a
+	// new stream.
 	streamSuspectAfter = time.Second
 )
 
@@ -28,48 +28,49 @@ var (
 	errStreamTimeout = fmt.Errorf("no answer within %s: %w", streamOpenTimeout, context.DeadlineExceeded)
 )
 
-// streamedWrite is a write in a stream. The stream's mu guards it until done is closed.
-type streamedWrite struct {
+// streamedRequest is a read or write in a stream. The stream's mu guards it until done is closed.
+type streamedRequest struct {
 	request *kv.Request
+	isRead  bool
 	sent    bool // a byte of it may have left this node
 	ended   bool
 	done    chan struct{} // closed when result is set
 	result  kv.Result
 }
 
-// writeStream is one request to pathWrites. It is the body of that request: Read gives the
-// writes, but only after the reply has begun.
-type writeStream struct {
+// keyStream is one call of pathStream. It is the body of that call: Read gives the requests, but
+// only after the reply has begun.
+type keyStream struct {
 	to     endpoint
 	ctx    context.Context // ends with the stream
 	cancel context.CancelCauseFunc
 	wake   chan struct{} // has a token when Read may have something to send
-	frames []byte        // Read's own: those of sent writes
+	frames []byte        // Read's own: those of sent requests
 	read   int           // so many bytes of frames were read
 
 	mu struct {
 		sync.Mutex
-		unsent     []*streamedWrite
-		unanswered map[uint64]*streamedWrite // by id
+		unsent     []*streamedRequest
+		unanswered map[uint64]*streamedRequest // by id
 		nextID     uint64
 		waiters    int       // those of both that have not ended
-		progress   time.Time // of the last result, or of a write that came when none waited
+		progress   time.Time // of the last result, or of a request that came when none waited
 		accepted   bool      // the reply has begun
-		retired    bool      // it takes no more writes, and ends with its last waiter
+		retired    bool      // it takes no more requests, and ends with its last waiter
 	}
 }
 
-func newWriteStream(to endpoint, first *streamedWrite) *writeStream {
-	s := &writeStream{to: to, wake: make(chan struct{}, 1)}
+func newKeyStream(to endpoint, first *streamedRequest) *keyStream {
+	s := &keyStream{to: to, wake: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
-	s.mu.unanswered = map[uint64]*streamedWrite{}
+	s.mu.unanswered = map[uint64]*streamedRequest{}
 	s.add(first)
 	return s
 }
 
-// add reports whether the stream has taken the write. One whose replica has not replied for
+// add reports whether the stream has taken the request. One whose replica has not replied for
 // streamSuspectAfter takes none: its connection may be lost, and each write would be unknown.
-func (s *writeStream) add(w *streamedWrite) bool {
+func (s *keyStream) add(w *streamedRequest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.waiters == 0 {
@@ -87,7 +88,7 @@ func (s *writeStream) add(w *streamedWrite) bool {
 }
 
 // signal wakes Read if it has something to send. The caller holds mu.
-func (s *writeStream) signal() {
+func (s *keyStream) signal() {
 	if s.mu.accepted && len(s.mu.unsent) > 0 {
 		select {
 		case s.wake <- struct{}{}:
@@ -96,8 +97,8 @@ func (s *writeStream) signal() {
 	}
 }
 
-// end wakes the client of a write, unless it has given up. The caller holds mu.
-func (s *writeStream) end(w *streamedWrite, result kv.Result) {
+// end wakes the client of a request, unless it has given up. The caller holds mu.
+func (s *keyStream) end(w *streamedRequest, result kv.Result) {
 	if w.ended {
 		return
 	}
@@ -108,9 +109,9 @@ func (s *writeStream) end(w *streamedWrite, result kv.Result) {
 	}
 }
 
-// abandon ends a write whose client waits no more. With the last client the stream ends, too: only
-// clients count against the limits of the router.
-func (s *writeStream) abandon(w *streamedWrite, cause error) {
+// abandon ends a request whose client waits no more. With the last client the stream ends, too:
+// only clients count against the limits of the router.
+func (s *keyStream) abandon(w *streamedRequest, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !w.ended && s.mu.waiters == 1 {
@@ -119,7 +120,7 @@ func (s *writeStream) abandon(w *streamedWrite, cause error) {
 	s.end(w, kv.Result{Err: &kv.TransportError{To: s.to.String(), Sent: w.sent, Err: cause}})
 }
 
-func (s *writeStream) retire() {
+func (s *keyStream) retire() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.retired = true; s.mu.waiters == 0 {
@@ -127,15 +128,15 @@ func (s *writeStream) retire() {
 	}
 }
 
-// Read implements io.Reader. It waits for writes.
-func (s *writeStream) Read(p []byte) (int, error) {
+// Read implements io.Reader. It waits for requests.
+func (s *keyStream) Read(p []byte) (int, error) {
 	for s.read == len(s.frames) {
 		select {
 		case <-s.wake:
 		case <-s.ctx.Done():
 			return 0, context.Cause(s.ctx)
 		}
-		runtime.Gosched() // under load more writes are just about to come
+		runtime.Gosched() // under load more requests are just about to come
 		s.encodeUnsent(len(p))
 	}
 	n := copy(p, s.frames[s.read:])
@@ -143,8 +144,8 @@ func (s *writeStream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// encodeUnsent makes the frames of writes until they have so many bytes.
-func (s *writeStream) encodeUnsent(bytes int) {
+// encodeUnsent makes the frames of requests until they have so many bytes.
+func (s *keyStream) encodeUnsent(bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.frames, s.read = s.frames[:0], 0
@@ -160,10 +161,10 @@ func (s *writeStream) encodeUnsent(bytes int) {
 	s.signal()
 }
 
-// run makes the request, and returns when all writes of the stream have ended.
-func (s *writeStream) run(open streamOpener) {
+// run makes the call, and returns when all requests of the stream have ended.
+func (s *keyStream) run(open streamOpener) {
 	timeout := time.AfterFunc(streamOpenTimeout, func() { s.cancel(errStreamTimeout) })
-	results, err := open(s.to, s.ctx, pathWrites, s)
+	results, err := open(s.to, s.ctx, pathStream, s)
 	timeout.Stop()
 	if err == nil {
 		err = s.receive(bufio.NewReaderSize(results, streamBufferBytes))
@@ -174,17 +175,20 @@ func (s *writeStream) run(open streamOpener) {
 	s.fail(err)
 }
 
-// receive gives each result to its write, until the reply fails.
-func (s *writeStream) receive(results *bufio.Reader) error {
+// receive gives each result to its request, until the reply fails.
+func (s *keyStream) receive(results *bufio.Reader) error {
 	s.mu.Lock()
 	s.mu.accepted = true
 	s.signal()
 	s.mu.Unlock()
-	idle := time.AfterFunc(writeStreamIdle, s.retire)
+	idle := time.AfterFunc(streamIdle, s.retire)
 	defer idle.Stop()
 	for replies := newReplyReader(results); ; {
-		if err := replies.next(false); err != nil {
+		if err := replies.decode(); err != nil {
 			return err
+		}
+		if f := &replies.last; !f.isValid(s.isRead(f.id)) || f.refusal == nil && f.reply.Size > maxStreamedValueBytes {
+			return errMalformedFrame
 		}
 		result, err := replies.result()
 		if err == nil {
@@ -194,12 +198,19 @@ func (s *writeStream) receive(results *bufio.Reader) error {
 			return err
 		}
 		if results.Buffered() == 0 {
-			idle.Reset(writeStreamIdle)
+			idle.Reset(streamIdle)
 		}
 	}
 }
 
-func (s *writeStream) answer(id uint64, result kv.Result) error {
+func (s *keyStream) isRead(id uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := s.mu.unanswered[id]
+	return w != nil && w.isRead
+}
+
+func (s *keyStream) answer(id uint64, result kv.Result) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := s.mu.unanswered[id]
@@ -209,13 +220,13 @@ func (s *writeStream) answer(id uint64, result kv.Result) error {
 	delete(s.mu.unanswered, id)
 	s.mu.progress = time.Now()
 	// The node may have a new replica of the shard, which only a new stream reaches.
-	s.mu.retired = s.mu.retired || isDraining(result.Err)
+	s.mu.retired = s.mu.retired || isRefusal(result.Err, wire.CodeDraining)
 	s.end(w, result)
 	return nil
 }
 
 // fail ends the stream. Its sent writes are unknown, and the others are not applied.
-func (s *writeStream) fail(cause error) {
+func (s *keyStream) fail(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.retired = true
