@@ -133,7 +133,7 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 
 func (h *replicaHost) checkDirectory(shard uint32) error {
 	if path := h.dirs.path(shard); !raftstore.HasIdentity(path) {
-		return fmt.Errorf("this node has a replica of shard %d, but %s is gone: put the original back, never an older copy; or %s", shard, path, raftstore.DamageAdvice)
+		return fmt.Errorf("this node has a replica of shard %d, but %s is gone: put the original back (never an older copy), or %s", shard, path, raftstore.DamageAdvice)
 	}
 	return nil
 }

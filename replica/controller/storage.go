@@ -50,7 +50,7 @@ func MakeDirectory(cfg Config) error {
 // have made the directory. If the files are complete already, nothing is changed.
 func Prepare(cfg Config) error {
 	if !raftstore.HasIdentity(cfg.DataDir) { // a new directory would have forgotten its votes
-		return fmt.Errorf("data directory %s is gone: put the original back, never an older copy; or %s", cfg.DataDir, raftstore.DamageAdvice)
+		return fmt.Errorf("data directory %s is gone: put the original back (never an older copy), or %s", cfg.DataDir, raftstore.DamageAdvice)
 	}
 	directory, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
 	if err != nil || directory.Identity().Formed {

@@ -40,7 +40,7 @@ func checkLogFile(path string, formed bool) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if formed {
-			return fmt.Errorf("%s is gone: put the original back, never an older copy; or %s", path, DamageAdvice)
+			return fmt.Errorf("%s is gone: put the original back (never an older copy), or %s", path, DamageAdvice)
 		}
 		return nil
 	}

@@ -20,7 +20,7 @@ func CheckInPlace(path string, opened fs.FileInfo) error {
 }
 
 func errNotInPlace(path string) error {
-	return fmt.Errorf("%s was truncated, deleted, replaced or unmounted while the node ran: put the original back, never an older copy; or %s", path, DamageAdvice)
+	return fmt.Errorf("%s was truncated, deleted, replaced or unmounted while the node ran: put the original back (never an older copy), or %s", path, DamageAdvice)
 }
 
 // CheckInPlace returns an error if the next start would not find what the store has written. Writes

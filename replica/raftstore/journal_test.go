@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -85,5 +86,53 @@ func TestEntriesWaitForADirectoryThatIsPutBack(t *testing.T) {
 		if last := f.mustOpen().Log.Stored(); last != 32 {
 			t.Errorf("%s: the log ends at %d, want 32", name, last)
 		}
+	}
+}
+
+func TestOlderJournalIsRefusedAfterACleanStop(t *testing.T) {
+	f := newCrashedDirectory(t)
+	older, err := os.ReadFile(f.file("../journal"))
+	must(t, err)
+	s := f.mustOpen()
+	must(t, s.Log.StoreLog(&raft.Log{Index: 33, Term: 2}))
+	must(t, s.Close(t.Context()))
+	f.closeJournal()
+	must(t, os.WriteFile(f.file("../journal"), older, 0))
+	f.mustRefuse("journal", "is an older copy", DamageAdvice)
+}
+
+func TestStoppedReplicaNeedsTheJournalOnlyAfterACrash(t *testing.T) {
+	f, crashed := newCrashedDirectory(t), memdir.New(t)
+	must(t, f.mustOpen().Close(t.Context()))
+	f.closeJournal()
+	s := f.mustOpen()
+	must(t, s.Log.StoreLog(&raft.Log{Index: 33, Term: 2}))
+	must(t, os.CopyFS(crashed, os.DirFS(f.file(".."))))
+	must(t, s.Close(t.Context()))
+	f.closeJournal()
+	read := func(node string) (last uint64, err error) {
+		must(t, os.Remove(filepath.Join(node, journalFile)))
+		stopped, err := CheckStopped(filepath.Join(node, "n0"), NewJournal(node, 0, nil, nil), nil)
+		if err == nil {
+			err = stopped.Entries(func(entry *raft.Log) bool { last = entry.Index; return true })
+		}
+		return last, err
+	}
+	if last, err := read(f.file("..")); last != 33 || err != nil {
+		t.Errorf("after a clean stop the log ends at %d, want 33: %v", last, err)
+	}
+	if last, err := read(crashed); err == nil {
+		t.Errorf("after a crash the log ends at %d without an error", last)
+	}
+}
+
+func TestCloseReportsADamagedJournal(t *testing.T) {
+	f := newCrashedDirectory(t)
+	s := f.mustOpen()
+	content, err := os.ReadFile(f.file("../journal"))
+	must(t, err)
+	must(t, os.WriteFile(f.file("../journal"), bytes.ReplaceAll(content, []byte("newer"), []byte("never")), 0))
+	if err := s.Close(t.Context()); err == nil || !strings.Contains(err.Error(), "journal") {
+		t.Errorf("got %v, want an error that names the journal", err)
 	}
 }

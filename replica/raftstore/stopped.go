@@ -25,7 +25,7 @@ type Stopped struct {
 }
 
 // CheckStopped checks the directory of a replica for damage, as Open does. first is as in Options;
-// only its Index is used.
+// only its Index is used. A replica that was closed cleanly needs no journal.
 func CheckStopped(path string, shared *Journal, first *FirstState) (*Stopped, error) {
 	identity, err := readIdentity(path)
 	if err != nil {
@@ -39,7 +39,11 @@ func CheckStopped(path string, shared *Journal, first *FirstState) (*Stopped, er
 	if err := checkLogFile(filepath.Join(path, logFile), true); err != nil {
 		return nil, err
 	}
-	if identity.Journal != 0 {
+	closedAt, err := readCloseMark(path)
+	if err != nil {
+		return nil, err
+	}
+	if identity.Journal != 0 && closedAt == 0 {
 		if s.journal, err = shared.load(identity.Journal); err != nil {
 			return nil, err
 		}

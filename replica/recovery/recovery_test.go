@@ -207,13 +207,21 @@ func TestMostAdvancedIntactReplicaIsTaken(t *testing.T) {
 		"log contradicts snapshot": {"a=1 c=2 missing[0] stale[1]", []testReplica{{node: "n1", shard: 1, log: longer, snapshot: laterTerm}}},
 		"damaged log": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
 			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, log: longer, damage: "raft.db"})},
-		"damaged journal": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
-			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, log: longer, damage: "../journal"})},
 		"damaged snapshot": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
 			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, snapshot: longer, damage: "snapshots/*/state.bin"})},
 		"damaged description": {"a=1 c=1 missing[0] stale[1] uncertain[c] damaged",
 			append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, snapshot: longer, damage: "snapshots/*/meta.json"})},
 	})
+}
+
+func TestDamagedJournalMattersOnlyAfterACrash(t *testing.T) {
+	old := newLog(1).with(2, put("a", "1"))
+	replicas := append(on(1, old, "n1"), testReplica{node: "n2", shard: 1, log: old.with(2, put("a", "2")), damage: "../journal"})
+	for hasCrashed, want := range map[bool]string{false: "a=2 missing[0]", true: "a=1 missing[0] stale[1] uncertain[a] damaged"} {
+		if got := recoverFrom(t, replicas, hasCrashed); got != want {
+			t.Errorf("after a crash: %t:\n got %s\nwant %s", hasCrashed, got, want)
+		}
+	}
 }
 
 func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {

@@ -57,6 +57,13 @@ type request struct {
 // ID is the random id of the file. It is never 0.
 func (j *Journal) ID() uint64 { return j.ring.id }
 
+// End is the position after the last durable frame. It only grows.
+func (j *Journal) End() uint64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.head
+}
+
 // Damage returns an error once an entry could not be read. The node must end then.
 func (j *Journal) Damage() error {
 	if err := j.damage.Load(); err != nil {
