@@ -18,10 +18,11 @@ import (
 //     answers at the first that is not a success, while its sender may go on. The sender then waits
 //     for ever, and the follower gets nothing more from this leader. A follower whose disk is full
 //     for a moment is enough. When the pipeline is closed, raft goes on message by message.
-//   - G14, slow catch-up: a follower that has fallen far behind gets its entries outside the
+//   - G14, slow catch-up: a follower that lacks more than one message gets its entries outside the
 //     pipeline. In the pipeline raft sends one message for each new entry or commit timeout,
-//     however many are missing; so where little is written the follower stays behind. Message by
-//     message, raft goes on until nothing is missing, and then opens a pipeline again.
+//     however many are missing; so the follower stays behind. If the majority needs it, each write
+//     waits for later ones. Message by message, raft goes on until nothing is missing, and then
+//     opens a pipeline again.
 type pipeline struct {
 	raft.AppendPipeline
 	t       *transport
@@ -48,9 +49,12 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if err := cmp.Or(p.t.checkDisk(), p.t.checkOldEntries(args)); err != nil {
 		return nil, err
 	}
-	shorten(args)
-	if missing := missingAfter(args); missing > mostMessagesBehind*uint64(len(args.Entries)) {
-		return nil, fmt.Errorf("%s has fallen %d committed entries behind: raft brings it up outside the pipeline", p.to, missing)
+	if count := len(args.Entries); count > 0 {
+		shorten(args)
+		isFull := count == p.t.cfg.Raft.MaxAppendEntries || len(args.Entries) < count
+		if last := args.Entries[len(args.Entries)-1].Index; isFull && last < p.t.logEnd() {
+			return nil, fmt.Errorf("%s has fallen behind at entry %d: raft brings it up outside the pipeline", p.to, last)
+		}
 	}
 	if p.isIdle(args) {
 		return nil, p.repeatWhileIdle(args) // raft does not use the future
@@ -93,20 +97,6 @@ func shorten(args *raft.AppendEntriesRequest) {
 			return
 		}
 	}
-}
-
-// mostMessagesBehind is how many messages like the present one a follower in a pipeline may lack.
-const mostMessagesBehind = 4
-
-// missingAfter is how many committed entries the follower will lack after this message.
-func missingAfter(args *raft.AppendEntriesRequest) uint64 {
-	if len(args.Entries) == 0 {
-		return 0
-	}
-	if last := args.Entries[len(args.Entries)-1].Index; args.LeaderCommitIndex > last {
-		return args.LeaderCommitIndex - last
-	}
-	return 0
 }
 
 // Consumer implements raft.AppendPipeline.

@@ -82,26 +82,6 @@ func TestVoteRequestIsRepeatedAfterQuickFailure(t *testing.T) {
 	})
 }
 
-func TestMissingAfter(t *testing.T) {
-	for _, c := range []struct {
-		entries      []uint64
-		commit, want uint64
-	}{
-		{nil, 100, 0}, // a word of the commit index alone: the pipeline is at its end
-		{[]uint64{7}, 3, 0},
-		{[]uint64{7}, 7, 0},
-		{[]uint64{7, 8}, 108, 100},
-	} {
-		args := &raft.AppendEntriesRequest{LeaderCommitIndex: c.commit}
-		for _, index := range c.entries {
-			args.Entries = append(args.Entries, &raft.Log{Index: index})
-		}
-		if got := missingAfter(args); got != c.want {
-			t.Errorf("%+v: %d", c, got)
-		}
-	}
-}
-
 // TestLongMessageIsShortened: a replication message has at most messageBytes, or one entry.
 func TestLongMessageIsShortened(t *testing.T) {
 	for _, c := range []struct{ size, entries, want int }{
