@@ -167,3 +167,26 @@ func TestEndedContextMeansNotApplied(t *testing.T) {
 		t.Fatalf("%d requests, %v", len(s.requests()), err)
 	}
 }
+
+// Without its body an error reply has no code: a get would end as applied, but not as ErrNotFound.
+func TestCutErrorReplyIsRepeated(t *testing.T) {
+	cut := func(status int, outcome wire.Outcome) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			receipt(w.Header(), outcome)
+			w.Header().Set("Content-Length", "100")
+			w.WriteHeader(status)
+		}
+	}
+	c, _ := serve(t, nil, cut(http.StatusNotFound, wire.Applied), absent)
+	if _, err := c.Get(t.Context(), "k"); !errors.Is(err, ErrNotFound) {
+		t.Errorf("get: %v", err)
+	}
+	c, _ = serve(t, nil, cut(http.StatusPreconditionFailed, wire.NotApplied), problem(wire.CodePreconditionFailed))
+	if _, err := c.Create(t.Context(), "k", nil); !errors.Is(err, ErrPreconditionFailed) {
+		t.Errorf("create: %v", err)
+	}
+	c, s := serve(t, nil, cut(http.StatusGatewayTimeout, wire.Unknown), done(http.StatusOK))
+	if _, err := c.Put(t.Context(), "k", nil); !errors.Is(err, ErrUnknownOutcome) || len(s.requests()) != 1 {
+		t.Errorf("put: %v after %d requests", err, len(s.requests()))
+	}
+}

@@ -28,8 +28,15 @@ func newReply(response *http.Response) *reply {
 // statuses that servers and proxies send before they pass a request on.
 func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 	e := &Error{Operation: r.operation, Key: r.key, write: r.write, Status: response.StatusCode, Receipt: parseReceipt(response.Header), endpoint: endpoint.Host}
-	// what is there may still tell something
-	body, _ := io.ReadAll(io.LimitReader(response.Body, maxProblem))
+	said := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxProblem))
+	if err != nil { // the code is lost, so another attempt has to get it
+		e = r.noReply(err, endpoint, true)
+		if r.outcome(said, response.StatusCode) == wire.NotApplied {
+			e.Outcome, e.Code = wire.NotApplied, ""
+		}
+		return e
+	}
 	var problem wire.Problem
 	if strings.HasPrefix(response.Header.Get("Content-Type"), wire.MediaTypeProblem) && json.Unmarshal(body, &problem) == nil {
 		e.Problem, e.Code, e.Detail = &problem, problem.Code, problem.Detail
@@ -43,7 +50,6 @@ func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
 	if err == nil && seconds > 0 {
 		e.retryAfter = time.Duration(seconds) * time.Second
 	}
-	said := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
 	e.Outcome = r.outcome(ofAttempt(said, e.Problem), e.Status)
 	if e.Outcome == wire.Unknown && e.Code == "" {
 		e.Code = wire.CodeUnknownOutcome
