@@ -55,6 +55,14 @@ func (c *Client) TransferLeader(ctx context.Context, shard uint32, to string) (w
 	return reply, c.call(ctx, shardRequest("transfer the leader of", shard, "transfer-leader"), wire.TransferRequest{To: to}, &reply)
 }
 
+// ChangeSettings changes those settings of the cluster that are not nil, and returns all of them.
+// Replicas and leaders then move by themselves: see Plan. Table has the present settings.
+func (c *Client) ChangeSettings(ctx context.Context, change wire.SettingsChange) (wire.Settings, error) {
+	var reply wire.Settings
+	r := &request{operation: "change settings", method: http.MethodPost, path: "/v1/cluster/settings", write: true}
+	return reply, c.call(ctx, r, change, &reply)
+}
+
 // Plan says where replicas are, and how they and leaders will move by themselves.
 func (c *Client) Plan(ctx context.Context) (wire.PlacementPlan, error) {
 	var plan wire.PlacementPlan

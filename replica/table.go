@@ -75,7 +75,7 @@ func TableOf(view *store.View) (wire.Table, bool) {
 func tableBody(identity store.Identity, table store.Table) wire.Table {
 	body := wire.Table{
 		Cluster: identity.Cluster, Epoch: uint64(table.Epoch), Version: table.Version,
-		SlotFunction: identity.SlotFunction.String(), ShardCount: identity.ShardCount,
+		SlotFunction: identity.SlotFunction.String(), ShardCount: identity.ShardCount, Settings: wire.Settings(table.Settings),
 		Slots: make([]uint32, store.SlotCount), Shards: make(map[uint32][]wire.Member, len(table.Shards)),
 	}
 	for slot, shard := range table.Slots {
@@ -184,4 +184,25 @@ func (a *Admin) ChangeToken(ctx context.Context, change kv.TokenChange) error {
 	default:
 		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}
+}
+
+// ChangeSettings changes settings of the cluster. This replica must lead shard 0.
+func (a *Admin) ChangeSettings(ctx context.Context, change wire.SettingsChange) (wire.Settings, error) {
+	if a.shard != 0 {
+		return wire.Settings{}, errNoTable
+	}
+	if change.Replicas != nil {
+		if err := wire.CheckReplicas(*change.Replicas); err != nil {
+			return wire.Settings{}, wire.Invalid("%v", err)
+		}
+	}
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: store.CommandChangeSettings, Settings: new(store.SettingsChange(change))})
+	if err != nil {
+		return wire.Settings{}, err
+	}
+	if applied.Result.Code != store.OK {
+		return wire.Settings{}, wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
+	}
+	table, _ := a.controller.View().Table()
+	return wire.Settings(table.Settings), nil
 }

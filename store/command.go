@@ -42,6 +42,10 @@ const (
 	CommandCreateToken CommandKind = 41
 	CommandRevokeToken CommandKind = 42
 
+	// Shard 0 only: the settings of the cluster; see table_settings.go.
+	CommandChangeSettings CommandKind = 60
+	CommandInitSettings   CommandKind = 61 // takes effect only in a table that has never changed
+
 	// The commands of a split; see split.go.
 	CommandPlanSplit    CommandKind = 34 // shard 0 only: gives out the number of a new shard
 	CommandAdvanceSplit CommandKind = 35 // shard 0 only: says how far the split is
@@ -117,6 +121,8 @@ type Command struct {
 	Staying     []string // names of nodes: see CommandDrainNode
 
 	Token *Token // create token; revoke token: Name
+
+	Settings *SettingsChange // change settings, init settings
 }
 
 // Entry is the content of one entry of the replicated log.

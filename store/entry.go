@@ -72,6 +72,8 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = appendStrings(appendNode(dst, c.ClusterNode), c.Staying)
 	case CommandCreateToken, CommandRevokeToken:
 		dst = appendToken(dst, c.Token)
+	case CommandChangeSettings, CommandInitSettings:
+		dst = appendSettings(dst, c.Settings)
 	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
 		dst = appendSplitCommand(dst, c)
 	}
@@ -189,6 +191,9 @@ func (c *Command) EncodedSize() int {
 	if c.Token != nil {
 		n += c.Token.size()
 	}
+	if c.Settings != nil {
+		n += len(appendSettings(nil, c.Settings))
+	}
 	for _, m := range c.Members {
 		n += 3*number + len(m.ID) + len(m.PeerAddress) + len(m.APIAddress)
 	}
@@ -293,6 +298,8 @@ func decodeCommand(c *cursor, cmd *Command) {
 	case CommandCreateToken, CommandRevokeToken:
 		token := decodeToken(c)
 		cmd.Token = &token
+	case CommandChangeSettings, CommandInitSettings:
+		cmd.Settings = decodeSettings(c)
 	default:
 		if c.err == nil {
 			c.err = fmt.Errorf("unknown command %d", cmd.Kind)

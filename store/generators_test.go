@@ -23,6 +23,7 @@ var topics = [][]CommandKind{
 	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
 	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit, CommandRegisterShard},
 	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandCancelDrain, CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken},
+	{CommandInitSettings, CommandChangeSettings},
 }
 
 // The exported generators are for package store_test.
@@ -155,6 +156,8 @@ func drawAdministration(t *rapid.T, c *Command) {
 		fallthrough
 	case CommandRegisterNode, CommandCancelDrain:
 		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining")}
+	case CommandChangeSettings, CommandInitSettings:
+		c.Settings = &SettingsChange{Replicas: pick(t, "replicas", nil, new(uint32(3)), new(uint32(5))), LeaderZone: pick(t, "zone", nil, new(""), new("z"))}
 	case CommandCreateToken, CommandRevokeToken:
 		prefix := strings.Repeat("p", pick(t, "length", 1, MaxTokenPermissions-17, MaxTokenPermissions-16))
 		c.Token = &Token{ID: pick(t, "id", "1", "2"), Name: name, Read: []string{prefix}, Write: []string{"w"}, Admin: rapid.Bool().Draw(t, "admin")}

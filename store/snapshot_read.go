@@ -161,6 +161,7 @@ func (b *builder) table() error {
 	}
 	decodeNodes(&c, t)
 	decodeTokens(&c, t)
+	decodeTableOptions(&c, t)
 	b.state.table = t
 	return c.finish("table")
 }

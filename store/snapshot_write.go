@@ -128,7 +128,7 @@ func (f *frameWriter) table(t *Table) {
 		f.numbers(uint64(s.Parent), uint64(s.NewShard), uint64(s.Epoch))
 		f.b = append(append(f.b, byte(s.State)), s.Slots[:]...)
 	}
-	f.b = appendTokens(appendNodes(f.b, t), t)
+	f.b = appendTableOptions(appendTokens(appendNodes(f.b, t), t), t)
 	f.end()
 }
 

@@ -13,13 +13,14 @@ type Table struct {
 	Splits  []Split            // unfinished ones, ascending by NewShard; read only
 	Nodes   []Node             // ascending by name; read only
 	// Removed are the disks of nodes that were removed: they never come back. Read only.
-	Removed []string
-	Tokens  []Token // ascending by name; read only
-	next    Shard   // the number of the next new shard; all lower ones were given out
+	Removed  []string
+	Tokens   []Token // ascending by name; read only
+	Settings Settings
+	next     Shard // the number of the next new shard; all lower ones were given out
 }
 
 func initialTable(shardCount uint32) *Table {
-	t := &Table{Epoch: 1, Version: 1, Shards: map[Shard][]Member{}, next: Shard(shardCount)}
+	t := &Table{Epoch: 1, Version: 1, Shards: map[Shard][]Member{}, Settings: DefaultSettings(), next: Shard(shardCount)}
 	for s := range t.Slots {
 		t.Slots[s] = Shard(uint32(s) % shardCount)
 	}
@@ -29,7 +30,8 @@ func initialTable(shardCount uint32) *Table {
 // changesTable reports whether the command is for the table of shard 0.
 func (k CommandKind) changesTable() bool {
 	switch k {
-	case CommandRegisterShard, CommandPlanSplit, CommandAdvanceSplit, CommandCreateToken, CommandRevokeToken:
+	case CommandRegisterShard, CommandPlanSplit, CommandAdvanceSplit, CommandCreateToken, CommandRevokeToken,
+		CommandChangeSettings, CommandInitSettings:
 		return true
 	}
 	return k.ChangesNode()
@@ -47,6 +49,8 @@ func (t *Table) apply(c *Command, shardCount uint32, r *Result) *Table {
 		t, r.Code = t.advanceSplit(c.Split, shardCount)
 	case CommandCreateToken, CommandRevokeToken:
 		t, r.Code = t.changeToken(c)
+	case CommandChangeSettings, CommandInitSettings:
+		t, r.Code = t.changeSettings(c), OK
 	default:
 		t, r.Code = t.changeNode(c)
 	}

@@ -125,8 +125,9 @@ type Table struct {
 	Slots        []uint32            `json:"slots"`         // 256 shard ids, by slot
 	Shards       map[uint32][]Member `json:"shards"`
 	Nodes        []Node              `json:"nodes,omitempty"`
-	Splits       []Split             `json:"splits,omitempty"` // unfinished ones
-	Tokens       []Token             `json:"tokens,omitempty"` // between nodes only
+	Splits       []Split             `json:"splits,omitempty"`  // unfinished ones
+	Tokens       []Token             `json:"tokens,omitempty"`  // between nodes only
+	Settings     Settings            `json:"settings,omitzero"` // zero while the table is not known
 }
 
 // Node is a node of the cluster. PeerAddress and APIAddress are host:port.

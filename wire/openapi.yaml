@@ -868,6 +868,37 @@ paths:
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Unknown'}
+  /v1/cluster/settings:
+    post:
+      operationId: changeSettings
+      tags: [cluster]
+      summary: Change settings of the cluster. Those that are left out stay as they are
+      parameters:
+        - $ref: '#/components/parameters/RequestID'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Settings'}
+      responses:
+        '200':
+          description: All settings. Replicas and leaders move by themselves. The plan shows what is left
+          headers: *plain
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Settings'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/TokenNeeded'}
+        '403': {$ref: '#/components/responses/Foreign'}
+        '409':
+          description: No node that can lead is in the zone
+          headers: *plain
+          content: *problem
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '429': {$ref: '#/components/responses/Overloaded'}
+        '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Unknown'}
   /v1/cluster/nodes/{node}/drain:
     post:
       operationId: drainNode
@@ -1589,6 +1620,7 @@ components:
         nodes:
           type: array
           items: {$ref: '#/components/schemas/Node'}
+        settings: {$ref: '#/components/schemas/Settings'}
         splits:
           type: array
           description: Splits that are not finished yet
@@ -1714,6 +1746,12 @@ components:
         cluster: {type: string, description: Its name}
         id: {type: string}
         created: {type: boolean, description: False if it was there before this request}
+    Settings:
+      type: object
+      additionalProperties: false
+      properties:
+        replicas: {type: integer, enum: [1, 3, 5, 7], description: "Voters of each shard, if there are enough nodes"}
+        leader_zone: {type: string, description: "Leaders shall be in this zone. Empty: in any"}
     DrainRequest:
       type: object
       additionalProperties: false

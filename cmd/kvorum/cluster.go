@@ -8,15 +8,16 @@ import (
 )
 
 type clusterCmd struct {
-	Init           initCmd         `cmd:"" help:"Create the cluster of new nodes that have --join. Safe to repeat."`
-	Status         statusCmd       `cmd:"" help:"Show shards, leaders and replicas, and what to do."`
-	Split          splitCmd        `cmd:"" help:"Split shards in two, while the cluster is in use."`
-	Rebalance      rebalanceCmd    `cmd:"" help:"Watch how replicas and leaders move between nodes, or see what is planned."`
-	Drain          drainCmd        `cmd:"" help:"Move all replicas away from a node."`
-	Remove         removeCmd       `cmd:"" help:"Remove a node permanently, also a dead one; drains it first."`
-	UpgradeCheck   upgradeCheckCmd `cmd:"" help:"Say which nodes may be stopped now, for rolling restarts."`
-	TransferLeader transferCmd     `cmd:"" help:"Hand over the leadership of a shard."`
-	Snapshot       snapshotCmd     `cmd:"" help:"Make replicas write a snapshot now."`
+	Init           initCmd            `cmd:"" help:"Create the cluster of new nodes that have --join. Safe to repeat."`
+	Status         statusCmd          `cmd:"" help:"Show shards, leaders and replicas, and what to do."`
+	Settings       clusterSettingsCmd `cmd:"" help:"Show or change the number of replicas and the zone of leaders."`
+	Split          splitCmd           `cmd:"" help:"Split shards in two, while the cluster is in use."`
+	Rebalance      rebalanceCmd       `cmd:"" help:"Watch how replicas and leaders move between nodes, or see what is planned."`
+	Drain          drainCmd           `cmd:"" help:"Move all replicas away from a node."`
+	Remove         removeCmd          `cmd:"" help:"Remove a node permanently, also a dead one; drains it first."`
+	UpgradeCheck   upgradeCheckCmd    `cmd:"" help:"Say which nodes may be stopped now, for rolling restarts."`
+	TransferLeader transferCmd        `cmd:"" help:"Hand over the leadership of a shard."`
+	Snapshot       snapshotCmd        `cmd:"" help:"Make replicas write a snapshot now."`
 }
 
 type transferCmd struct {

@@ -58,7 +58,7 @@ func (c *devCmd) Run(p *program) error {
 	fmt.Fprintf(p.stdout, "Starting %s with %s ...\n", counted(c.Nodes, "node"), counted(uint64(c.Shards), "shard"))
 	node.TuneCollector(p.ctx)
 	dev, err := node.OpenDev(p.ctx, node.DevConfig{
-		Listen: c.Listen, DataDir: directory, Shards: int(c.Shards), Nodes: c.Nodes, SlotFunction: slotFunction,
+		Listen: c.Listen, DataDir: directory, Shards: int(c.Shards), Nodes: c.Nodes, Replicas: c.Replicas, SlotFunction: slotFunction,
 		Tuning: c.Tuning, Limits: limits, Logger: p.server.logger(), Version: version(),
 	})
 	if err != nil {

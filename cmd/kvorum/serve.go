@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/node"
+	"github.com/kvorum/kvorum/wire"
 )
 
 type serveCmd struct {
@@ -36,6 +37,7 @@ type serveCmd struct {
 // newCluster is chosen when a cluster is created. Later these flags have no effect.
 type newCluster struct {
 	Shards       uint32 `default:"3" group:"cluster" placeholder:"N" help:"Number of shards of a new cluster (default ${default})."`
+	Replicas     uint32 `default:"3" group:"cluster" placeholder:"N" help:"Voting replicas of each shard of a new cluster: 1, 3, 5 or 7 (default ${default})."`
 	SlotFunction string `default:"last-byte" enum:"last-byte,hash" group:"cluster" help:"How a new cluster spreads keys over slots: last-byte or hash."`
 }
 
@@ -43,6 +45,9 @@ type newCluster struct {
 func (c newCluster) validate() (node.SlotFunction, error) {
 	if c.Shards < 1 || c.Shards > node.MaxShards {
 		return 0, cli.Usagef("--shards: %d is not between 1 and %d", c.Shards, node.MaxShards)
+	}
+	if err := wire.CheckReplicas(c.Replicas); err != nil {
+		return 0, cli.Usagef("--replicas: %w", err)
 	}
 	function, err := node.ParseSlotFunction(c.SlotFunction)
 	if err != nil {
@@ -99,7 +104,7 @@ func (c *serveCmd) config() (node.Config, error) {
 	config := c.limits.config()
 	config.Timing = c.Timing
 	config.Cluster, config.Node, config.ShardCount, config.SlotFunction = c.Cluster, c.Name, c.Shards, slotFunction
-	config.Join, config.Zone, config.ReplaceAfter = c.Join, c.Zone, c.ReplaceAfter
+	config.Join, config.Replicas, config.Zone, config.ReplaceAfter = c.Join, c.Replicas, c.Zone, c.ReplaceAfter
 	config.Listen, config.PeerListen, config.AdvertiseAPI, config.AdvertisePeer = c.Listen, c.PeerListen, c.AdvertiseAPI, c.AdvertisePeer
 	config.DataDir, config.Tuning, config.Version = c.Data, c.Tuning, version()
 	if config.Security, err = c.security.config(); err != nil {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -25,6 +26,20 @@ func (h clusterHandlers) create(w http.ResponseWriter, req *http.Request) error 
 		return err
 	}
 	reply, err := h.manager.Nodes.InitCluster(req.Context())
+	return httpio.ReplyJSON(w, reply, err)
+}
+
+func (h clusterHandlers) changeSettings(w http.ResponseWriter, req *http.Request) error {
+	if _, err := httpio.ParseQuery(req.URL.RawQuery, "a change of settings"); err != nil {
+		return err
+	}
+	var change wire.SettingsChange
+	if err := h.bodies.read(w, req, &change); err != nil {
+		return err
+	}
+	what, _ := json.Marshal(change) // it was JSON a moment ago
+	noteChange(req, string(what))
+	reply, err := h.manager.Settings.Change(req.Context(), change)
 	return httpio.ReplyJSON(w, reply, err)
 }
 

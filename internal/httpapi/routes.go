@@ -20,6 +20,7 @@ const (
 	pathFindings   = "/v1/cluster/findings"
 	pathPlan       = "/v1/cluster/plan"
 	pathTable      = "/v1/cluster/table"
+	pathSettings   = "/v1/cluster/settings"
 	pathTransfer   = "/v1/cluster/shards/{shard}/transfer-leader"
 	pathNode       = "/v1/cluster/nodes/{node}"
 	pathDrain      = "/v1/cluster/nodes/{node}/drain"
@@ -94,6 +95,7 @@ func (s *Server) routes() []route {
 		{path: pathPlan, methods: "GET", operation: "plan", permission: auth.Admin, handle: status.plan},
 		{path: pathFindings, methods: "GET", operation: "findings", permission: auth.Admin, handle: status.findings},
 		{path: pathTable, methods: "GET", operation: "table", permission: auth.Any, handle: status.table},
+		{path: pathSettings, methods: "POST", operation: "settings", permission: auth.Admin, handle: cluster.changeSettings},
 		{path: pathTransfer, methods: "POST", operation: "transfer", permission: auth.Admin, handle: cluster.transfer},
 		{path: pathNode, methods: "DELETE", operation: "remove-node", permission: auth.Admin, handle: cluster.removeNode},
 		{path: pathDrain, methods: "POST", operation: "drain", permission: auth.Admin, handle: cluster.drain},

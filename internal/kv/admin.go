@@ -32,6 +32,8 @@ type ReplicaAdmin interface {
 	Register(ctx context.Context, registration Registration) error
 	ChangeNode(ctx context.Context, change NodeChange) error
 	ChangeToken(ctx context.Context, change TokenChange) error
+	// ChangeSettings returns the settings as they are after the change, or later.
+	ChangeSettings(ctx context.Context, change wire.SettingsChange) (wire.Settings, error)
 
 	// Summary is a linearizable read: it includes each write that was acknowledged before the call.
 	Summary(context.Context) (ShardSummary, error)

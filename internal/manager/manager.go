@@ -80,6 +80,7 @@ type Manager struct {
 	Overviews *Overviews
 	Nodes     *NodeAdmin
 	Shards    *ShardAdmin
+	Settings  *SettingsAdmin
 
 	// These are nil in a standalone router.
 	Agent     *Agent
@@ -92,9 +93,10 @@ func New(cfg Config) *Manager {
 	dir, shards, timeout, log := cfg.Directory, cfg.Shards, cfg.RequestTimeout, cfg.Logger
 	observer := &observer{dir: dir, replaceAfter: cfg.ReplaceAfter}
 	m := &Manager{
-		Planner: &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, node: cfg.Node},
-		Nodes:   &NodeAdmin{dir: dir, shards: shards, host: cfg.Host, observer: observer, timeout: timeout, leaderWait: cfg.LeaderWait},
-		Shards:  &ShardAdmin{dir: dir, shards: shards, leaders: cfg.Leaders, timeout: timeout},
+		Planner:  &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, node: cfg.Node},
+		Nodes:    &NodeAdmin{dir: dir, shards: shards, host: cfg.Host, observer: observer, timeout: timeout, leaderWait: cfg.LeaderWait},
+		Shards:   &ShardAdmin{dir: dir, shards: shards, leaders: cfg.Leaders, timeout: timeout},
+		Settings: &SettingsAdmin{dir: dir, shards: shards, timeout: timeout},
 	}
 	if cfg.Host != nil {
 		started := time.Now()

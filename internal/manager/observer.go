@@ -40,6 +40,7 @@ func (ob *observer) observe(ctx context.Context) observation {
 	calls.Wait()
 	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[uint32]wire.NodeStatus{}, parents: map[uint32]uint32{}}
 	o.registered, o.cluster.ReplaceAfter = nodes, ob.replaceAfter
+	o.cluster.Factor = int(routing.Table.Settings.Replicas)
 	for _, split := range routing.Table.Splits {
 		o.parents[split.NewShard] = split.Shard
 	}

@@ -19,11 +19,21 @@ type Node struct {
 	Capacity    uint64 `json:"capacity_bytes,omitempty"` // when the cluster was created
 }
 
-// Settings of a cluster. They are chosen when it is created, and never change.
+// Settings of a cluster. They are chosen when it is created. Only Replicas can change, and then the
+// slot table has its present value.
 type Settings struct {
 	ShardCount       uint32 `json:"shard_count"` // at creation
 	SlotFunction     string `json:"slot_function"`
-	IdempotencyBytes uint64 `json:"idempotency_bytes"` // of each shard
+	IdempotencyBytes uint64 `json:"idempotency_bytes"`  // of each shard
+	Replicas         uint32 `json:"replicas,omitempty"` // voters of each shard; 0: the default
+}
+
+// FirstSettings is what the slot table begins with in place of its defaults; nil if nothing.
+func (s Settings) FirstSettings() *store.SettingsChange {
+	if s.Replicas == 0 || s.Replicas == store.DefaultReplicas {
+		return nil
+	}
+	return &store.SettingsChange{Replicas: &s.Replicas}
 }
 
 // Plan is a cluster as it is created.
@@ -41,7 +51,7 @@ func newPlan(id string, settings Settings, nodes []Node) Plan {
 	for _, n := range nodes {
 		places = append(places, placement.Node{Name: n.Name, Zone: n.Zone, Capacity: int64(n.Capacity)})
 	}
-	for _, s := range placement.Create(places, int(settings.ShardCount), placement.DefaultFactor) {
+	for _, s := range placement.Create(places, int(settings.ShardCount), int(settings.Replicas)) {
 		names := []string{s.Leader}
 		for _, name := range s.Voters {
 			if name != s.Leader {
@@ -100,6 +110,9 @@ func (p *Plan) check() error {
 		return fmt.Errorf("the plan of cluster %q is incomplete", p.ID)
 	}
 	if _, err := store.ParseSlotFunction(p.SlotFunction); err != nil {
+		return err
+	}
+	if err := wire.CheckReplicas(p.Replicas); err != nil && p.Replicas != 0 {
 		return err
 	}
 	names, disks := map[string]bool{}, map[string]bool{}

@@ -26,9 +26,10 @@ type Config struct {
 	Node         string
 	ShardCount   uint32
 	SlotFunction store.SlotFunction
+	Replicas     uint32 // voters of each shard: 1, 3, 5 or 7; 0: 3
 	// Join has the peer addresses of the cluster's first nodes, in the same order for all of them;
-	// empty: a cluster of one node. ShardCount, SlotFunction and IdempotencyBytes are for a cluster
-	// that this node creates.
+	// empty: a cluster of one node. ShardCount, SlotFunction, Replicas and IdempotencyBytes are for
+	// a cluster that this node creates.
 	Join         []string
 	Zone         string // nodes of one zone may fail together
 	Listen       string // API address, host:port
@@ -126,6 +127,9 @@ func (c Config) check() error {
 	errs := []error{required("--cluster", c.Cluster), required("--name", c.Node), c.checkAddresses(), c.checkStorage(), c.Timing.withDefaults().Validate()}
 	if c.ShardCount < 1 || c.ShardCount > MaxShards {
 		errs = append(errs, fmt.Errorf("--shards is %d: give 1 to %d", c.ShardCount, MaxShards))
+	}
+	if err := wire.CheckReplicas(c.Replicas); err != nil && c.Replicas != 0 {
+		errs = append(errs, fmt.Errorf("--replicas: %w", err))
 	}
 	return errors.Join(errs...)
 }

@@ -25,6 +25,7 @@ type DevConfig struct {
 	DataDir      string
 	Shards       int // of a new cluster
 	Nodes        int
+	Replicas     uint32 // see Config
 	SlotFunction store.SlotFunction
 	Tuning       controller.Tuning // see Config
 	// MaxValueBytes, MemoryQuota (of the whole process), IdempotencyBytes, AllowedHosts,
@@ -163,7 +164,7 @@ func listenTwoOn(ctx context.Context, on Network) (devListeners, error) {
 func (cfg DevConfig) nodeConfig(name string) Config {
 	node := cfg.Limits
 	node.Cluster, node.Node, node.ShardCount, node.SlotFunction = "dev", name, uint32(cfg.Shards), cfg.SlotFunction
-	node.DataDir = filepath.Join(cfg.DataDir, name)
+	node.DataDir, node.Replicas = filepath.Join(cfg.DataDir, name), cfg.Replicas
 	node.Tuning, node.Logger, node.Version = cfg.Tuning, cfg.Logger, cfg.Version
 	node.Metrics = nil         // the process has them once, beside the router's
 	nodes := uint64(cfg.Nodes) // they share the process

@@ -46,6 +46,7 @@ const (
 
 var memberCalls = []memberCall{
 	{"POST", "/v1/shard/change-node", `{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`},
+	{"POST", "/v1/shard/settings", `{"replicas":#,"leader_zone":"$"}`},
 	{"POST", "/v1/shard/plan-split", `{"Parent":#,"Slots":"@"}`},
 	{"POST", "/v1/shard/advance-split", `{"NewShard":#,"State":#}`},
 	{"POST", "/v1/shard/split", `{"NewShard":#,"Epoch":#,"Slots":"@"}`},

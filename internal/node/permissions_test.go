@@ -76,6 +76,7 @@ var permissionsTable = []struct{ method, path, body, needs string }{
 	{"POST", "/v1/cluster/shards/0/transfer-leader", "{}", everything},
 	{"POST", "/v1/cluster/shards/77/split", "{}", everything},
 	{"POST", "/v1/cluster/shards/0/snapshot", "{}", everything},
+	{"POST", "/v1/cluster/settings", "{}", everything},
 	{"POST", "/v1/cluster/init", "", everything},
 	{"POST", "/v1/cluster/nodes/none/drain", "{}", everything},
 	{"DELETE", "/v1/cluster/nodes/none", "", everything},

@@ -152,7 +152,7 @@ func (h *replicaHost) replicaConfig(made membership.Replica) (controller.Config,
 	cfg := h.shared
 	cfg.Shard, cfg.ID, cfg.Members, cfg.Joins, cfg.DataDir = made.Shard, made.ID, made.Members, made.Joined, h.dirs.path(made.Shard)
 	cfg.ClusterID, cfg.ShardCount, cfg.SlotFunction, cfg.IdempotencyBytes = plan.ID, plan.ShardCount, function, plan.IdempotencyBytes
-	cfg.Disks = plan.Disks()
+	cfg.Disks, cfg.FirstSettings = plan.Disks(), plan.FirstSettings()
 	cfg.Disks[h.cfg.Node] = h.member.Disk()
 	cfg.MemoryElsewhere = func() uint64 { return h.memoryUsed(made.Shard) }
 	cfg.Replicas = func() int { return len(h.replicas.All()) }

@@ -17,9 +17,9 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Config describes one replica. All fields are needed but ClusterID, ID, Joins, Locate, Disks,
-// SplitSnapshot, SplitAt, SplitsChanged, Logger, Registerer, MemoryQuota, MemoryElsewhere,
-// Replicas and Activity.
+// Config describes one replica. All fields are needed but ClusterID, ID, FirstSettings, Joins,
+// Locate, Disks, SplitSnapshot, SplitAt, SplitsChanged, Logger, Registerer, MemoryQuota,
+// MemoryElsewhere, Replicas and Activity.
 type Config struct {
 	Cluster   string
 	ClusterID string // see peer.Identity
@@ -33,6 +33,8 @@ type Config struct {
 	IdempotencyBytes uint64
 	MaxValueBytes    int64         // messages of other members may be longer by this much
 	Members          []wire.Member // initial members of this shard, this node included
+	// FirstSettings, unless nil, are those with which the slot table of a new shard 0 begins.
+	FirstSettings *store.SettingsChange
 	// Joins: the shard exists, and its leader will add this replica. Members are those at present.
 	Joins bool
 	// Locate, unless nil, gives the present addresses of a node.

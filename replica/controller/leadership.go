@@ -66,6 +66,9 @@ func (l *leadership) startTerm(r *raft.Raft) {
 		commands = append(commands, store.Command{Kind: store.CommandInit, Identity: &store.Identity{
 			Cluster: l.cfg.Cluster, Shard: store.Shard(l.cfg.Shard), ShardCount: l.cfg.ShardCount, SlotFunction: l.cfg.SlotFunction, IdempotencyBytes: l.cfg.IdempotencyBytes,
 		}})
+		if l.cfg.Shard == 0 && l.cfg.FirstSettings != nil { // in one entry: no table is ever without them
+			commands = append(commands, store.Command{Kind: store.CommandInitSettings, Settings: l.cfg.FirstSettings})
+		}
 	}
 	commands = append(commands, store.Command{Kind: store.CommandTermStart, Node: l.cfg.Node})
 	isFirst := l.fromSplit && l.fsm.view().Index() == 1 // nothing but the first state is applied

@@ -26,6 +26,7 @@ const (
 	pathRegister   = "/v1/shard/register"
 	pathChangeNode = "/v1/shard/change-node"
 	pathTokens     = "/v1/shard/tokens"
+	pathSettings   = "/v1/shard/settings"
 )
 
 // splitPaths has a path for each command of a split, so that a peer can name no other command.
@@ -48,6 +49,7 @@ func (s *replicaServer) adminRoutes() {
 	handleChange(s, pathRegister, "register", s.admin.Register)
 	handleChange(s, pathChangeNode, "node", s.admin.ChangeNode)
 	handleChange(s, pathTokens, "token", s.admin.ChangeToken)
+	handlePost(s, pathSettings, "settings", s.admin.ChangeSettings)
 	handlePost(s, pathSnapshot, "snapshot", func(ctx context.Context, _ struct{}) (snapshotReply, error) {
 		index, err := s.admin.Snapshot(ctx)
 		return snapshotReply{index}, err
@@ -112,6 +114,10 @@ func (c adminClient) ChangeNode(ctx context.Context, change kv.NodeChange) error
 
 func (c adminClient) ChangeToken(ctx context.Context, change kv.TokenChange) error {
 	return c.post(ctx, pathTokens, change)
+}
+
+func (c adminClient) ChangeSettings(ctx context.Context, change wire.SettingsChange) (wire.Settings, error) {
+	return callJSON[wire.Settings](ctx, c.endpoint, http.MethodPost, pathSettings, change)
 }
 
 func (c adminClient) Transfer(ctx context.Context, to string) (wire.TransferReply, error) {

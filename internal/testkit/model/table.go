@@ -25,6 +25,8 @@ type Table struct {
 	Removed []string                    // disks of removed nodes
 	Tokens  map[string]store.Token      // by name
 
+	Settings store.Settings
+
 	shardCount store.Shard // with planned ones
 }
 
@@ -32,6 +34,7 @@ func newTable(shardCount uint32) *Table {
 	t := &Table{
 		Epoch: 1, Version: 1, shardCount: store.Shard(shardCount), Members: map[store.Shard][]store.Member{},
 		Splits: map[store.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
+		Settings: store.Settings{Replicas: 3},
 	}
 	for slot := range t.Owners {
 		t.Owners[slot] = store.Shard(slot) % t.shardCount
@@ -69,12 +72,25 @@ func (s *Shard) changeTable(c *store.Command) (r store.Result) {
 	case store.CommandRevokeToken:
 		delete(t.Tokens, c.Token.Name)
 		r.Code = store.OK
+	case store.CommandChangeSettings, store.CommandInitSettings:
+		if r.Code = store.OK; c.Kind == store.CommandChangeSettings || t.Version == 1 {
+			t.changeSettings(c.Settings)
+		}
 	}
 	if !reflect.DeepEqual(t, before) {
 		t.Version++
 	}
 	s.Epoch = max(s.Epoch, t.Epoch)
 	return r
+}
+
+func (t *Table) changeSettings(change *store.SettingsChange) {
+	if change.Replicas != nil {
+		t.Settings.Replicas = *change.Replicas
+	}
+	if change.LeaderZone != nil {
+		t.Settings.LeaderZone = *change.LeaderZone
+	}
 }
 
 func (t *Table) registerShard(shard store.Shard, members []store.Member) store.Code {

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
+)
+
+type clusterSettingsCmd struct {
+	Replicas   *uint32 `placeholder:"N" help:"Voting replicas of each shard: 1, 3, 5 or 7."`
+	LeaderZone *string `placeholder:"ZONE" help:"The zone in which leaders shall be; \"\" for any."`
+	connection `embed:""`
+}
+
+// Run changes the settings that are given, and prints all of them.
+func (c *clusterSettingsCmd) Run(p *program) error {
+	kv, err := c.open(nil)
+	if err != nil {
+		return err
+	}
+	defer kv.Close()
+	change := wire.SettingsChange{Replicas: c.Replicas, LeaderZone: c.LeaderZone}
+	now, err := settingsAfter(p, kv, change)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\n", now.Replicas, cmp.Or(now.LeaderZone, "any"))
+	if err == nil && change != (wire.SettingsChange{}) {
+		_, err = fmt.Fprintf(p.stdout, "The cluster follows by itself. To watch it: '%s'\n", commandText([]string{"cluster", "rebalance"}))
+	}
+	return err
+}
+
+// settingsAfter makes the change unless it is empty, and returns the settings.
+func settingsAfter(p *program, kv *client.Client, change wire.SettingsChange) (wire.Settings, error) {
+	if change != (wire.SettingsChange{}) {
+		return kv.ChangeSettings(p.ctx, change)
+	}
+	table, err := kv.Table(p.ctx)
+	if err == nil && table.Version == 0 {
+		err = errors.New("the node does not know the settings of its cluster yet: try again")
+	}
+	return table.Settings, err
+}

@@ -1,0 +1,78 @@
+package store
+
+import "encoding/binary"
+
+// DefaultReplicas is how many voters a shard has unless the settings say otherwise.
+const DefaultReplicas = 3
+
+// Settings are those of the whole cluster that can change while it runs. A new one needs a field
+// here and in SettingsChange, and a line in each function of this file.
+type Settings struct {
+	Replicas   uint32 // voters of each shard, if there are enough nodes
+	LeaderZone string // leaders shall be in this zone; "": in any
+}
+
+// DefaultSettings are those of a new slot table.
+func DefaultSettings() Settings { return Settings{Replicas: DefaultReplicas} }
+
+// SettingsChange changes the settings that are not nil. So two administrators who change different
+// settings do not undo each other's change. The values are checked before they are proposed.
+type SettingsChange struct {
+	Replicas   *uint32
+	LeaderZone *string
+}
+
+// AsChange returns the change that sets all of these settings.
+func (s Settings) AsChange() *SettingsChange {
+	return &SettingsChange{Replicas: &s.Replicas, LeaderZone: &s.LeaderZone}
+}
+
+func (s Settings) with(change *SettingsChange) Settings {
+	setIfGiven(&s.Replicas, change.Replicas)
+	setIfGiven(&s.LeaderZone, change.LeaderZone)
+	return s
+}
+
+func setIfGiven[T any](setting, value *T) {
+	if value != nil {
+		*setting = *value
+	}
+}
+
+// changeSettings executes CommandChangeSettings and CommandInitSettings. A leader that has not
+// applied its log yet proposes the latter again, which must not undo a later change.
+func (t *Table) changeSettings(c *Command) *Table {
+	next := *t
+	next.Settings = t.Settings.with(c.Settings)
+	if next.Settings == t.Settings || c.Kind == CommandInitSettings && t.Version > 1 {
+		return t
+	}
+	next.Version++
+	return &next
+}
+
+func appendSettings(dst []byte, change *SettingsChange) []byte {
+	if change == nil {
+		change = &SettingsChange{}
+	}
+	dst = appendOptional(dst, change.Replicas, func(b []byte, n uint32) []byte { return binary.AppendUvarint(b, uint64(n)) })
+	return appendOptional(dst, change.LeaderZone, appendBytes[string])
+}
+
+func decodeSettings(c *cursor) *SettingsChange {
+	return &SettingsChange{Replicas: decodeOptional(c, c.uvarint32), LeaderZone: decodeOptional(c, c.string)}
+}
+
+func appendOptional[T any](dst []byte, value *T, appendValue func([]byte, T) []byte) []byte {
+	if value == nil {
+		return append(dst, 0)
+	}
+	return appendValue(append(dst, 1), *value)
+}
+
+func decodeOptional[T any](c *cursor, decodeValue func() T) *T {
+	if !c.flag() {
+		return nil
+	}
+	return new(decodeValue())
+}
