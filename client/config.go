@@ -46,6 +46,9 @@ type Config struct {
 	// which saves a hop. The table is a hint: when it is old the nodes forward as ever. The
 	// members' API addresses must be reachable from here.
 	DirectRouting bool
+	// Zone is where this client runs, as in the flag --zone of nodes. Reads of keys go to the
+	// replicas there by turns, and elsewhere only if these fail. It needs DirectRouting.
+	Zone string
 	// Consistency is the default of reads; "" is linearizable. MaxStale is the bound for
 	// wire.Bounded.
 	Consistency wire.Consistency
@@ -98,6 +101,9 @@ func New(config Config) (*Client, error) {
 	config.fillDefaults()
 	if len(config.Endpoints) == 0 {
 		return nil, errors.New("client: no endpoints: give at least one, such as http://127.0.0.1:8080")
+	}
+	if config.Zone != "" && !config.DirectRouting {
+		return nil, errors.New("client: Zone needs DirectRouting: set that too, or give endpoints in the zone")
 	}
 	if err := checkConsistency(config.Consistency, config.MaxStale); err != nil {
 		return nil, fmt.Errorf("client: %w", err)

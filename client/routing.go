@@ -33,6 +33,7 @@ type routes struct {
 	mu      sync.Mutex  // held while fetching
 	fetched time.Time   // guarded by mu: last try
 	leaders sync.Map    // shard uint32 -> node id string
+	zone    zoneRoutes
 }
 
 // candidates lists the endpoints for r, best first. It is never empty.
@@ -48,7 +49,8 @@ func (rs *routes) candidates(ctx context.Context, r *request) []*url.URL {
 	return list
 }
 
-// directCandidates lists the members of the key's shard, the last known leader first.
+// directCandidates lists the members of the key's shard, the last known leader first. For a read
+// those in the client's zone come before.
 func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
 	table := rs.freshTable(ctx)
 	slot, ok := slotOf(table, r.key)
@@ -69,7 +71,13 @@ func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
 		}
 		list = append(list, u)
 	}
-	return list
+	if r.write || rs.config.Zone == "" {
+		return list
+	}
+	near := rs.inZone(table, shard)
+	return append(near, slices.DeleteFunc(list, func(u *url.URL) bool {
+		return slices.ContainsFunc(near, func(other *url.URL) bool { return other.Host == u.Host })
+	})...)
 }
 
 // slotOf computes the slot of key by the table's slot function; ok is false without a usable table.
@@ -146,6 +154,7 @@ func (rs *routes) failed(e *Error) {
 
 // avoid lets later calls begin at the next endpoint, if they would begin at this one.
 func (rs *routes) avoid(endpoint *url.URL) {
+	rs.zone.avoid(endpoint)
 	if i := rs.preferred.Load(); rs.endpoints[i] == endpoint {
 		rs.preferred.CompareAndSwap(i, (i+1)%uint32(len(rs.endpoints)))
 	}

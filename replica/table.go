@@ -76,17 +76,10 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 	body := wire.Table{
 		Cluster: identity.Cluster, Epoch: uint64(table.Epoch), Version: table.Version,
 		SlotFunction: identity.SlotFunction.String(), ShardCount: identity.ShardCount, Settings: wire.Settings(table.Settings),
-		Slots: make([]uint32, store.SlotCount), Shards: make(map[uint32][]wire.Member, len(table.Shards)),
+		Slots: make([]uint32, store.SlotCount), Shards: membersBody(table.Shards), ReadReplicas: membersBody(table.ReadReplicas),
 	}
 	for slot, shard := range table.Slots {
 		body.Slots[slot] = uint32(shard)
-	}
-	for shard, members := range table.Shards {
-		list := make([]wire.Member, len(members))
-		for i, m := range members {
-			list[i] = wire.Member(m)
-		}
-		body.Shards[uint32(shard)] = list
 	}
 	for _, n := range table.Nodes {
 		body.Nodes = append(body.Nodes, wire.Node(n))
@@ -107,16 +100,31 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 	return body
 }
 
-// Register replaces the member list of a shard in the table. This replica must lead shard 0.
+func membersBody(byShard map[store.Shard][]store.Member) map[uint32][]wire.Member {
+	body := make(map[uint32][]wire.Member, len(byShard))
+	for shard, members := range byShard {
+		list := make([]wire.Member, len(members))
+		for i, m := range members {
+			list[i] = wire.Member(m)
+		}
+		body[uint32(shard)] = list
+	}
+	return body
+}
+
+// Register replaces a member list of a shard in the table. This replica must lead shard 0.
 func (a *Admin) Register(ctx context.Context, registration kv.Registration) error {
-	if len(registration.Members) == 0 {
+	kind := store.CommandRegisterShard
+	if registration.ReadReplicas {
+		kind = store.CommandRegisterReadReplicas
+	} else if len(registration.Members) == 0 {
 		return wire.Invalid("the member list of shard %d is empty", registration.Shard)
 	}
 	members := make([]store.Member, len(registration.Members))
 	for i, m := range registration.Members {
 		members[i] = store.Member(m)
 	}
-	applied, err := a.controller.Propose(ctx, store.Command{Kind: store.CommandRegisterShard, Shard: store.Shard(registration.Shard), Members: members})
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: kind, Shard: store.Shard(registration.Shard), Members: members})
 	if err != nil {
 		return err
 	}

@@ -92,36 +92,57 @@ func canRetryRead(err error) bool {
 	return slices.Contains(retryableCodes, code) || code == wire.CodeReadTimeout || code == wire.CodeInternal
 }
 
-// readOrder is the order in which a shard's replicas are asked for a read: the local one, which
-// needs no hop; the leader, which needs no second hop; the others; and last those that did not
-// answer lately, and a local one that is starting: it may need seconds to apply its log. With
-// spread, which is for reads that need no leader, the local one is always the first, and each read
-// goes on with another replica.
+// The ranks of replicas for a read, the first choice first.
+const (
+	rankLocal  = iota // needs no hop
+	rankZone          // in the router's zone; reads take turns among these
+	rankLeader        // needs no second hop
+	rankOther
+	rankSlow // did not answer lately, or is local and starting: it may need seconds to apply its log
+	rankCount
+)
+
+// readOrder is the order in which a shard's voters and read replicas are asked for a read. With
+// spread, which is for reads that need no leader, the local one is always the first, and the leader
+// takes turns with the others.
 func (s *Shards) readOrder(shard uint32, spread bool) []kv.Target {
 	leader := s.leaders.local(shard)
 	if leader == "" {
 		leader = s.leaders.get(shard)
 	}
-	targets, first := s.dir.Targets(shard), 0
-	if spread && len(targets) > 0 {
-		first = int(s.nextReplica.Add(1)) % len(targets)
-	}
-	var ranks [4][]kv.Target
-	for i := range targets {
-		t := targets[(first+i)%len(targets)]
+	table := &s.dir.Routing().Table
+	var ranks [rankCount][]kv.Target
+	for _, t := range s.dir.readTargets(shard) {
 		isSlow := t.IsLocal() && !t.Local.HasCaughtUp() || s.unresponsive.has(t.Node)
-		rank := 2
+		rank := rankOther
 		switch {
 		case t.IsLocal() && (spread || !isSlow):
-			rank = 0
+			rank = rankLocal
 		case isSlow:
-			rank = 3
+			rank = rankSlow
+		case s.zone != "" && table.ZoneOf(t.Node) == s.zone:
+			rank = rankZone
 		case t.Node == leader && !spread:
-			rank = 1
+			rank = rankLeader
 		}
 		ranks[rank] = append(ranks[rank], t)
 	}
+	if spread || len(ranks[rankZone]) > 1 {
+		turn := s.nextReplica.Add(1)
+		rotate(ranks[rankZone], turn)
+		rotate(ranks[rankOther], turn)
+	}
 	return slices.Concat(ranks[:]...)
+}
+
+// rotate moves the targets to the left by so many places.
+func rotate(targets []kv.Target, by uint32) {
+	if len(targets) > 1 {
+		first := by % uint32(len(targets))
+		slices.Reverse(targets[:first])
+		slices.Reverse(targets[first:])
+		slices.Reverse(targets)
+	}
 }
 
 // CommittedMembers asks the other replicas of a shard for its committed members, by a linearizable

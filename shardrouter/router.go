@@ -18,6 +18,7 @@ import (
 type Config struct {
 	Cluster string           // its name
 	Node    string           // the name of the local node, or of the standalone router
+	Zone    string           // reads go to its replicas first; "": none
 	Peers   kv.Peers         // required
 	Local   kv.LocalReplicas // nil: a standalone router
 	// Waiting says what the local node waits for before it belongs to a cluster; nil: nothing.

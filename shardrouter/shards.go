@@ -19,6 +19,7 @@ type Shards struct {
 	leaders      *Leaders
 	hangs        hangDetector
 	unresponsive unresponsiveNodes
+	zone         string        // see Config
 	nextReplica  atomic.Uint32 // spreads reads that any replica may answer
 
 	leaderWait, readAttempt time.Duration // see Config
@@ -28,7 +29,7 @@ type Shards struct {
 
 func newShards(cfg Config, dir *Directory, leaders *Leaders, countWait func()) *Shards {
 	s := &Shards{
-		dir: dir, leaders: leaders, hangs: hangDetector{leaders: leaders},
+		dir: dir, leaders: leaders, zone: cfg.Zone, hangs: hangDetector{leaders: leaders},
 		leaderWait: cfg.LeaderWait, readAttempt: cfg.ReadAttempt, waiting: cfg.Waiting, countWait: countWait,
 	}
 	s.unresponsive.init()

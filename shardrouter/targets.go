@@ -2,6 +2,7 @@ package shardrouter
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
@@ -23,7 +24,7 @@ func (d *Directory) Locals() []kv.Target {
 	return d.local.Targets()
 }
 
-// Targets returns the known replicas of a shard.
+// Targets returns the known voters of a shard.
 func (d *Directory) Targets(shard uint32) []kv.Target {
 	members := d.Routing().Members[shard]
 	targets := make([]kv.Target, len(members))
@@ -32,6 +33,17 @@ func (d *Directory) Targets(shard uint32) []kv.Target {
 	}
 	if local, ok := d.Local(shard); ok && len(targets) == 0 {
 		targets = append(targets, local)
+	}
+	return targets
+}
+
+// readTargets returns the known voters and read replicas of a shard.
+func (d *Directory) readTargets(shard uint32) []kv.Target {
+	targets := d.Targets(shard)
+	for _, m := range d.Routing().Table.ReadReplicas[shard] {
+		if to := d.TargetFor(shard, d.locate(m)); !slices.Contains(targets, to) {
+			targets = append(targets, to)
+		}
 	}
 	return targets
 }

@@ -246,7 +246,7 @@ const gapTimeout = 400 * time.Millisecond
 // add watches one shard at any replica that has all changes since the position.
 func (f *watchFeed) add(ctx context.Context, s *Shards, shard uint32, query kv.ShardWatch) error {
 	var gap error
-	tried, replicas, timeout := 0, len(s.dir.Targets(shard)), s.readAttempt
+	tried, replicas, timeout := 0, len(s.dir.readTargets(shard)), s.readAttempt
 	full := map[string]bool{} // nodes to which no connection is left
 	err := s.Read(ctx, shard, func(ctx context.Context, to kv.Target) error {
 		ctx, cancel := context.WithTimeout(ctx, timeout)

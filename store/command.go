@@ -28,6 +28,8 @@ const (
 	CommandCommit   CommandKind = 53
 
 	CommandRegisterShard CommandKind = 32 // shard 0 only: the addresses of a shard's replicas
+	// CommandRegisterReadReplicas is the same for those that do not vote.
+	CommandRegisterReadReplicas CommandKind = 62
 	// CommandPrepareRestore prepares the slots of a shard for the rows of a backup.
 	CommandPrepareRestore CommandKind = 33
 
@@ -111,7 +113,7 @@ type Command struct {
 	Identity *Identity // init
 	Node     string    // term start: the leader
 
-	// Register shard: Members replaces the member list of Shard.
+	// Register shard, register read replicas: Members replaces the member list of Shard.
 	Shard   Shard
 	Members []Member
 

@@ -61,7 +61,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 		dst = appendBytes(appendBytes(appendBytes(dst, c.IdempotencyKey), c.Key), c.Value)
 		dst = appendTransaction(dst, c.Kind, c.Transaction)
-	case CommandRegisterShard:
+	case CommandRegisterShard, CommandRegisterReadReplicas:
 		dst = binary.AppendUvarint(dst, uint64(c.Shard))
 		dst = appendMembers(dst, c.Members)
 	case CommandPrepareRestore:
@@ -284,7 +284,7 @@ func decodeCommand(c *cursor, cmd *Command) {
 		cmd.Transaction = decodeTransaction(c, cmd.Kind)
 	case CommandRestore, restoreWithDeadline:
 		decodeRestore(c, cmd)
-	case CommandRegisterShard:
+	case CommandRegisterShard, CommandRegisterReadReplicas:
 		cmd.Shard = Shard(c.uvarint32())
 		cmd.Members = decodeMembers(c)
 	case CommandPrepareRestore:

@@ -23,7 +23,7 @@ var topics = [][]CommandKind{
 	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
 	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit, CommandRegisterShard},
 	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandCancelDrain, CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken},
-	{CommandInitSettings, CommandChangeSettings},
+	{CommandInitSettings, CommandChangeSettings, CommandRegisterReadReplicas},
 }
 
 // The exported generators are for package store_test.
@@ -141,7 +141,7 @@ func drawAdministration(t *rapid.T, c *Command) {
 	switch c.Kind {
 	case CommandInit:
 		c.Identity = new(GenIdentity.Draw(t, "identity"))
-	case CommandRegisterShard:
+	case CommandRegisterShard, CommandRegisterReadReplicas:
 		c.Shard, c.Members = shard, pick(t, "members", []Member{{name, "peer:1", "api:1"}, {"n4", "peer:2", "api:2"}}, nil)
 	case CommandPlanSplit:
 		c.Split = &Split{Parent: shard, Slots: GenSlots.Draw(t, "slots")}
@@ -155,7 +155,7 @@ func drawAdministration(t *rapid.T, c *Command) {
 		c.Staying = pick(t, "staying", nil, nil, []string{"n1"}, []string{"n2"})
 		fallthrough
 	case CommandRegisterNode, CommandCancelDrain:
-		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining")}
+		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining"), NonVoting: rapid.Bool().Draw(t, "non-voting")}
 	case CommandChangeSettings, CommandInitSettings:
 		c.Settings = &SettingsChange{Replicas: pick(t, "replicas", nil, new(uint32(3)), new(uint32(5))), LeaderZone: pick(t, "zone", nil, new(""), new("z"))}
 	case CommandCreateToken, CommandRevokeToken:

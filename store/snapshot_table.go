@@ -2,13 +2,17 @@ package store
 
 import "bytes"
 
-// appendTableOptions appends the last part of the frame of a table: its settings. A table with the
-// defaults has no such part.
+// appendTableOptions appends the last part of the frame of a table: its settings, and the read
+// replicas of each shard. A table with the default settings and no read replicas has no such part.
 func appendTableOptions(dst []byte, t *Table) []byte {
-	if t.Settings == DefaultSettings() {
+	if t.Settings == DefaultSettings() && len(t.ReadReplicas) == 0 {
 		return dst
 	}
-	return appendSettings(dst, t.Settings.AsChange())
+	dst = appendSettings(dst, t.Settings.AsChange())
+	for s := range t.next {
+		dst = appendMembers(dst, t.ReadReplicas[s])
+	}
+	return dst
 }
 
 func decodeTableOptions(c *cursor, t *Table) {
@@ -17,6 +21,9 @@ func decodeTableOptions(c *cursor, t *Table) {
 		return
 	}
 	t.Settings = t.Settings.with(decodeSettings(c))
+	for s := range t.next {
+		t.addReadReplicas(s, decodeMembers(c))
+	}
 	if !bytes.Equal(encoded, appendTableOptions(nil, t)) { // each state has one encoding (S4)
 		c.fail()
 	}

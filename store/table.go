@@ -10,8 +10,10 @@ type Table struct {
 	Version uint64 // counts all changes, also of members, from 1
 	Slots   [SlotCount]Shard
 	Shards  map[Shard][]Member // shards that have registered; read only
-	Splits  []Split            // unfinished ones, ascending by NewShard; read only
-	Nodes   []Node             // ascending by name; read only
+	// ReadReplicas are those that have caught up, of shards that have any. Read only.
+	ReadReplicas map[Shard][]Member
+	Splits       []Split // unfinished ones, ascending by NewShard; read only
+	Nodes        []Node  // ascending by name; read only
 	// Removed are the disks of nodes that were removed: they never come back. Read only.
 	Removed  []string
 	Tokens   []Token // ascending by name; read only
@@ -31,7 +33,7 @@ func initialTable(shardCount uint32) *Table {
 func (k CommandKind) changesTable() bool {
 	switch k {
 	case CommandRegisterShard, CommandPlanSplit, CommandAdvanceSplit, CommandCreateToken, CommandRevokeToken,
-		CommandChangeSettings, CommandInitSettings:
+		CommandChangeSettings, CommandInitSettings, CommandRegisterReadReplicas:
 		return true
 	}
 	return k.ChangesNode()
@@ -43,6 +45,8 @@ func (t *Table) apply(c *Command, shardCount uint32, r *Result) *Table {
 	switch c.Kind {
 	case CommandRegisterShard:
 		t, r.Code = t.register(c.Shard, c.Members)
+	case CommandRegisterReadReplicas:
+		t, r.Code = t.registerReadReplicas(c.Shard, c.Members)
 	case CommandPlanSplit:
 		t, *r = t.planSplit(c.Split)
 	case CommandAdvanceSplit:
@@ -81,4 +85,35 @@ func (t *Table) register(shard Shard, members []Member) (*Table, Code) {
 		return t, OK
 	}
 	return t.with(shard, members), OK
+}
+
+// registerReadReplicas is register for the read replicas of a shard.
+func (t *Table) registerReadReplicas(shard Shard, members []Member) (*Table, Code) {
+	if shard >= t.next {
+		return t, IdentityMismatch
+	}
+	if slices.Equal(t.ReadReplicas[shard], members) {
+		return t, OK
+	}
+	changed := *t
+	changed.Version++
+	changed.ReadReplicas = nil
+	for s := range t.next { // in order, not by ranging over the map
+		if s != shard {
+			changed.addReadReplicas(s, t.ReadReplicas[s])
+		}
+	}
+	changed.addReadReplicas(shard, slices.Clone(members))
+	return &changed, OK
+}
+
+// addReadReplicas is for a table that is being made.
+func (t *Table) addReadReplicas(shard Shard, members []Member) {
+	if len(members) == 0 {
+		return
+	}
+	if t.ReadReplicas == nil {
+		t.ReadReplicas = map[Shard][]Member{}
+	}
+	t.ReadReplicas[shard] = members
 }

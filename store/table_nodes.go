@@ -16,6 +16,7 @@ type Node struct {
 	PeerAddress, APIAddress string // host:port
 	Zone                    string // nodes of one zone may fail together
 	Draining                bool   // it shall have no replicas; a registration does not set it
+	NonVoting               bool   // it has only read replicas; this never changes for a disk
 }
 
 func (n Node) compare(name string) int { return cmp.Compare(n.Name, name) }
@@ -78,14 +79,30 @@ func appendNode(dst []byte, n *Node) []byte {
 	for _, text := range []string{n.Name, n.Disk, n.PeerAddress, n.APIAddress, n.Zone} {
 		dst = appendBytes(dst, text)
 	}
+	var flags byte
 	if n.Draining {
-		return append(dst, 1)
+		flags |= nodeDraining
 	}
-	return append(dst, 0)
+	if n.NonVoting {
+		flags |= nodeNonVoting
+	}
+	return append(dst, flags)
 }
 
+// Flags of a node.
+const (
+	nodeDraining  = 1 << 0
+	nodeNonVoting = 1 << 1
+)
+
 func decodeNode(c *cursor) Node {
-	return Node{Name: c.string(), Disk: c.string(), PeerAddress: c.string(), APIAddress: c.string(), Zone: c.string(), Draining: c.flag()}
+	n := Node{Name: c.string(), Disk: c.string(), PeerAddress: c.string(), APIAddress: c.string(), Zone: c.string()}
+	flags := c.byte()
+	if flags >= nodeNonVoting<<1 {
+		c.fail()
+	}
+	n.Draining, n.NonVoting = flags&nodeDraining != 0, flags&nodeNonVoting != 0
+	return n
 }
 
 func appendNodes(dst []byte, t *Table) []byte {

@@ -123,7 +123,9 @@ type Table struct {
 	SlotFunction string              `json:"slot_function"` // last-byte or hash
 	ShardCount   uint32              `json:"shard_count"`   // at creation
 	Slots        []uint32            `json:"slots"`         // 256 shard ids, by slot
-	Shards       map[uint32][]Member `json:"shards"`
+	Shards       map[uint32][]Member `json:"shards"`        // the voters
+	// ReadReplicas are those that have caught up, by shard. They do not vote.
+	ReadReplicas map[uint32][]Member `json:"read_replicas,omitempty"`
 	Nodes        []Node              `json:"nodes,omitempty"`
 	Splits       []Split             `json:"splits,omitempty"`  // unfinished ones
 	Tokens       []Token             `json:"tokens,omitempty"`  // between nodes only
@@ -136,8 +138,9 @@ type Node struct {
 	Disk        string `json:"disk"` // random id of its data directory
 	PeerAddress string `json:"peer_address"`
 	APIAddress  string `json:"api_address"`
-	Zone        string `json:"zone,omitempty"`     // nodes of one zone may fail together
-	Draining    bool   `json:"draining,omitempty"` // its replicas move to other nodes
+	Zone        string `json:"zone,omitempty"`       // nodes of one zone may fail together
+	Draining    bool   `json:"draining,omitempty"`   // its replicas move to other nodes
+	NonVoting   bool   `json:"non_voting,omitempty"` // it has only read replicas
 }
 
 // NodeReport is what a node says of itself to the others.
@@ -293,10 +296,11 @@ type NodeState struct {
 
 // ShardStatus is one shard as the answering node sees it.
 type ShardStatus struct {
-	Shard    uint32          `json:"shard"`
-	Slots    int             `json:"slots"`
-	Leader   string          `json:"leader,omitempty"`
-	Replicas []ReplicaStatus `json:"replicas"`
+	Shard        uint32          `json:"shard"`
+	Slots        int             `json:"slots"`
+	Leader       string          `json:"leader,omitempty"`
+	Replicas     []ReplicaStatus `json:"replicas"` // the voters
+	ReadReplicas []ReplicaStatus `json:"read_replicas,omitempty"`
 }
 
 // ReplicaStatus is a member with what it says of itself, or why it could not be asked.

@@ -1613,7 +1613,13 @@ components:
           items: {type: integer, minimum: 0}
         shards:
           type: object
-          description: Members by shard
+          description: Voters by shard
+          additionalProperties:
+            type: array
+            items: {$ref: '#/components/schemas/Member'}
+        read_replicas:
+          type: object
+          description: Replicas that do not vote and have caught up, by shard
           additionalProperties:
             type: array
             items: {$ref: '#/components/schemas/Member'}
@@ -1643,6 +1649,7 @@ components:
         peer_address: {type: string}
         api_address: {type: string}
         zone: {type: string, description: Nodes of one zone may fail together}
+        non_voting: {type: boolean, description: It has only read replicas}
         draining: {type: boolean, description: Its replicas move to other nodes}
     Findings:
       type: object
@@ -1832,6 +1839,9 @@ components:
         slots: {type: integer}
         leader: {type: string}
         replicas:
+          type: array
+          items: {$ref: '#/components/schemas/ReplicaStatus'}
+        read_replicas:
           type: array
           items: {$ref: '#/components/schemas/ReplicaStatus'}
     ClusterStatus:

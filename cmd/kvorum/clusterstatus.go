@@ -74,10 +74,24 @@ func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 // returns an error if something is wrong.
 func printStatus(w io.Writer, status wire.ClusterStatus, plan wire.PlacementPlan) error {
 	nodes := diagnosis.Nodes(status)
-	fmt.Fprintf(w, "cluster %s: %s, %s, slot function %s\n\n", status.Table.Cluster, counted(len(nodes), "node"), counted(len(status.Shards), "shard"), status.Table.SlotFunction)
+	fmt.Fprintf(w, "cluster %s: %s, %s, slot function %s\n", status.Table.Cluster, counted(len(nodes), "node"), counted(len(status.Shards), "shard"), status.Table.SlotFunction)
+	if zone := status.Table.Settings.LeaderZone; zone != "" {
+		fmt.Fprintln(w, "leaders shall be in zone", zone)
+	}
+	if survival := diagnosis.Survival(status); survival != "" {
+		fmt.Fprintln(w, survival)
+	}
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(out, "NODE\tREADY\tREPLICAS\tLEADS\tKEYS\tMEMORY\tDISK\tVERSION\tAPI")
+	hasZones := slices.ContainsFunc(nodes, func(n *diagnosis.Node) bool { return n.Zone != "" })
+	zoneColumn := func(zone string) string {
+		if !hasZones {
+			return ""
+		}
+		return cmp.Or(zone, "-") + "\t"
+	}
+	fmt.Fprintf(out, "\nNODE\t%sREADY\tREPLICAS\tLEADS\tKEYS\tMEMORY\tDISK\tVERSION\tAPI\n", zoneColumn("ZONE"))
 	for _, n := range nodes {
+		fmt.Fprintf(out, "%s\t%s", n.Name, zoneColumn(n.Zone))
 		printNode(out, n)
 	}
 	if err := out.Flush(); err != nil {
@@ -114,12 +128,17 @@ func printFindings(w io.Writer, findings []diagnosis.Finding) error {
 	return nil
 }
 
+// printNode prints the columns from READY on.
 func printNode(out io.Writer, n *diagnosis.Node) {
+	replicas := fmt.Sprint(n.Replicas)
+	if n.NonVoting {
+		replicas += " non-voting"
+	}
 	if n.Answering == 0 {
-		fmt.Fprintf(out, "%s\t%s\t%d\t-\t-\t-\t-\t-\t%s\n", n.Name, n.Ready, n.Replicas, n.API)
+		fmt.Fprintf(out, "%s\t%s\t-\t-\t-\t-\t-\t%s\n", n.Ready, replicas, n.API)
 		return
 	}
-	fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%d\t%s of %s\t%s\t%s\t%s\n", n.Name, n.Ready, n.Replicas, n.Leads, n.Keys, byteSize(n.Bytes), byteSize(n.Quota), n.Disk, n.Version, n.API)
+	fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%s of %s\t%s\t%s\t%s\n", n.Ready, replicas, n.Leads, n.Keys, byteSize(n.Bytes), byteSize(n.Quota), n.Disk, n.Version, n.API)
 }
 
 func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {

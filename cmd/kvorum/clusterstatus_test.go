@@ -54,6 +54,7 @@ func TestClusterStatusShowsNodesShardsAndProblems(t *testing.T) {
 	var out strings.Builder
 	err := printStatus(&out, status, wire.PlacementPlan{})
 	want := `cluster c: 4 nodes, 3 shards, slot function last-byte
+the loss of one more node can stop a shard
 
 NODE  READY      REPLICAS  LEADS  KEYS  MEMORY            DISK  VERSION  API
 n1    yes        2         1      800   2.0MiB of 1.0GiB  ok    v1       n1:8080
@@ -146,6 +147,25 @@ func TestClusterStatusOfManyShardsFitsTheTerminal(t *testing.T) {
 	for _, line := range lines {
 		if len(line) > 80 {
 			t.Errorf("wider than many terminals: %s", line)
+		}
+	}
+}
+
+func TestClusterStatusShowsZones(t *testing.T) {
+	status := statusOfNodes(4, 1)
+	for i, zone := range []string{"a", "a", "b", "c"} {
+		status.Table.Nodes[i].Zone = zone
+	}
+	status.Table.Nodes[3].NonVoting, status.Table.Settings.LeaderZone = true, "a"
+	status.Shards[0].ReadReplicas = []wire.ReplicaStatus{{Member: wire.Member{ID: "n4"}, Status: status.Shards[0].Replicas[1].Status}}
+	var out strings.Builder
+	err := printStatus(&out, status, wire.PlacementPlan{})
+	for _, want := range []string{
+		"leaders shall be in zone a\nsurvives the loss of any 1 node, but not that of zone a\n", "NODE  ZONE  READY", "n4    c     yes    1 non-voting  0",
+		"n1 n2 n3  3 of 3", "the loss of zone a would stop shard 0: add a node in a third zone\n",
+	} {
+		if !strings.Contains(out.String(), want) || err != nil {
+			t.Errorf("%v; no %q in\n%s", err, want, &out)
 		}
 	}
 }

@@ -107,6 +107,10 @@ func TestDevClusterKeepsItsData(t *testing.T) {
 	}
 	do("3 nodes, 3 shards, slot function last-byte", exitOK, "cluster", "status")
 	do(`"slot_function": "last-byte"`, exitOK, "cluster", "status", "--json")
+	do("replicas: 3\nleader zone: any", exitOK, "cluster", "settings")
+	do("give 1, 3, 5 or 7", exitUsage, "cluster", "settings", "--replicas=4")
+	do("no node that can lead is in zone", exitFailed, "cluster", "settings", "--leader-zone=mars")
+	do("follows by itself", exitOK, "cluster", "settings", "--replicas=3", "--leader-zone=")
 	do("leads now", exitOK, "cluster", "transfer-leader", "--shard=2")
 	do("shard 2: n3: snapshot at index", exitOK, "cluster", "snapshot")
 	do("409", exitFailed, "cluster", "transfer-leader", "--shard=1", "--to=nobody")

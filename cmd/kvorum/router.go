@@ -12,6 +12,7 @@ type routerCmd struct {
 	Cluster string   `default:"kvorum" group:"identity" placeholder:"NAME" help:"Name of the cluster (default ${default})."`
 	Name    string   `group:"identity" placeholder:"NAME" help:"Name of this router among others. Default: random."`
 	Seeds   []string `required:"" group:"identity" placeholder:"HOST:PORT" help:"Peer addresses of some nodes, comma separated."`
+	Zone    string   `group:"identity" placeholder:"NAME" help:"Zone of this router: reads go to the replicas there first."`
 	Listen  string   `default:"127.0.0.1:8080" help:"Where clients connect."`
 
 	HAProxySocket string `name:"haproxy-socket" group:"haproxy" placeholder:"SOCKET" help:"HAProxy's admin socket, a path or host:port: tell it where shards, replicas and leaders are."`
@@ -48,7 +49,7 @@ func (c *routerCmd) Run(p *program) error {
 	logger := p.server.logger()
 	node.TuneCollector(p.ctx)
 	opened, err := node.OpenRouter(p.ctx, node.RouterConfig{
-		Cluster: c.Cluster, Name: c.Name, Seeds: c.Seeds, Listen: c.Listen, AllowedHosts: c.AllowedHosts,
+		Cluster: c.Cluster, Name: c.Name, Seeds: c.Seeds, Zone: c.Zone, Listen: c.Listen, AllowedHosts: c.AllowedHosts,
 		HAProxySocket: c.HAProxySocket,
 		MaxValueBytes: int64(c.MaxValueBytes), RequestTimeout: c.RequestTimeout, MaxRequests: c.MaxRequests, MaxRequestBytes: int64(c.MaxRequestBytes), Timing: c.Timing,
 		Logger: logger, Metrics: p.server.metrics(), Security: security,

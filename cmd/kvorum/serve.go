@@ -25,6 +25,7 @@ type serveCmd struct {
 	AdvertisePeer string `name:"advertise-peer" placeholder:"HOST:PORT" help:"Where nodes reach it, if not as in --join or --peer-listen."`
 
 	Zone         string        `group:"cluster" placeholder:"NAME" help:"Failure domain, such as a rack. Replicas are spread over zones."`
+	NonVoting    bool          `group:"cluster" help:"Hold only read replicas, which never vote or lead."`
 	ReplaceAfter time.Duration `default:"5m" group:"cluster" help:"Replace the replicas of a node that is unreachable for this long."`
 
 	security `embed:""`
@@ -104,7 +105,8 @@ func (c *serveCmd) config() (node.Config, error) {
 	config := c.limits.config()
 	config.Timing = c.Timing
 	config.Cluster, config.Node, config.ShardCount, config.SlotFunction = c.Cluster, c.Name, c.Shards, slotFunction
-	config.Join, config.Replicas, config.Zone, config.ReplaceAfter = c.Join, c.Replicas, c.Zone, c.ReplaceAfter
+	config.Join, config.Replicas, config.ReplaceAfter = c.Join, c.Replicas, c.ReplaceAfter
+	config.Zone, config.NonVoting = c.Zone, c.NonVoting
 	config.Listen, config.PeerListen, config.AdvertiseAPI, config.AdvertisePeer = c.Listen, c.PeerListen, c.AdvertiseAPI, c.AdvertisePeer
 	config.DataDir, config.Tuning, config.Version = c.Data, c.Tuning, version()
 	if config.Security, err = c.security.config(); err != nil {

@@ -23,6 +23,8 @@ const (
 type Node struct {
 	Name      string    `json:"name"`
 	API       string    `json:"api"` // host:port
+	Zone      string    `json:"zone,omitempty"`
+	NonVoting bool      `json:"non_voting,omitempty"`
 	Ready     Readiness `json:"ready"`
 	Replicas  int       `json:"replicas"`
 	Answering int       `json:"answering"` // replicas; the fields below are about these
@@ -51,10 +53,11 @@ func Nodes(status wire.ClusterStatus) []*Node {
 		return nodes[at]
 	}
 	for _, n := range status.Table.Nodes {
-		find(n.Name, n.APIAddress)
+		found := find(n.Name, n.APIAddress)
+		found.Zone, found.NonVoting = n.Zone, n.NonVoting
 	}
 	for _, shard := range status.Shards {
-		for _, replica := range shard.Replicas {
+		for _, replica := range slices.Concat(shard.Replicas, shard.ReadReplicas) {
 			find(replica.ID, replica.APIAddress).add(shard.Shard, replica)
 		}
 	}

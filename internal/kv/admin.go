@@ -58,6 +58,8 @@ type Leadership struct {
 type Registration struct {
 	Shard   uint32        `json:"shard"`
 	Members []wire.Member `json:"members"`
+	// ReadReplicas: Members are not the voters but the read replicas. There may be none.
+	ReadReplicas bool `json:"read_replicas,omitempty"`
 }
 
 // NodeChange registers, drains or removes a node: see store/table_nodes.go.

@@ -43,6 +43,11 @@ func (b *balancer) run(ctx context.Context) {
 		if !exists || !local.Local.Leading() {
 			continue
 		}
+		// After a restart the node has the table that it stored, whose settings may be out of date.
+		table, _ := local.Local.View().Table()
+		if !b.dir.Await(ctx, func(t *kv.Routing) bool { return t.Table.Version >= table.Version }) {
+			continue
+		}
 		o := b.observer.observe(ctx)
 		b.invite(ctx, o.wiped)
 		if b.reconcile(ctx, o) {
@@ -94,6 +99,7 @@ func (w leaderMoves) forgetUnplanned(plan placement.Plan) {
 func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
+	b.registerReadReplicas(ctx, o) // first: no router shall need one that is removed below
 	busy := map[uint32]bool{}
 	for _, shard := range o.cluster.Shards {
 		leader := o.leaders[uint32(shard.Number)]
@@ -145,7 +151,12 @@ func (b *balancer) takeStep(ctx context.Context, o observation, step placement.S
 	leader := o.leaders[uint32(step.Shard)]
 	switch step.Kind {
 	case placement.AddReplica:
-		return b.addReplica(ctx, o, leader, step.Node)
+		if id := memberOn(leader, step.Node); o.isReady(leader.Shard, id) {
+			return b.changeMember(ctx, leader, kv.PromoteMember, id)
+		}
+		return b.addLearner(ctx, leader, step.Node)
+	case placement.AddReadReplica:
+		return b.addLearner(ctx, leader, step.Node)
 	case placement.RemoveReplica:
 		if leader.Node == step.Node {
 			return b.transferLeader(ctx, leader.Shard, "")
@@ -156,13 +167,9 @@ func (b *balancer) takeStep(ctx context.Context, o observation, step placement.S
 	}
 }
 
-// addReplica takes the next step to a new voter of a shard on a node: the node makes a replica, the
-// shard adds it as a learner, and promotes it when it has caught up.
-func (b *balancer) addReplica(ctx context.Context, o observation, leader wire.NodeStatus, node string) error {
-	if id := memberOn(leader, node); id != "" {
-		if o.isReady(leader.Shard, id) {
-			return b.changeMember(ctx, leader, kv.PromoteMember, id)
-		}
+// addLearner has a node make a replica of a shard, and the shard add it without a vote.
+func (b *balancer) addLearner(ctx context.Context, leader wire.NodeStatus, node string) error {
+	if memberOn(leader, node) != "" {
 		return nil // it is catching up
 	}
 	n, known := b.dir.Routing().Node(node)

@@ -97,7 +97,10 @@ func (r fakeReplica) record(change any) error {
 
 func (r fakeReplica) Status(context.Context) (wire.NodeStatus, error)         { return r.node.status, nil }
 func (r fakeReplica) ChangeMember(_ context.Context, c kv.MemberChange) error { return r.record(c) }
-func (r fakeReplica) ChangeNode(_ context.Context, c kv.NodeChange) error     { return r.record(c.Node) }
+func (r fakeReplica) Register(_ context.Context, c kv.Registration) error {
+	return r.record(len(c.Members))
+}
+func (r fakeReplica) ChangeNode(_ context.Context, c kv.NodeChange) error { return r.record(c.Node) }
 
 func (r fakeReplica) ChangeSplit(_ context.Context, kind store.CommandKind, s store.Split) (store.Split, error) {
 	return s, r.record(kind)

@@ -18,11 +18,12 @@ type observation struct {
 	parents map[uint32]uint32 // of shards whose split is not finished
 	wiped   []wire.Node       // nodes that have lost their data, and belong to no cluster now
 
-	registered []wire.Node // the nodes in the slot table
+	registered   []wire.Node              // the nodes in the slot table
+	readReplicas map[uint32][]wire.Member // those in the slot table, by shard
 }
 
 func (o *observation) addNode(n wire.Node, report *wire.NodeReport, unreachable time.Duration) {
-	node := placement.Node{Name: n.Name, Zone: n.Zone, UnreachableFor: unreachable, Draining: n.Draining}
+	node := placement.Node{Name: n.Name, Zone: n.Zone, UnreachableFor: unreachable, Draining: n.Draining, NonVoting: n.NonVoting}
 	if report != nil {
 		node.Capacity, node.FreeBytes = int64(report.Capacity), int64(report.Quota)
 		for _, s := range report.Replicas {
@@ -44,8 +45,14 @@ func (o *observation) shard(leader wire.NodeStatus) placement.Shard {
 		}
 	}
 	for _, id := range leader.Configuration.Learners {
-		if !o.isLost(leader.Shard, id) {
-			s.Learners = append(s.Learners, kv.NodeOf(id))
+		switch node := kv.NodeOf(id); {
+		case o.isLost(leader.Shard, id):
+		case !o.isNonVoting(node):
+			s.Learners = append(s.Learners, node)
+		case o.servesReads(leader.Shard, id):
+			s.ReadReplicas = append(s.ReadReplicas, node)
+		default:
+			s.NewReadReplicas = append(s.NewReadReplicas, node)
 		}
 	}
 	return s
@@ -54,7 +61,7 @@ func (o *observation) shard(leader wire.NodeStatus) placement.Shard {
 // reserveForLearners takes what is still to be copied from the capacity of their nodes.
 func (o *observation) reserveForLearners(s placement.Shard) {
 	for i := range o.cluster.Nodes {
-		if n := &o.cluster.Nodes[i]; slices.Contains(s.Learners, n.Name) {
+		if n := &o.cluster.Nodes[i]; slices.Contains(s.Learners, n.Name) || slices.Contains(s.NewReadReplicas, n.Name) {
 			n.FreeBytes -= max(0, s.Bytes-int64(o.replicaOn(n.Name, uint32(s.Number)).Bytes))
 		}
 	}
@@ -105,7 +112,7 @@ func memberOn(leader wire.NodeStatus, node string) string {
 // Each shard counts: the old one keeps its replicas until the moves of the new one have ended.
 func (o *observation) isReplacingNode() bool {
 	return slices.ContainsFunc(o.cluster.Nodes, func(n placement.Node) bool {
-		leaves := n.UnreachableFor >= o.cluster.ReplaceAfter || n.Draining
+		leaves := !n.NonVoting && (n.UnreachableFor >= o.cluster.ReplaceAfter || n.Draining)
 		for _, leader := range o.leaders {
 			if leaves && memberOn(leader, n.Name) != "" {
 				return true
@@ -162,7 +169,7 @@ func (o *observation) copies() (all []wire.ReplicaCopy) {
 	for _, s := range o.cluster.Shards {
 		leader := o.leaders[uint32(s.Number)]
 		for _, id := range leader.Configuration.Learners {
-			if !o.isLost(leader.Shard, id) {
+			if !o.isLost(leader.Shard, id) && !slices.Contains(s.ReadReplicas, kv.NodeOf(id)) {
 				all = append(all, o.copyTo(leader, id))
 			}
 		}

@@ -40,7 +40,8 @@ func (ob *observer) observe(ctx context.Context) observation {
 	calls.Wait()
 	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[uint32]wire.NodeStatus{}, parents: map[uint32]uint32{}}
 	o.registered, o.cluster.ReplaceAfter = nodes, ob.replaceAfter
-	o.cluster.Factor = int(routing.Table.Settings.Replicas)
+	o.cluster.Factor, o.cluster.LeaderZone = int(routing.Table.Settings.Replicas), routing.Table.Settings.LeaderZone
+	o.readReplicas = routing.Table.ReadReplicas
 	for _, split := range routing.Table.Splits {
 		o.parents[split.NewShard] = split.Shard
 	}

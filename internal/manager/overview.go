@@ -25,6 +25,7 @@ type Overview struct {
 	Nodes    []*diagnosis.Node         `json:"nodes"`
 	Shards   []shardOverview           `json:"shards"`
 	Slots    [store.SlotCount]slotLoad `json:"slots"`
+	Survival string                    `json:"survival"` // which failures the cluster survives, for people
 	Plan     wire.PlacementPlan        `json:"plan"`
 	Findings []diagnosis.Finding       `json:"findings,omitempty"`
 }
@@ -32,7 +33,7 @@ type Overview struct {
 type shardOverview struct {
 	Shard  uint32 `json:"shard"`
 	Leader string `json:"leader"`
-	// Replicas are leader, follower, not-ready or down, by the name of the node.
+	// Replicas are leader, follower, read-replica, not-ready or down, by the name of the node.
 	Replicas map[string]string `json:"replicas"`
 }
 
@@ -102,7 +103,7 @@ func (v *Overviews) makeOverview(ctx context.Context) *Overview {
 		return &Overview{Waiting: wire.AsError(err).Detail}
 	}
 	o := &Overview{
-		Table: status.Table, Nodes: diagnosis.Nodes(status), Plan: plan,
+		Table: status.Table, Nodes: diagnosis.Nodes(status), Plan: plan, Survival: diagnosis.Survival(status),
 		Slots: v.loads.note(details, time.Now()), Findings: diagnosis.Findings(status, plan),
 	}
 	for _, shard := range status.Shards {
@@ -139,12 +140,14 @@ func (v *Overviews) setAges(findings []diagnosis.Finding, details []kv.NodeDetai
 
 func overviewOfShard(shard wire.ShardStatus) shardOverview {
 	o := shardOverview{Shard: shard.Shard, Leader: shard.Leader, Replicas: map[string]string{}}
-	for _, replica := range shard.Replicas {
+	for i, replica := range slices.Concat(shard.Replicas, shard.ReadReplicas) {
 		switch {
 		case replica.Status == nil:
 			o.Replicas[replica.ID] = "down"
 		case !replica.Status.Ready:
 			o.Replicas[replica.ID] = "not-ready"
+		case i >= len(shard.Replicas):
+			o.Replicas[replica.ID] = "read-replica"
 		case replica.ID == shard.Leader:
 			o.Replicas[replica.ID] = "leader"
 		default:

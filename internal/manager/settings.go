@@ -40,6 +40,6 @@ func (a *SettingsAdmin) Change(ctx context.Context, change wire.SettingsChange) 
 
 func (a *SettingsAdmin) hasZone(ctx context.Context, zone string) bool {
 	return a.dir.Await(ctx, func(t *kv.Routing) bool {
-		return slices.ContainsFunc(t.Table.Nodes, func(n wire.Node) bool { return n.Zone == zone })
+		return slices.ContainsFunc(t.Table.Nodes, func(n wire.Node) bool { return n.Zone == zone && !n.NonVoting })
 	})
 }

@@ -83,8 +83,10 @@ func hasMembers(status wire.ShardStatus, members []wire.Member) bool {
 // statusOfKnownReplicas calls them at once. The leader is the one with the highest term.
 func (s *Status) statusOfKnownReplicas(ctx context.Context, shard uint32) wire.ShardStatus {
 	routing := s.dir.Routing()
-	members := routing.Members[shard]
-	status := wire.ShardStatus{Shard: shard, Replicas: make([]wire.ReplicaStatus, len(members))}
+	voters, readers := routing.Members[shard], routing.Table.ReadReplicas[shard]
+	members := slices.Concat(voters, readers)
+	all := make([]wire.ReplicaStatus, len(members))
+	status := wire.ShardStatus{Shard: shard, Replicas: all[:len(voters):len(voters)], ReadReplicas: all[len(voters):]}
 	for _, owner := range routing.Table.Slots {
 		if owner == shard {
 			status.Slots++
@@ -93,15 +95,15 @@ func (s *Status) statusOfKnownReplicas(ctx context.Context, shard uint32) wire.S
 	var calls sync.WaitGroup
 	for i, member := range members {
 		calls.Go(func() {
-			status.Replicas[i].Member = member
+			all[i].Member = member
 			reported, err := s.dir.TargetFor(shard, member).Admin.Status(ctx)
 			switch {
 			case err == nil:
-				status.Replicas[i].Status = &reported
+				all[i].Status = &reported
 			case wire.AsError(err).Code == wire.CodeMisdirected:
-				status.Replicas[i].Error = "the node has not opened its replica yet"
+				all[i].Error = "the node has not opened its replica yet"
 			default:
-				status.Replicas[i].Error = err.Error()
+				all[i].Error = err.Error()
 			}
 		})
 	}

@@ -45,7 +45,7 @@ func decide(self record, answers []answer) step {
 	}
 	next := step{wait: "no node of --join has a cluster: for a new one, run 'kvorum cluster init' once; a node that has lost its data waits until its cluster finds it"}
 	for _, a := range answers {
-		next.founders = append(next.founders, Node{Name: a.info.Name, Disk: a.info.Disk, Zone: a.info.Zone, Capacity: a.info.Capacity, PeerAddress: a.address, APIAddress: WithHost(a.info.APIAddress, hostOf(a.address))})
+		next.founders = append(next.founders, Node{Name: a.info.Name, Disk: a.info.Disk, Zone: a.info.Zone, NonVoting: a.info.NonVoting, Capacity: a.info.Capacity, PeerAddress: a.address, APIAddress: WithHost(a.info.APIAddress, hostOf(a.address))})
 	}
 	if !slices.ContainsFunc(next.founders, func(n Node) bool { return n.Disk == self.Disk }) {
 		next.wait = "no cluster is there yet, and none of the addresses of --join leads to this node: it joins when 'kvorum cluster init' has created one"
@@ -92,6 +92,9 @@ func disagreement(answers []answer) string {
 		if !slices.Equal(a.info.Join, answers[0].info.Join) {
 			return fmt.Sprintf("node %s was started with --join=%s, node %s with --join=%s: use the same list everywhere", answers[0].info.Name, strings.Join(answers[0].info.Join, ","), a.info.Name, strings.Join(a.info.Join, ","))
 		}
+	}
+	if !slices.ContainsFunc(answers, func(a answer) bool { return !a.info.NonVoting }) {
+		return "all nodes of --join have --non-voting: name at least one that votes"
 	}
 	return ""
 }

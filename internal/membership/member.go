@@ -17,6 +17,7 @@ type Config struct {
 	Cluster    string // name, the same for all nodes
 	Name       string // of the node, unique in the cluster
 	Zone       string // nodes of one zone may fail together
+	NonVoting  bool   // it has only read replicas; fixed with the data directory
 	APIAddress string // where clients reach the node
 	Capacity   uint64 // bytes of data that it is made for, at its start; 0: not known
 	// PeerAddress is where other nodes reach a node that is started without Join.
@@ -47,6 +48,7 @@ type Info struct {
 	Name       string   `json:"name"`
 	Disk       string   `json:"disk"`
 	Zone       string   `json:"zone,omitempty"`
+	NonVoting  bool     `json:"non_voting,omitempty"`
 	APIAddress string   `json:"api_address"`
 	Capacity   uint64   `json:"capacity_bytes,omitempty"`
 	Join       []string `json:"join"`
@@ -81,7 +83,7 @@ func Open(cfg Config) (*Member, error) {
 	if cfg.Directory == "" || cfg.Cluster == "" || cfg.Name == "" || cfg.Network == nil || cfg.Logger == nil {
 		return nil, errors.New("membership: Config needs Directory, Cluster, Name, Network and Logger")
 	}
-	r, err := openRecord(cfg.Directory, cfg.Cluster, cfg.Name)
+	r, err := openRecord(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +123,7 @@ func (m *Member) change(change func(*record) bool) (changed bool, err error) {
 // Info is what this node says of itself.
 func (m *Member) Info() Info {
 	r := m.record()
-	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, Capacity: m.cfg.Capacity, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Plan: r.Plan, Created: r.Created}
+	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, NonVoting: r.NonVoting, Capacity: m.cfg.Capacity, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Plan: r.Plan, Created: r.Created}
 }
 
 // FirstReplicas are the replicas that the node had when its cluster was created, by shard. There

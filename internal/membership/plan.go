@@ -14,6 +14,7 @@ type Node struct {
 	Name        string `json:"name"`
 	Disk        string `json:"disk"`
 	Zone        string `json:"zone,omitempty"`
+	NonVoting   bool   `json:"non_voting,omitempty"`
 	PeerAddress string `json:"peer_address"` // host:port, resolved at each dial
 	APIAddress  string `json:"api_address"`
 	Capacity    uint64 `json:"capacity_bytes,omitempty"` // when the cluster was created
@@ -49,7 +50,7 @@ func newPlan(id string, settings Settings, nodes []Node) Plan {
 	p := Plan{ID: id, Settings: settings, Nodes: nodes}
 	var places []placement.Node
 	for _, n := range nodes {
-		places = append(places, placement.Node{Name: n.Name, Zone: n.Zone, Capacity: int64(n.Capacity)})
+		places = append(places, placement.Node{Name: n.Name, Zone: n.Zone, NonVoting: n.NonVoting, Capacity: int64(n.Capacity)})
 	}
 	for _, s := range placement.Create(places, int(settings.ShardCount), int(settings.Replicas)) {
 		names := []string{s.Leader}

@@ -25,6 +25,8 @@ type record struct {
 	Cluster string `json:"cluster"` // name
 	Name    string `json:"name"`
 	Disk    string `json:"disk"` // random, made with the directory
+	// NonVoting never changes: a node that has a vote must not look like one that has none.
+	NonVoting bool `json:"non_voting,omitempty"`
 	// Plan is the cluster that the node has accepted; nil before.
 	Plan *Plan `json:"plan,omitempty"`
 	// Created: the plan's cluster exists, and the node belongs to it.
@@ -90,13 +92,14 @@ func (m *Member) CheckRecord() error {
 
 // openRecord reads the record of a data directory, or makes a new one in an empty directory. It
 // changes no directory that belongs to another node or program.
-func openRecord(directory, cluster, name string) (record, error) {
+func openRecord(cfg Config) (record, error) {
+	directory, cluster, name := cfg.Directory, cfg.Cluster, cfg.Name
 	if err := raftstore.MakeDirectory(directory); err != nil {
 		return record{}, fmt.Errorf("data directory %s cannot be made: %w; give another with --data", directory, err)
 	}
 	raw, err := os.ReadFile(filepath.Join(directory, recordFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return newRecord(directory, cluster, name)
+		return newRecord(cfg)
 	}
 	if err != nil {
 		return record{}, fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode", directory, err)
@@ -111,10 +114,14 @@ func openRecord(directory, cluster, name string) (record, error) {
 	if r.Name != name {
 		return record{}, fmt.Errorf("data directory %s belongs to node %s, but this node was started as %s; start it with --name=%s, or give it another --data", directory, r.Name, name, r.Name)
 	}
+	if r.NonVoting != cfg.NonVoting {
+		return record{}, fmt.Errorf("data directory %s belongs to a node with --non-voting=%t; start it so, or remove the node from its cluster and give it an empty --data", directory, r.NonVoting)
+	}
 	return r, nil
 }
 
-func newRecord(directory, cluster, name string) (record, error) {
+func newRecord(cfg Config) (record, error) {
+	directory := cfg.Directory
 	entries, err := os.ReadDir(directory)
 	if err != nil {
 		return record{}, fmt.Errorf("data directory %s cannot be read: %w; check its owner and mode", directory, err)
@@ -126,7 +133,7 @@ func newRecord(directory, cluster, name string) (record, error) {
 			return record{}, fmt.Errorf("data directory %s holds %q but no %s: it is not a kvorum directory, or lost its record; give an empty directory with --data", directory, e.Name(), recordFile)
 		}
 	}
-	r := record{Version: recordVersion, Cluster: cluster, Name: name, Disk: raftstore.NewID()}
+	r := record{Version: recordVersion, Cluster: cfg.Cluster, Name: cfg.Name, NonVoting: cfg.NonVoting, Disk: raftstore.NewID()}
 	return r, r.save(directory)
 }
 

@@ -17,11 +17,22 @@ func TestUnknownDirectoryIsRefusedAndUnchanged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := openRecord(directory, "c", "n1")
+	_, err := openRecord(Config{Directory: directory, Cluster: "c", Name: "n1"})
 	if err == nil || !strings.Contains(err.Error(), "but no "+recordFile) {
 		t.Errorf("got %v", err)
 	}
 	if entries, err := os.ReadDir(directory); err != nil || len(entries) != 2 {
 		t.Errorf("the directory holds %v, %v", entries, err)
+	}
+}
+
+func TestDirectoryOfAVoterIsRefusedForANonVotingNode(t *testing.T) {
+	cfg := Config{Directory: t.TempDir(), Cluster: "c", Name: "n1"}
+	if _, err := openRecord(cfg); err != nil {
+		t.Fatal(err)
+	}
+	cfg.NonVoting = true
+	if _, err := openRecord(cfg); err == nil || !strings.Contains(err.Error(), "--non-voting=false") {
+		t.Errorf("got %v", err)
 	}
 }

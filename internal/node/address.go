@@ -85,7 +85,7 @@ func (a *advertiser) node() wire.Node {
 		peers = membership.WithHost(a.peerAddr, a.hostInPlan())
 	}
 	host, _, _ := net.SplitHostPort(peers) // was checked
-	return wire.Node{Name: a.cfg.Node, Disk: a.member.Disk(), PeerAddress: peers, APIAddress: membership.WithHost(a.cfg.AdvertiseAPI, host), Zone: a.cfg.Zone}
+	return wire.Node{Name: a.cfg.Node, Disk: a.member.Disk(), PeerAddress: peers, APIAddress: membership.WithHost(a.cfg.AdvertiseAPI, host), Zone: a.cfg.Zone, NonVoting: a.cfg.NonVoting}
 }
 
 // hostInPlan is the host by which this node was known when its cluster was created. If that was

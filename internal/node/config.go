@@ -32,6 +32,7 @@ type Config struct {
 	// a cluster that this node creates.
 	Join         []string
 	Zone         string // nodes of one zone may fail together
+	NonVoting    bool   // the node has only read replicas; needs Join
 	Listen       string // API address, host:port
 	PeerListen   string // peer address, host:port
 	AdvertiseAPI string // API address as clients reach it; default: the listener's
@@ -128,6 +129,9 @@ func (c Config) check() error {
 	if c.ShardCount < 1 || c.ShardCount > MaxShards {
 		errs = append(errs, fmt.Errorf("--shards is %d: give 1 to %d", c.ShardCount, MaxShards))
 	}
+	if c.NonVoting && len(c.Join) == 0 {
+		errs = append(errs, errors.New("a node with --non-voting cannot be a cluster of its own: give --join"))
+	}
 	if err := wire.CheckReplicas(c.Replicas); err != nil && c.Replicas != 0 {
 		errs = append(errs, fmt.Errorf("--replicas: %w", err))
 	}
@@ -156,7 +160,7 @@ func required(what, value string) error {
 // checkAddresses checks only the form of names and addresses. Whether anybody is there shows later,
 // and may change.
 func (c Config) checkAddresses() error {
-	errs := []error{checkName("--cluster", c.Cluster), checkName("--name", c.Node), checkAddress("--listen", c.Listen), checkAddress("--peer-listen", c.PeerListen), checkAddressList("--join", c.Join)}
+	errs := []error{checkName("--cluster", c.Cluster), checkName("--name", c.Node), checkName("--zone", c.Zone), checkAddress("--listen", c.Listen), checkAddress("--peer-listen", c.PeerListen), checkAddressList("--join", c.Join)}
 	if kv.NodeOf(c.Node) != c.Node {
 		errs = append(errs, fmt.Errorf("--name: %q contains ~, which the ids of replicas use: choose a name without it", c.Node))
 	}

@@ -16,7 +16,7 @@ import (
 // openMember opens the record of the node's cluster in the data directory.
 func (n *Node) openMember() (err error) {
 	n.member, err = membership.Open(membership.Config{
-		Directory: n.cfg.DataDir, Cluster: n.cfg.Cluster, Name: n.cfg.Node, APIAddress: n.cfg.AdvertiseAPI, PeerAddress: cmp.Or(n.cfg.AdvertisePeer, n.peerAddr), Zone: n.cfg.Zone, Join: n.cfg.Join,
+		Directory: n.cfg.DataDir, Cluster: n.cfg.Cluster, Name: n.cfg.Node, APIAddress: n.cfg.AdvertiseAPI, PeerAddress: cmp.Or(n.cfg.AdvertisePeer, n.peerAddr), Zone: n.cfg.Zone, NonVoting: n.cfg.NonVoting, Join: n.cfg.Join,
 		Settings: membership.Settings{ShardCount: n.cfg.ShardCount, Replicas: n.cfg.Replicas, SlotFunction: n.cfg.SlotFunction.String(), IdempotencyBytes: n.cfg.IdempotencyBytes / uint64(n.cfg.ShardCount)},
 		Network:  membership.NewNetwork(peer.Identity{Cluster: n.cfg.Cluster, Node: n.cfg.Node}, n.security, n.cfg.dial),
 		Logger:   n.cfg.Logger, MissedBy: n.missedBy, Capacity: n.capacity.bytes(),

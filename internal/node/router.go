@@ -25,6 +25,7 @@ type RouterConfig struct {
 	Name    string   // among routers; default: drawn
 	Seeds   []string // peer addresses (host:port) of any nodes of the cluster
 	Listen  string   // API address, host:port
+	Zone    string   // reads go to its replicas first; "": none
 
 	AllowedHosts []string // see Config
 
@@ -56,7 +57,7 @@ type Router struct {
 
 // OpenRouter starts a router. The nodes need not be up yet.
 func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
-	limits := Config{Listen: cfg.Listen, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger, Security: cfg.Security}.withDefaults()
+	limits := Config{Listen: cfg.Listen, Zone: cfg.Zone, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger, Security: cfg.Security}.withDefaults()
 	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name), checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
 		return nil, err
 	}
@@ -79,7 +80,7 @@ func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	stack.Router.Seeds = cfg.Seeds
 	r := startRouter(limits, stack, front, protection)
 	if cfg.HAProxySocket != "" {
-		haproxy := proxysync.Config{Socket: proxysync.Socket(cfg.HAProxySocket), Logger: cfg.Logger, Registerer: registry}
+		haproxy := proxysync.Config{Socket: proxysync.Socket(cfg.HAProxySocket), Zone: cfg.Zone, Logger: cfg.Logger, Registerer: registry}
 		r.tasks.start(proxysync.New(haproxy, r.stack.Router.Directory(), r.stack.Router.Leaders()).Run)
 	}
 	return r, nil

@@ -98,7 +98,7 @@ func (s *Stack) Run(ctx context.Context) error {
 func (c Config) stackConfig(self peer.Identity, registry *prometheus.Registry, tls *protection) StackConfig {
 	return StackConfig{
 		Router: shardrouter.Config{
-			Seeds: c.Join, Addresses: c.Addresses, ShardCount: c.ShardCount, SlotFunction: c.SlotFunction,
+			Zone: c.Zone, Seeds: c.Join, Addresses: c.Addresses, ShardCount: c.ShardCount, SlotFunction: c.SlotFunction,
 			RequestTimeout: c.RequestTimeout, LeaderWait: c.Timing.LeaderWait, ReadAttempt: c.Timing.ReadAttempt,
 			Budget: c.Budget, Registerer: registry,
 		},

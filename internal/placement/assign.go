@@ -6,6 +6,7 @@ import "slices"
 type item struct {
 	copies  int
 	weight  int64 // of a copy, for exchange
+	home    int   // the zone in which one copy shall be; 0: none
 	choices []choice
 }
 
@@ -57,7 +58,7 @@ func assign(items []item, zones []int, shares []int64) [][]int {
 			zone := zones[c.place]
 			if inZone[zone] == 0 {
 				inZone[zone] = g.vertex()
-				g.add(arc{from: from, to: inZone[zone], limit: it.copies, rise: cost{sameZone: 1}})
+				it.enterZone(g, zone, from, inZone[zone])
 			}
 			arcs[i] = append(arcs[i], g.add(arc{from: inZone[zone], to: 1 + c.place, limit: 1, price: c.cost}))
 		}
@@ -74,6 +75,19 @@ func assign(items []item, zones []int, shares []int64) [][]int {
 		}
 	}
 	return places
+}
+
+// enterZone adds the arcs from the vertex of an item to that of one of its zones.
+func (it item) enterZone(g *graph, zone, from, to int) {
+	entry := arc{from: from, to: to, limit: it.copies, rise: cost{sameZone: 1}}
+	if it.home != 0 {
+		entry.price[awayFromHome] = 1
+	}
+	if zone == it.home { // the first copy is free
+		g.add(arc{from: from, to: to, limit: 1})
+		entry.price[sameZone] = 1
+	}
+	g.add(entry)
 }
 
 // assignWithCapacity is assign without more bytes for a place than it has capacity for. Each shard

@@ -15,6 +15,7 @@ type Cluster struct {
 	Nodes        []Node
 	Shards       []Shard
 	Factor       int           // replicas of each shard; 0 is DefaultFactor
+	LeaderZone   string        // leaders shall be in this zone; "": in any
 	ReplaceAfter time.Duration // a node that is unreachable for so long gets no more time to come back
 }
 
@@ -28,6 +29,7 @@ type Node struct {
 	Draining       bool          // it shall have no replicas
 	DiskFails      bool          // it loses only spare replicas, gets no new ones, and leads only if it must
 	SlowLink       bool          // it becomes a leader only if it must
+	NonVoting      bool          // it gets only read replicas
 }
 
 // Shard says where a shard is now.
@@ -38,6 +40,9 @@ type Shard struct {
 	Voters   []string // names of nodes
 	Learners []string // nodes with a replica that does not vote yet, from a step that did not end
 	Leader   string   // "" if there is none
+	// ReadReplicas are non-voting nodes whose replicas serve reads. Those in NewReadReplicas are
+	// still catching up. Neither are in Learners.
+	ReadReplicas, NewReadReplicas []string
 }
 
 // notListed is for how long a node is unreachable that has replicas but is not in Cluster.Nodes.
@@ -51,7 +56,7 @@ func (c Cluster) normal() Cluster {
 	c.Nodes = slices.Clone(c.Nodes)
 	c.Shards = slices.Clone(c.Shards)
 	for i, s := range c.Shards {
-		for _, name := range slices.Concat(s.Voters, s.Learners) {
+		for _, name := range slices.Concat(s.Voters, s.Learners, s.ReadReplicas, s.NewReadReplicas) {
 			if c.node(name) == nil {
 				c.Nodes = append(c.Nodes, Node{Name: name, UnreachableFor: notListed})
 			}
@@ -86,8 +91,11 @@ func (c *Cluster) shard(number int) *Shard {
 
 func (n *Node) isReachable() bool { return n.UnreachableFor == 0 }
 
-// usable reports whether the node can take replicas.
-func (n *Node) usable() bool { return n.isReachable() && !n.Draining && !n.DiskFails }
+// isHealthy reports whether the node can take replicas of its kind.
+func (n *Node) isHealthy() bool { return n.isReachable() && !n.Draining && !n.DiskFails }
+
+// usable reports whether the node can take voters.
+func (n *Node) usable() bool { return n.isHealthy() && !n.NonVoting }
 
 // leaves reports whether the replicas of the node shall go to others.
 func (c *Cluster) leaves(n *Node) bool {

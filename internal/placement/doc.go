@@ -5,7 +5,7 @@
 //
 //  1. each shard has as many replicas as the replication factor asks for, or as there are nodes,
 //  2. no replica is on a node that is drained or has been unreachable for too long,
-//  3. the replicas of a shard are in different zones,
+//  3. the replicas of a shard are in different zones, one of them in the zone of leaders,
 //  4. the numbers of replicas on the nodes are in proportion to their capacities,
 //  5. no node has much more data than another of its size (see exchange).
 //
@@ -15,7 +15,9 @@
 // [Rebalance] finds such a placement near the present one. While no exchange for the fifth rule is
 // needed and no node runs out of capacity, no placement that is as good by rules 1 to 4 can be
 // reached by copying fewer bytes (see assign). Leaders are spread in the same way, by number and by
-// load.
+// load, over the zone of leaders if there is one.
+//
+// These rules are about voters. Non-voting nodes have only read replicas: see readreplicas.go.
 //
 // # Adding a rule
 //

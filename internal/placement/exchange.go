@@ -7,6 +7,7 @@ type spread struct {
 	zones    []int
 	shares   []int64   // see assign
 	weights  []int64   // of a copy of each item
+	homes    []int     // of each item
 	on       [][]int   // items on each place
 	held     []int64   // weight on each place
 	prices   [][]int64 // of each item on each place: what is copied there, or -1 if it may not be there
@@ -22,7 +23,7 @@ func newSpread(items []item, at [][]int, zones []int, shares, capacity []int64) 
 				prices[c.place] = c.cost[bytes] + c.cost[moves]
 			}
 		}
-		s.weights = append(s.weights, it.weight)
+		s.weights, s.homes = append(s.weights, it.weight), append(s.homes, it.home)
 		s.prices = append(s.prices, prices)
 		for _, place := range at[i] {
 			s.on[place] = append(s.on[place], i)
@@ -111,7 +112,7 @@ func (s *spread) copied(x, y, a, b int) (toA, toB int64) {
 }
 
 // mayMove reports whether an item can go from one place to another, without more copies in one
-// zone.
+// zone, and without its last copy leaving its home.
 func (s *spread) mayMove(x, from, to int) bool {
 	if s.prices[x][from] < 0 || s.prices[x][to] < 0 || slices.Contains(s.on[to], x) {
 		return false
@@ -119,17 +120,18 @@ func (s *spread) mayMove(x, from, to int) bool {
 	if s.zones[from] == s.zones[to] {
 		return true
 	}
-	more := 1 // how many more copies are in the new zone than in the old one
+	old := s.copiesIn(s.zones[from], x)
+	return s.copiesIn(s.zones[to], x) < old && (old > 1 || s.zones[from] != s.homes[x])
+}
+
+// copiesIn counts the copies of an item in a zone.
+func (s *spread) copiesIn(zone, x int) (copies int) {
 	for place, items := range s.on {
-		if zone := s.zones[place]; (zone == s.zones[from] || zone == s.zones[to]) && slices.Contains(items, x) {
-			if zone == s.zones[to] {
-				more++
-			} else {
-				more--
-			}
+		if s.zones[place] == zone && slices.Contains(items, x) {
+			copies++
 		}
 	}
-	return more <= 0
+	return copies
 }
 
 func (s *spread) swap(x, y, a, b int) {

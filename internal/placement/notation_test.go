@@ -15,6 +15,7 @@ const gigabyte = 1 << 30
 //	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 disk-fails", "n1 unreachable=7m", "n1 free=3",
 //	        "n1 capacity=8" (in GB)
 //	shards: "n1* n2 n3" (n1 leads), "n1* n2 n3 +n4" (n4 learns), "n1* n2 n3 bytes=5 load=900" (in GB)
+//	read replicas: the node "r1 non-voting"; "n1* ~r1" (it serves), "n1* +~r1" (it catches up)
 func parse(t testing.TB, nodes, shards []string) Cluster {
 	t.Helper()
 	c := Cluster{ReplaceAfter: 5 * time.Minute}
@@ -28,6 +29,8 @@ func parse(t testing.TB, nodes, shards []string) Cluster {
 				n.Zone = value
 			case "drained":
 				n.Draining = true
+			case "non-voting":
+				n.NonVoting = true
 			case "disk-fails":
 				n.DiskFails = true
 			case "unreachable":
@@ -51,6 +54,10 @@ func parse(t testing.TB, nodes, shards []string) Cluster {
 				s.Bytes = number(t, value) * gigabyte
 			case name == "load":
 				s.Load = number(t, value)
+			case strings.HasPrefix(name, "+~"):
+				s.NewReadReplicas = append(s.NewReadReplicas, name[2:])
+			case strings.HasPrefix(name, "~"):
+				s.ReadReplicas = append(s.ReadReplicas, name[1:])
 			case strings.HasPrefix(name, "+"):
 				s.Learners = append(s.Learners, name[1:])
 			case strings.HasSuffix(name, "*"):

@@ -11,9 +11,10 @@ type Kind int
 
 // The kinds of steps.
 const (
-	AddReplica    Kind = iota // make a replica of the shard on the node: a learner first, then a voter
-	RemoveReplica             // remove the replica of the shard from the node
-	MoveLeader                // hand over the leadership of the shard to the node
+	AddReplica     Kind = iota // make a replica of the shard on the node: a learner first, then a voter
+	RemoveReplica              // remove the replica of the shard from the node
+	MoveLeader                 // hand over the leadership of the shard to the node
+	AddReadReplica             // make a replica of the shard on the node that never votes
 )
 
 // Step is one change. It can be carried out, repeated and checked alone.
@@ -29,6 +30,8 @@ func (s Step) String() string {
 	switch s.Kind {
 	case AddReplica:
 		return fmt.Sprintf("add a replica of shard %d on node %s: %s", s.Shard, s.Node, s.Reason)
+	case AddReadReplica:
+		return fmt.Sprintf("add a read replica of shard %d on node %s: %s", s.Shard, s.Node, s.Reason)
 	case RemoveReplica:
 		return fmt.Sprintf("remove the replica of shard %d from node %s: %s", s.Shard, s.Node, s.Reason)
 	default:
@@ -88,6 +91,7 @@ func (c Cluster) rebalance() (after Cluster, plan Plan) {
 		p.pass()
 		more = len(p.steps) > before
 	}
+	p.placeReadReplicas() // last: no voter and no leader waits for them
 	return p.cluster, Plan{Steps: p.steps, Blocked: p.cluster.blocked()}
 }
 
@@ -189,8 +193,12 @@ func (c *Cluster) apply(step Step) {
 		s.Voters = slices.Sorted(slices.Values(append(without(s.Voters, only), step.Node)))
 		s.Learners = without(s.Learners, only)
 		n.FreeBytes -= step.Bytes
+	case AddReadReplica:
+		s.ReadReplicas, s.NewReadReplicas = append(without(s.ReadReplicas, only), step.Node), without(s.NewReadReplicas, only)
+		n.FreeBytes -= step.Bytes
 	case RemoveReplica:
 		s.Voters, s.Learners = without(s.Voters, only), without(s.Learners, only)
+		s.ReadReplicas, s.NewReadReplicas = without(s.ReadReplicas, only), without(s.NewReadReplicas, only)
 		n.FreeBytes += s.Bytes
 	case MoveLeader:
 		s.Leader = step.Node

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,9 @@ func (c *Cluster) whyAdd(s *Shard, from, to string) string {
 			}
 		}
 		return n
+	}
+	if c.isInLeaderZone(next) && inZone(next.Zone) == 0 {
+		return "leaders shall be in zone " + c.LeaderZone
 	}
 	if n := inZone(old.Zone); n > inZone(next.Zone)+1 {
 		return fmt.Sprintf("zone %s has %d replicas of the shard", old.Zone, n)
@@ -64,6 +68,9 @@ func (c *Cluster) whyLead(s *Shard, to string) string {
 	if c.node(s.Leader).Draining {
 		return "node " + s.Leader + " is drained"
 	}
+	if c.isInLeaderZone(c.node(to)) && !c.isInLeaderZone(c.node(s.Leader)) {
+		return "leaders shall be in zone " + c.LeaderZone
+	}
 	had, oldLoad := c.led(s.Leader)
 	has, load := c.led(to)
 	switch {
@@ -79,10 +86,10 @@ func (c *Cluster) whyLead(s *Shard, to string) string {
 // blocked says what keeps shards from being as they should, and what would help.
 func (c *Cluster) blocked() (all []string) {
 	var reasons []reason // in the order of the shards
-	shards := map[reason][]string{}
+	shards, zones := map[reason][]string{}, c.readZones()
 	for i := range c.Shards {
 		s := &c.Shards[i]
-		if why := c.whyBlocked(s); why != (reason{}) {
+		if why := cmp.Or(c.whyBlocked(s), whyNoReadReplica(zones, s)); why != (reason{}) {
 			if shards[why] == nil {
 				reasons = append(reasons, why)
 			}

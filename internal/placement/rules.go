@@ -12,15 +12,16 @@ type cost [costComponents]int64
 
 // The components of a cost, the most important first.
 const (
-	unplaced    = iota // copies without a place
-	leaving            // copies on places that shall become empty
-	overfilling        // new copies that fill a node beyond zonesUpTo
-	sameZone           // pairs of copies of an item in one zone
-	filling            // new copies that fill a node beyond evenUpTo
-	uneven             // rises with the square of the number of copies on each place, by its share
-	bytes              // that are copied
-	moves              // copies that are not where they were
-	fullness           // weight that the places had before
+	unplaced     = iota // copies without a place
+	leaving             // copies on places that shall become empty
+	overfilling         // new copies that fill a node beyond zonesUpTo
+	awayFromHome        // copies of an item that has a home, besides one that is there
+	sameZone            // pairs of copies of an item in one zone
+	filling             // new copies that fill a node beyond evenUpTo
+	uneven              // rises with the square of the number of copies on each place, by its share
+	bytes               // that are copied
+	moves               // copies that are not where they were
+	fullness            // weight that the places had before
 	costComponents
 )
 
@@ -100,7 +101,7 @@ func (c *Cluster) target() (voters [][]string, leaders []string) {
 	return voters, leaders
 }
 
-// zones numbers the zones, and returns the number of each node's.
+// zones numbers the zones from 1, and returns the number of each node's.
 func (c *Cluster) zones() (numbers []int) {
 	var names []string
 	for _, n := range c.Nodes {
@@ -108,7 +109,7 @@ func (c *Cluster) zones() (numbers []int) {
 		if i < 0 {
 			i, names = len(names), append(names, n.Zone)
 		}
-		numbers = append(numbers, i)
+		numbers = append(numbers, 1+i)
 	}
 	return numbers
 }
@@ -116,14 +117,14 @@ func (c *Cluster) zones() (numbers []int) {
 // replicaItems says where the replicas of each shard may be.
 func (c *Cluster) replicaItems() []item {
 	items := make([]item, len(c.Shards))
-	full := make([]int64, len(c.Nodes))
+	full, home := make([]int64, len(c.Nodes)), c.leaderZoneNumber()
 	for place, n := range c.Nodes {
 		_, held := c.held(n.Name)
 		full[place] = held >> 20
 	}
 	for i := range c.Shards {
 		s := &c.Shards[i]
-		it := item{copies: c.Factor, weight: s.Bytes + smallShard}
+		it := item{copies: c.Factor, weight: s.Bytes + smallShard, home: home}
 		waits := c.waits(s) != reason{}
 		if waits {
 			it.copies = len(s.Voters)
@@ -197,6 +198,7 @@ func (c *Cluster) leaderItems(at [][]int) []item {
 		if len(it.choices) == 0 { // the leader's replica will be removed, so another must lead
 			it.choices = failing
 		}
+		it.choices = c.preferLeaderZone(it.choices)
 		items[i] = it
 	}
 	return items

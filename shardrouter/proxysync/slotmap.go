@@ -15,9 +15,10 @@ import (
 // rows are the lines of the slot map. "97 s1:42" says that slot 97 belongs to shard 1 since epoch
 // 42; both stand in one row, so that one look-up gives an answer that belongs together. Then come
 // HAProxy's servers of each shard: "s1/leader server2", "s1/replicas 3" (their number), and
-// "s1/0 server1" and so on. Nodes without a server are left out: others forward to them. The
-// last row, "cluster ID", makes nodes of other clusters refuse HAProxy's requests and checks.
-func rows(table wire.Table, leaders map[uint32]string, serverOf map[string]string) []string {
+// "s1/0 server1" and so on: those in the zone, or else all voters. Nodes without a server are left
+// out: others forward to them. The last row, "cluster ID", makes nodes of other clusters
+// refuse HAProxy's requests and checks.
+func rows(table wire.Table, zone string, leaders map[uint32]string, serverOf map[string]string) []string {
 	lines := make([]string, len(table.Slots))
 	for slot, shard := range table.Slots {
 		lines[slot] = fmt.Sprintf("%d s%d:%d", slot, shard, table.Epoch)
@@ -26,8 +27,11 @@ func rows(table wire.Table, leaders map[uint32]string, serverOf map[string]strin
 		if server := serverOf[leaders[shard]]; server != "" {
 			lines = append(lines, leaderKey(shard)+" "+server)
 		}
-		replicas := 0
-		for _, member := range table.Shards[shard] {
+		replicas, members := 0, table.ReplicasInZone(shard, zone)
+		if len(members) == 0 {
+			members = table.Shards[shard]
+		}
+		for _, member := range members {
 			if server := serverOf[member.ID]; server != "" {
 				lines = append(lines, fmt.Sprintf("s%d/%d %s", shard, replicas, server))
 				replicas++

@@ -31,6 +31,7 @@ type Leaders interface {
 // Config says where HAProxy is.
 type Config struct {
 	Socket Socket
+	Zone   string // HAProxy sends reads to the replicas there, if a shard has any; "": to all voters
 	// how often HAProxy is checked for restarts and for changes by others; default 1 s
 	Every      time.Duration
 	Logger     *slog.Logger
@@ -142,7 +143,7 @@ func (s *Sync) follow(ctx context.Context, table wire.Table) error {
 	if err := s.fill(ctx, mapName, seen, wanted); err != nil {
 		return err
 	}
-	if lines := rows(table, s.leaders, serverOf); !slices.Equal(seen.rows, lines) {
+	if lines := rows(table, s.cfg.Zone, s.leaders, serverOf); !slices.Equal(seen.rows, lines) {
 		if err := s.cfg.Socket.swap(ctx, mapName, lines); err != nil {
 			return err
 		}

@@ -103,7 +103,7 @@ func compareTable(view *store.View, want *model.Table) error {
 		return differ("has the slot table", hasTable, want != nil)
 	}
 	return differ("table", got, store.Table{
-		Epoch: want.Epoch, Version: want.Version, Slots: want.Owners, Shards: want.Members,
+		Epoch: want.Epoch, Version: want.Version, Slots: want.Owners, Shards: want.Members, ReadReplicas: want.ReadReplicas, Settings: want.Settings,
 		Nodes: sortedValues(want.Nodes), Removed: want.Removed, Tokens: sortedValues(want.Tokens),
 		Splits: slices.DeleteFunc(sortedValues(want.Splits), func(s store.Split) bool { return s.State == store.SplitDone }),
 	})

@@ -25,7 +25,8 @@ type Table struct {
 	Removed []string                    // disks of removed nodes
 	Tokens  map[string]store.Token      // by name
 
-	Settings store.Settings
+	Settings     store.Settings
+	ReadReplicas map[store.Shard][]store.Member // of shards that have any
 
 	shardCount store.Shard // with planned ones
 }
@@ -34,7 +35,7 @@ func newTable(shardCount uint32) *Table {
 	t := &Table{
 		Epoch: 1, Version: 1, shardCount: store.Shard(shardCount), Members: map[store.Shard][]store.Member{},
 		Splits: map[store.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
-		Settings: store.Settings{Replicas: 3},
+		Settings: store.Settings{Replicas: 3}, ReadReplicas: map[store.Shard][]store.Member{},
 	}
 	for slot := range t.Owners {
 		t.Owners[slot] = store.Shard(slot) % t.shardCount
@@ -45,7 +46,7 @@ func newTable(shardCount uint32) *Table {
 func (t *Table) clone() *Table {
 	c := *t
 	c.Members, c.Splits, c.Nodes = maps.Clone(t.Members), maps.Clone(t.Splits), maps.Clone(t.Nodes)
-	c.Removed, c.Tokens = slices.Clone(t.Removed), maps.Clone(t.Tokens)
+	c.Removed, c.Tokens, c.ReadReplicas = slices.Clone(t.Removed), maps.Clone(t.Tokens), maps.Clone(t.ReadReplicas)
 	return &c
 }
 
@@ -59,6 +60,8 @@ func (s *Shard) changeTable(c *store.Command) (r store.Result) {
 	switch c.Kind {
 	case store.CommandRegisterShard:
 		r.Code = t.registerShard(c.Shard, c.Members)
+	case store.CommandRegisterReadReplicas:
+		r.Code = t.registerReadReplicas(c.Shard, c.Members)
 	case store.CommandPlanSplit:
 		r = t.planSplit(*c.Split)
 	case store.CommandAdvanceSplit:
@@ -98,6 +101,16 @@ func (t *Table) registerShard(shard store.Shard, members []store.Member) store.C
 		return store.IdentityMismatch
 	}
 	t.Members[shard] = members
+	return store.OK
+}
+
+func (t *Table) registerReadReplicas(shard store.Shard, members []store.Member) store.Code {
+	if shard >= t.shardCount {
+		return store.IdentityMismatch
+	}
+	if delete(t.ReadReplicas, shard); len(members) > 0 {
+		t.ReadReplicas[shard] = members
+	}
 	return store.OK
 }
 

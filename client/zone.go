@@ -1,0 +1,50 @@
+package client
+
+import (
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+const (
+	// zoneAvoidance is how long reads leave out a replica of the zone that has failed.
+	zoneAvoidance = 5 * time.Second
+	// zoneRefresh is how often a client with a zone fetches the slot table. No reply tells it that
+	// its zone has got a replica.
+	zoneRefresh = 30 * time.Second
+)
+
+// zoneRoutes is what routes knows of the replicas in Config.Zone.
+type zoneRoutes struct {
+	turn      atomic.Uint32
+	avoided   sync.Map                  // host:port -> time.Time: until when
+	refreshed atomic.Pointer[time.Time] // when the table was last declared out of date
+}
+
+// inZone lists the replicas of a shard in the client's zone. Each call begins with another one.
+func (rs *routes) inZone(table *wire.Table, shard uint32) (list []*url.URL) {
+	now := time.Now()
+	if last := rs.zone.refreshed.Load(); last == nil || now.Sub(*last) > zoneRefresh {
+		rs.zone.refreshed.Store(new(now))
+		rs.stale.CompareAndSwap(false, last != nil)
+	}
+	for _, member := range table.ReplicasInZone(shard, rs.config.Zone) {
+		until, hasFailed := rs.zone.avoided.Load(member.APIAddress)
+		if u := rs.at(member.APIAddress); u != nil && (!hasFailed || now.After(until.(time.Time))) {
+			list = append(list, u)
+		}
+	}
+	if len(list) < 2 {
+		return list
+	}
+	first := rs.zone.turn.Add(1) % uint32(len(list))
+	return slices.Concat(list[first:], list[:first])
+}
+
+func (z *zoneRoutes) avoid(endpoint *url.URL) {
+	z.avoided.Store(endpoint.Host, time.Now().Add(zoneAvoidance))
+}

@@ -1,0 +1,110 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// Survival says in one sentence which failures all shards would survive now. Only voters that
+// answer count. It returns "" if a shard has no majority already: the findings say that.
+func Survival(status wire.ClusterStatus) string {
+	spare, more := len(status.Table.Nodes), ""
+	for _, shard := range status.Shards {
+		up := len(votersOf(shard, answers))
+		if spare = min(spare, up-majority(shard)); up < len(shard.Replicas) {
+			more = "more "
+		}
+	}
+	if spare < 0 || len(status.Shards) == 0 {
+		return ""
+	}
+	nodes := "any " + counted(spare, more+"node")
+	zones := votingZones(status.Table)
+	vital := slices.DeleteFunc(slices.Clone(zones), func(zone string) bool { return len(stoppedWithout(status, zone, answers)) == 0 })
+	switch {
+	case spare == 0:
+		return "the loss of one " + more + "node can stop a shard"
+	case len(zones) == 0 || len(zones) == 1 && zones[0] == "":
+		return "survives the loss of " + nodes
+	case len(vital) == 0:
+		return "survives the loss of " + nodes + ", or of any one zone"
+	}
+	for i, zone := range vital {
+		vital[i] = zoneName(zone)
+	}
+	return "survives the loss of " + nodes + ", but not that of " + strings.Join(vital, " or ")
+}
+
+func answers(r wire.ReplicaStatus) bool { return r.Status != nil }
+
+func majority(shard wire.ShardStatus) int { return len(shard.Replicas)/2 + 1 }
+
+func votersOf(shard wire.ShardStatus, counts func(wire.ReplicaStatus) bool) []wire.ReplicaStatus {
+	return slices.DeleteFunc(slices.Clone(shard.Replicas), func(r wire.ReplicaStatus) bool { return !counts(r) })
+}
+
+// votingZones lists the zones of the nodes that vote, in order. Nodes without a zone are in "".
+func votingZones(table wire.Table) (zones []string) {
+	for _, n := range table.Nodes {
+		if !n.NonVoting {
+			zones = append(zones, n.Zone)
+		}
+	}
+	slices.Sort(zones)
+	return slices.Compact(zones)
+}
+
+func zoneName(zone string) string {
+	if zone == "" {
+		return "the nodes without a zone"
+	}
+	return "zone " + zone
+}
+
+// stoppedWithout lists the shards that have no majority of voters that count outside a zone.
+func stoppedWithout(status wire.ClusterStatus, zone string, counts func(wire.ReplicaStatus) bool) (shards []uint32) {
+	remains := func(r wire.ReplicaStatus) bool { return counts(r) && status.Table.ZoneOf(r.ID) != zone }
+	for _, shard := range status.Shards {
+		if len(shard.Replicas) > 0 && len(votersOf(shard, remains)) < majority(shard) {
+			shards = append(shards, shard.Shard)
+		}
+	}
+	return shards
+}
+
+// ofZones finds zones that shards cannot do without, even if all other nodes work. Whoever has only
+// one zone, or one replica of each shard, knows that.
+func ofZones(status wire.ClusterStatus) (all []Finding) {
+	zones := votingZones(status.Table)
+	if len(zones) < 2 || status.Table.Settings.Replicas == 1 {
+		return nil
+	}
+	advice := "unless replicas are still moving, add nodes in other zones"
+	if len(zones) == 2 {
+		advice = "add a node in a third zone"
+	}
+	for _, zone := range zones {
+		if shards := stoppedWithout(status, zone, func(wire.ReplicaStatus) bool { return true }); len(shards) > 0 {
+			text := fmt.Sprintf("the loss of %s would stop %s: %s", zoneName(zone), ShardList(shards), advice)
+			all = append(all, Finding{ID: "zone/" + zone, Severity: Warning, Text: text})
+		}
+	}
+	return all
+}
+
+const usualReplicas = 3
+
+// ofReplicaCount finds that somebody has asked for more replicas than there are nodes. With the
+// default, a small cluster is no mistake.
+func ofReplicaCount(table wire.Table) []Finding {
+	voting := slices.DeleteFunc(slices.Clone(table.Nodes), func(n wire.Node) bool { return n.NonVoting })
+	wanted := int(table.Settings.Replicas)
+	if wanted <= max(len(voting), usualReplicas) {
+		return nil
+	}
+	text := fmt.Sprintf("each shard shall have %d replicas, but only %s can vote: add %s", wanted, counted(len(voting), "node"), counted(wanted-len(voting), "node"))
+	return []Finding{{ID: "too-few-nodes", Severity: Warning, Text: text}}
+}

@@ -1,0 +1,65 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// statusInZones has one shard with a voter on each node. Each word is the zone of a node: "-" is
+// none, "a!" does not answer, and "a~" has a read replica.
+func statusInZones(zones string) (status wire.ClusterStatus) {
+	var shard wire.ShardStatus
+	for i, word := range strings.Fields(zones) {
+		n := wire.Node{Name: fmt.Sprint("n", i+1), Zone: strings.TrimRight(word, "-!~"), NonVoting: strings.HasSuffix(word, "~")}
+		replica := wire.ReplicaStatus{Member: wire.Member{ID: n.Name}, Status: &wire.NodeStatus{}}
+		if strings.HasSuffix(word, "!") {
+			replica.Status = nil
+		}
+		if status.Table.Nodes = append(status.Table.Nodes, n); n.NonVoting {
+			shard.ReadReplicas = append(shard.ReadReplicas, replica)
+		} else {
+			shard.Replicas = append(shard.Replicas, replica)
+		}
+	}
+	status.Shards = []wire.ShardStatus{shard}
+	return status
+}
+
+func TestWhatAClusterSurvives(t *testing.T) {
+	const third = "the loss of zone a would stop shard 0: add a node in a third zone"
+	for _, test := range []struct{ zones, survival, warning string }{
+		{"-", "the loss of one node can stop a shard", ""},
+		{"- - -", "survives the loss of any 1 node", ""},
+		{"a a a", "survives the loss of any 1 node, but not that of zone a", ""},
+		{"a a b", "survives the loss of any 1 node, but not that of zone a", third},
+		{"a a b c~", "survives the loss of any 1 node, but not that of zone a", third},
+		{"a b c", "survives the loss of any 1 node, or of any one zone", ""},
+		{"a b c!", "the loss of one more node can stop a shard", ""},
+		{"a b! c!", "", ""},
+		{"a b c a b", "survives the loss of any 2 nodes, or of any one zone", ""},
+		{"a b c! a b", "survives the loss of any 1 more node, but not that of zone a or zone b", ""},
+		{"a b c a a", "survives the loss of any 2 nodes, but not that of zone a", "the loss of zone a would stop shard 0: unless replicas are still moving, add nodes in other zones"},
+		{"- - b", "survives the loss of any 1 node, but not that of the nodes without a zone", "the loss of the nodes without a zone would stop shard 0: add a node in a third zone"},
+	} {
+		status, warning := statusInZones(test.zones), ""
+		for _, f := range Findings(status, wire.PlacementPlan{}) {
+			if strings.HasPrefix(f.ID, "zone/") {
+				warning += f.Text
+			}
+		}
+		if got := Survival(status); got != test.survival || warning != test.warning {
+			t.Errorf("%s: %q, and the warning %q", test.zones, got, warning)
+		}
+	}
+}
+
+func TestTooFewNodesForTheReplicas(t *testing.T) {
+	table := statusInZones("a b c d~").Table
+	table.Settings.Replicas = 5
+	if got := ofReplicaCount(table); len(got) != 1 || !strings.HasSuffix(got[0].Text, "only 3 nodes can vote: add 2 nodes") {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -1,0 +1,29 @@
+package shardrouter
+
+import (
+	"testing"
+
+	"github.com/kvorum/kvorum/wire"
+)
+
+// TestReadsTakeTurnsInTheOwnZone: n1 leads in another zone. The router's zone has the voter n2 and
+// the read replica r1.
+func TestReadsTakeTurnsInTheOwnZone(t *testing.T) {
+	withStubs(t, func(t *testing.T, c *stubCluster) {
+		reader := &stubReplica{cluster: c, status: wire.NodeStatus{Node: "r1"}}
+		c.replicas["r1"], c.shards.zone = reader, "near"
+		c.dir.Install(wire.Table{
+			Version: 1, SlotFunction: "last-byte", Slots: make([]uint32, 256),
+			Shards: map[uint32][]wire.Member{0: membersAt("n0", "n1", "n2")}, ReadReplicas: map[uint32][]wire.Member{0: membersAt("r1")},
+			Nodes: []wire.Node{{Name: "n1", Zone: "far"}, {Name: "n2", Zone: "near"}, {Name: "r1", Zone: "near", NonVoting: true}},
+		})
+		c.elect(c.n1)
+		c.want(c.shards.Write, "n1", "")
+		for _, next := range []string{"r1", "n2", "r1", "n2"} {
+			c.want(c.shards.Read, next, "")
+		}
+		reader.fault, c.n2.fault = isDown, isDown
+		c.want(c.shards.Read, "r1 n2 n1", "")
+		c.want(c.shards.Read, "n1", "")
+	})
+}
