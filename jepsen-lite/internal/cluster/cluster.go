@@ -24,6 +24,8 @@ type Options struct {
 	Shards int    // default 3
 	Nodes  int    // default 3; each of up to three nodes has a replica of every shard
 	Flags  []string
+	// Zones gives the nodes the zones a, b and c by turns.
+	Zones bool
 	// TLS makes nodes, router and HAProxy accept only clients with TLS and a token.
 	TLS bool
 	// Place returns where a node runs. nil: on loopback, with separate ports.
@@ -121,6 +123,9 @@ func (c *Cluster) addNode() error {
 		Name: name, Data: filepath.Join(c.opt.Dir, name), LogFile: filepath.Join(c.opt.Dir, name+".log"),
 		binary: c.opt.Binary,
 	})
+	if c.opt.Zones {
+		n.Zone = []string{"a", "b", "c"}[len(c.Nodes)%3]
+	}
 	if c.opt.Place == nil {
 		ports, err := c.ports.take(2)
 		if err != nil {
@@ -148,6 +153,9 @@ func (c *Cluster) flags(n *Node) []string {
 	flags := []string{
 		"--cluster=" + c.opt.Name, "--name=" + n.Name, "--join=" + c.Peers(), "--shards=" + strconv.Itoa(c.opt.Shards),
 		"--listen=" + n.API, "--peer-listen=" + n.Peer, "--data=" + n.Data,
+	}
+	if n.Zone != "" {
+		flags = append(flags, "--zone="+n.Zone)
 	}
 	return append(append(flags, c.securityFlags(n)...), c.opt.Flags...)
 }

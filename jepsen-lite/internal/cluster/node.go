@@ -16,6 +16,7 @@ import (
 // Node is one `kvorum serve`, with replicas of several shards. Its name, ports, data directory and
 // log file stay the same when it is restarted.
 type Node struct {
+	Zone    string // "": none
 	Name    string
 	API     string // host:port
 	Peer    string // host:port

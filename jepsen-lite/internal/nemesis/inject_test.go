@@ -97,7 +97,7 @@ func fakeCluster(deaf bool) (*Target, []*fakeNode) {
 	t.Proxy, t.Router = front, router
 	t.Network = &fakeNetwork{all: all}
 	t.Unplugger = t.Network.(*fakeNetwork)
-	t.Disks = map[string]Disk{}
+	t.Disks, t.Zones = map[string]Disk{}, map[string]string{"n1": "a", "n2": "b", "n3": "c"}
 	for _, p := range all {
 		t.Disks[p.id] = &fakeDisk{of: p, takes: 1}
 	}

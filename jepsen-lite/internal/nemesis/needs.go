@@ -25,11 +25,12 @@ const (
 	Engine     Requirement = "engine"
 	Process    Requirement = "process"
 	OwnNetwork Requirement = "network"
+	Zones      Requirement = "zones"
 )
 
 // Requirements returns all requirements.
 func Requirements() []Requirement {
-	return []Requirement{Linux, FUSE, HAProxy, Engine, Process, OwnNetwork}
+	return []Requirement{Linux, FUSE, HAProxy, Engine, Process, OwnNetwork, Zones}
 }
 
 // Means describes the requirement for people.
@@ -40,6 +41,7 @@ func (n Requirement) Means() string {
 		HAProxy:    "HAProxy in front, with the clients going through it (--through haproxy; in containers always)",
 		Engine:     "containers, which their engine can unplug (--target compose)",
 		Process:    "processes, which signals reach within milliseconds; an engine's do not (--target processes)",
+		Zones:      "processes, which the run then starts in the zones a, b and c by turns (--target processes)",
 		OwnNetwork: "a network for each node, in which single directions can be cut: of processes root and the packages iproute2, nftables and util-linux; of containers a kernel with nftables and an image that is made when it is needed",
 	}[n]
 }
@@ -70,7 +72,7 @@ func RulesAsked() func() error { return sync.OnceValue(dockernet.Possible) }
 func (p Environment) Missing(n Requirement) string {
 	if p.Containers {
 		switch n {
-		case FUSE, Process:
+		case FUSE, Process, Zones:
 			return "needs --target processes"
 		case OwnNetwork:
 			if err := p.rules(); err != nil {

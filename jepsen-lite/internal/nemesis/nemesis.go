@@ -81,13 +81,13 @@ func (s Scope) Collides(other Scope) bool { return s == other || s == Whole || o
 
 // Families returns the families in the order in which they are listed.
 func Families() []string {
-	return []string{"kill", "pause", "slow", "restart", "partition", "link", "unplug", "disk", "disk-lying", "proxy", "router", "mixture", "grow"}
+	return []string{"kill", "pause", "slow", "restart", "partition", "link", "zone", "unplug", "disk", "disk-lying", "proxy", "router", "mixture", "grow"}
 }
 
 // List returns all nemeses, sorted by family.
 func List() []Nemesis {
 	var all []Nemesis
-	for _, family := range [][]Nemesis{kills(), pauses(), slowness(), restarts(), partitions(), links(), unplugs(), disks(), lyingDisks(), proxies(), mixtures(), grows()} {
+	for _, family := range [][]Nemesis{kills(), pauses(), slowness(), restarts(), partitions(), links(), zoneLosses(), unplugs(), disks(), lyingDisks(), proxies(), mixtures(), grows()} {
 		all = append(all, family...)
 	}
 	return all

@@ -30,9 +30,9 @@ func TestScheduleIsDrawnFromTheSeed(t *testing.T) {
 // is enough time.
 func TestEveryNemesisHasItsTurn(t *testing.T) {
 	for seed := range uint64(50) {
-		s, noTime := Draw(seed, 6*time.Minute, 3, List())
+		s, noTime := Draw(seed, 7*time.Minute, 3, List())
 		if len(noTime) > 0 {
-			t.Errorf("seed %d: no time for %v in six minutes", seed, noTime)
+			t.Errorf("seed %d: no time for %v in seven minutes", seed, noTime)
 		}
 		var first []string
 		for _, p := range s.Faults[:len(List())] {

@@ -10,6 +10,8 @@ import (
 // the part.
 type Target struct {
 	Nodes []Node
+	// Zones has the zone of each node by its id.
+	Zones map[string]string
 	// Replicas returns the nodes that have a replica of the shard.
 	Replicas func(ctx context.Context, shard int) ([]Node, error)
 	// Leader waits until a shard has exactly one leader among the running nodes.

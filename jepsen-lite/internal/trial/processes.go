@@ -51,7 +51,7 @@ func newProcesses(ctx context.Context, c Config) (p *processes, err error) {
 			err = errors.Join(err, p.close(ctx))
 		}
 	}()
-	options := cluster.Options{Binary: c.Program, Dir: data, Name: "jepsen-lite", Shards: c.Shards, Nodes: c.Nodes, TLS: c.TLS, Flags: append(wholeLog(), c.Flags...)}
+	options := cluster.Options{Binary: c.Program, Dir: data, Name: "jepsen-lite", Shards: c.Shards, Nodes: c.Nodes, TLS: c.TLS, Zones: c.needs(nemesis.Zones), Flags: append(wholeLog(), c.Flags...)}
 	if p.network, options.Place, err = newNetwork(ctx, c); err != nil {
 		return p, err
 	}
@@ -185,9 +185,9 @@ func (p *processes) close(context.Context) error {
 }
 
 func (p *processes) newTarget() *nemesis.Target {
-	t := &nemesis.Target{Grower: newProcessGrower(p.Cluster)}
+	t := &nemesis.Target{Grower: newProcessGrower(p.Cluster), Zones: map[string]string{}}
 	for _, n := range p.Nodes {
-		t.Nodes = append(t.Nodes, node{n})
+		t.Nodes, t.Zones[n.Name] = append(t.Nodes, node{n}), n.Zone
 	}
 	t.Replicas = func(ctx context.Context, shard int) (nodes []nemesis.Node, err error) {
 		replicas, err := p.Replicas(ctx, uint32(shard))
