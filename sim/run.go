@@ -37,7 +37,7 @@ func newSimulation(s *schedule.Schedule, o cluster.Options) *simulation {
 // startHistoryClients starts the clients whose operations are checked for linearizability.
 func (w *simulation) startHistoryClients(end timeline.Time) *cluster.Client {
 	c := w.Schedule.Workload
-	clients := w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-seed", fmt.Sprint(w.Schedule.Seed),
+	clients := w.Clients.Start(w.Clients.Host, cluster.Endpoints(w.Topology.EntryPoints()), "-clients", fmt.Sprint(c.Clients), "-bound", fmt.Sprint(c.Bound), "-zone", w.Schedule.ClientZone(), "-seed", fmt.Sprint(w.Schedule.Seed),
 		"-pause", time.Duration(c.Pause).String(), "-keys", fmt.Sprint(c.Keys), "-value-bytes", fmt.Sprint(c.ValueBytes),
 		"-operations", fmt.Sprint(c.Operations), "-rate", fmt.Sprint(c.Rate), "-tick", time.Duration(c.Tick).String(), "-for", end.Sub(w.Timeline.Now()).String(),
 		fmt.Sprintf("-shared=%v", c.Shared), fmt.Sprintf("-backups=%v", c.Has(workload.FeatureBackups)), fmt.Sprintf("-restore=%v", c.Has(workload.FeatureRestore)))

@@ -29,7 +29,11 @@ type Schedule struct {
 	Nodes int `json:"nodes"`
 	// Spares are further nodes. A fault switches them on, and they join the cluster.
 	Spares int `json:"spares,omitempty"`
-	Shards int `json:"shards"` // with up to three replicas each, on different nodes
+	Shards int `json:"shards"` // with up to Replicas voters each, on different nodes
+	// Zones has the --zone of each node and spare node, in their order. Further nodes have none.
+	Zones []string `json:"zones,omitempty"`
+	// NonVoting names the nodes with --non-voting.
+	NonVoting []string `json:"non_voting,omitempty"`
 	// Router: a further host runs 'kvorum router', and clients use it too.
 	Router bool `json:"router,omitempty"`
 	// time with clients and faults; the recovery comes later

@@ -59,6 +59,7 @@ type Config struct {
 	// EndpointsOnly makes all clients use only the endpoints. They do not look up the addresses of
 	// the nodes.
 	EndpointsOnly bool
+	Zone          string // of the clients that look them up; "": none
 	// Backups lets clients take backups sometimes. The cluster must then contain only the keys of
 	// the history.
 	Backups bool
@@ -198,8 +199,12 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 	} else if c.ShortAttemptTimeout > 0 && number%4 == 1 {
 		c.AttemptTimeout = c.ShortAttemptTimeout
 	}
+	isDirect := number%4 == 2 && !c.EndpointsOnly
+	if !isDirect {
+		c.Zone = ""
+	}
 	cl, err := client.New(client.Config{
-		Endpoints: turned, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: number%4 == 2 && !c.EndpointsOnly, Session: HasSession(number) || c.Shared,
+		Endpoints: turned, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: isDirect, Zone: c.Zone, Session: HasSession(number) || c.Shared,
 		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	})
 	if err != nil {

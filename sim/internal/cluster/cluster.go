@@ -68,7 +68,7 @@ func New(s *schedule.Schedule, o Options) *Cluster {
 func (cl *Cluster) attachTap() {
 	nodes := cl.Topology
 	cl.Tap = tap.New(tap.Config{
-		Voters: firstVoters(cl.Schedule.Shards, cl.Schedule.Nodes), PeerPort: PeerPort,
+		Voters: firstVoters(cl.Schedule), Replicas: cl.Schedule.Replicas(), NonVoting: cl.Schedule.NonVoting, PeerPort: PeerPort,
 		Fail: cl.Journal.Fail, Message: cl.Events.message, Signal: cl.Events.signal,
 		Durable: func(shard uint32, id string) (nodedisk.Image, error) {
 			return Replica{Shard: int(shard), Node: nodes.Node(tap.NodeOf(id))}.Image()

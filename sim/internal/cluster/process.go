@@ -40,7 +40,13 @@ func (s *Supervisor) args(n *Node) []string {
 		args = append(args, "--insecure")
 	}
 	if args = append(args, s.schedule.Flags...); n == s.topology.Router {
-		return s.routerArgs(n, args)
+		return append(s.routerArgs(n, args), "--zone="+s.schedule.ClientZone())
+	}
+	if zone := s.schedule.ZoneOf(n.Name); zone != "" {
+		args = append(args, "--zone="+zone)
+	}
+	if s.schedule.IsNonVoting(n.Name) {
+		args = append(args, "--non-voting")
 	}
 	return args
 }

@@ -27,6 +27,9 @@ type Topology struct {
 	Elected  map[Replica]time.Duration // when it last became leader
 }
 
+// SetReplicas is the fault that changes the number of voters.
+const SetReplicas = "set-replicas"
+
 // MayLoseDisk reports whether the node's disk may be damaged. A majority of each shard must keep
 // good disks.
 func (t *Topology) MayLoseDisk(n *Node) bool {
@@ -36,6 +39,10 @@ func (t *Topology) MayLoseDisk(n *Node) bool {
 	others := map[*Node]bool{}
 	for _, other := range t.Nodes {
 		others[other] = other != n
+	}
+	// Five voters may become three, and nobody knows yet which two disks are damaged.
+	if t.schedule.HasFault(SetReplicas) && slices.ContainsFunc(t.Nodes, (*Node).HasLostDisk) {
+		return false
 	}
 	for _, shard := range t.ShardsOf(n) {
 		// Before its first leader, a shard cannot replace a lost disk. This is by design.
@@ -110,18 +117,16 @@ func (r Replica) Image() (nodedisk.Image, error) {
 	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(uint32(r.Shard))), files[JournalPath])
 }
 
-// MaxReplicas is how many replicas a shard has if there are enough nodes.
-const MaxReplicas = 3
-
 // firstVoters returns the names of the nodes with the first replicas of each shard of a new
 // cluster. Later the cluster moves replicas by itself.
-func firstVoters(shards, nodes int) map[uint32][]string {
+func firstVoters(s *schedule.Schedule) map[uint32][]string {
 	var places []placement.Node
-	for i := range nodes {
-		places = append(places, placement.Node{Name: schedule.NodeName(i)})
+	for i := range s.Nodes {
+		name := schedule.NodeName(i)
+		places = append(places, placement.Node{Name: name, Zone: s.ZoneOf(name), NonVoting: s.IsNonVoting(name)})
 	}
 	voters := map[uint32][]string{}
-	for shard, first := range placement.Create(places, shards, MaxReplicas) {
+	for shard, first := range placement.Create(places, s.Shards, s.Replicas()) {
 		voters[uint32(shard)] = first.Voters
 	}
 	return voters
@@ -138,6 +143,11 @@ func (r Replica) String() string { return fmt.Sprintf("%s, shard %d", r.Node.Nam
 
 // Voters returns the nodes whose replicas vote in the shard.
 func (t *Topology) Voters(shard int) []*Node { return t.NodesOf(t.tap.Voters(uint32(shard))) }
+
+// ReadReplicas returns the non-voting nodes that have a replica of the shard.
+func (t *Topology) ReadReplicas(shard int) []*Node {
+	return slices.DeleteFunc(t.NodesOf(t.tap.Learners(uint32(shard))), func(n *Node) bool { return !t.schedule.IsNonVoting(n.Name) })
+}
 
 // NodesOf returns the nodes of the replicas with these ids.
 func (t *Topology) NodesOf(ids []string) (list []*Node) {

@@ -95,7 +95,7 @@ func DrawFault(id string, d *schedule.Drawer) (schedule.Fault, bool) {
 func classes() map[string]class {
 	all := map[string]class{}
 	for _, family := range []map[string]class{
-		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(), damageFaults(), creationFaults(), clockFaults(), operations(), growth(), eventFaults(), messageFaults(),
+		crashFaults(), processFaults(), cutFaults(), snapshotFaults(), linkFaults(), connectionFaults(), diskFaults(), damageFaults(), creationFaults(), clockFaults(), operations(), growth(), zoneFaults(), eventFaults(), messageFaults(),
 	} {
 		maps.Copy(all, family)
 	}

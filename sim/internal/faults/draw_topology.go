@@ -15,16 +15,17 @@ const actionTime = schedule.Duration(3 * time.Second)
 
 // DrawTopology draws what administrators do in a seed. As with the features of a workload, a seed
 // has few kinds of this, and some seeds have much of one kind. With grow, shards split and replicas
-// move in every seed. It also sets the spare nodes, router and bound clients of the schedule.
+// move in every seed. It also sets the nodes, zones, router and bound clients of the schedule.
 func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 	s := d.Schedule
 	if grow {
-		return append(drawSplits(d), drawMoves(d)...)
+		return slices.Concat(drawZones(s), drawSplits(d), drawMoves(d))
 	}
 	s.Router = d.IntN(5) == 0
-	if s.Nodes == cluster.MaxReplicas && s.Flag("secret-file") == "" && d.IntN(8) == 0 {
+	if s.Nodes == schedule.UsualReplicas && d.IntN(8) == 0 {
 		return drawFiveVoters(d)
 	}
+	list = drawZones(s)
 	for _, kind := range []struct {
 		percent int
 		draw    func(*schedule.Drawer) []schedule.Fault
@@ -110,18 +111,6 @@ func drawHandovers(d *schedule.Drawer) (list []schedule.Fault) {
 	return list
 }
 
-// drawFiveVoters also separates the leader and one follower from the rest: with three voters these
-// two would be a majority. After a handover there is a new leader before the old one steps down.
-func drawFiveVoters(d *schedule.Drawer) []schedule.Fault {
-	shard := d.ShardName()
-	list := append(drawNewNodes(d, 2, 0.06), schedule.Fault{ID: allVote, Mode: shard, For: d.Schedule.Duration})
-	for _, at := range []float64{0.4, 0.6, 0.8} {
-		list = append(list, schedule.Fault{ID: d.Of("transfer-cut", "transfer-cut", "transfer-cut", "partition", byPower), At: d.Share(at, at+0.05), For: d.Share(0.08, 0.14),
-			Nodes: []string{"leader:" + shard, "follower:" + shard}, Mode: shard, Amount: 0.002})
-	}
-	return list
-}
-
 // drawSequences draws situations that independent faults rarely make in a short run, given the
 // actions of administrators. Its random numbers are its own, so a change here keeps other seeds.
 func drawSequences(s *schedule.Schedule, actions []schedule.Fault) []schedule.Fault {
@@ -131,7 +120,7 @@ func drawSequences(s *schedule.Schedule, actions []schedule.Fault) []schedule.Fa
 	}
 	hasManyReads := len(s.Workload.ApplicationFeatures()) == 0
 	switch {
-	case s.Nodes < cluster.MaxReplicas || has("new-node", "wiped-disk", wipedFirstNode): // members change
+	case s.Nodes < schedule.UsualReplicas || has("new-node", "wiped-disk", wipedFirstNode): // members change
 		return nil
 	case s.Core && (s.Workload.Has(workload.FeatureEvents) || s.Workload.Has("watches")):
 		// It lasts beyond the duration, because a replica ends its watches only after 10 s.

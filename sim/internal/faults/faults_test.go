@@ -318,7 +318,9 @@ func operationObservations() map[string]observation {
 		"transfer-leader": {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
 		"snapshot":        {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
 		"split":           {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
-		allVote:           {schedule.Fault{Mode: "0", For: 2 * second}, nothing},
+		"set-replicas":    {schedule.Fault{Mode: "5", For: 2 * second}, nothing},
+		leaderZone:        {schedule.Fault{Mode: "a", For: 2 * second}, nothing},
+		zoneLoss:          {schedule.Fault{Nodes: []string{"n2", "n3"}, Mode: "cut", For: 4 * second}, apart("12", "13")},
 		"drain":           {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
 		"remove-node":     {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
 		"new-node": {schedule.Fault{Nodes: []string{"n4"}}, func(t *testing.T, p *probed) {

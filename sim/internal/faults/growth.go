@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
 )
 
@@ -65,14 +64,6 @@ func growth() map[string]class {
 				return allOf([]func(){inj.adminAction("drain "+name, asked, false), inj.adminAction("remove "+name, asked, true)})
 			},
 		},
-		allVote: {
-			line: "a shard gets a voter on each node, spare ones included, and no replica moves meanwhile",
-			tier: Tolerated,
-			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Mode: d.ShardName(), For: d.Schedule.Duration}
-			},
-			inject: letAllVote,
-		},
 		"lost-node": {
 			line: "a node dies for good, and after --replace-after the cluster creates its replicas again on other nodes",
 			tier: Tolerated,
@@ -104,17 +95,7 @@ func loseNode(inj *injection) func() {
 	return nil
 }
 
-// GrowthClasses lists the ids of these operations.
-func GrowthClasses() []string { return slices.Sorted(maps.Keys(growth())) }
-
-const allVote = "all-vote"
-
-// letAllVote hides the reports of the nodes from the leader of shard 0, which would otherwise
-// remove the further voters at once. It does so when the fault ends.
-func letAllVote(inj *injection) (end func()) {
-	command := "add-voters " + inj.fault.Mode
-	for _, n := range inj.Topology.Nodes {
-		command += " " + n.Name
-	}
-	return allOf([]func(){inj.disturbMessages("move: report request", vnet.Fate{Reset: true}), inj.adminAction(command, inj.Topology.Founders(), true)})
+// GrowthClasses lists the ids of these operations, and of those that need zones or more nodes.
+func GrowthClasses() []string {
+	return slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(growth())), maps.Keys(zoneFaults()))))
 }

@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -37,10 +38,29 @@ func CheckSchedule(s *schedule.Schedule) error {
 	if secret := "--secret-file=" + schedule.SecretFile; s.Workload.Has(workload.FeatureTokens) && !slices.Contains(s.Flags, secret) {
 		return fmt.Errorf("schedule: workload: the feature %s needs the flag %s", workload.FeatureTokens, secret)
 	}
+	if err := checkVoters(s); err != nil {
+		return fmt.Errorf("schedule: %w", err)
+	}
 	for i := range s.Faults {
 		if err := checkFault(s, &s.Faults[i]); err != nil {
 			return fmt.Errorf("schedule: fault %d, %s: %w", i+1, s.Faults[i].ID, err)
 		}
+	}
+	return nil
+}
+
+func checkVoters(s *schedule.Schedule) error {
+	voting := s.Nodes
+	for i := range s.Nodes {
+		if s.IsNonVoting(schedule.NodeName(i)) {
+			voting--
+		}
+	}
+	if i := slices.IndexFunc(s.NonVoting, func(name string) bool { return !isNode(s, name) }); i >= 0 {
+		return fmt.Errorf("non_voting: there is no node %q", s.NonVoting[i])
+	}
+	if s.Nodes > 1 && min(voting, s.Replicas()) < 2 {
+		return errors.New("each shard would have a single voter, whose log is not known")
 	}
 	return nil
 }
@@ -60,6 +80,9 @@ func checkFault(s *schedule.Schedule, f *schedule.Fault) error {
 	}
 	if f.ID == lostMessage && (f.Amount < 0 || f.Amount > 1) {
 		return fmt.Errorf("amount %v: this is a share, from 0 to 1", f.Amount)
+	}
+	if f.ID == cluster.SetReplicas && !slices.Contains([]string{"3", "5", "7"}, f.Mode) {
+		return fmt.Errorf("mode %q: give 3, 5 or 7; of a single voter, the log is not known", f.Mode)
 	}
 	for _, name := range f.Nodes {
 		if err := checkNodes(s, name); err != nil {

@@ -33,6 +33,7 @@ func main() {
 	flag.Int64Var(&c.Operations, "operations", 0, "stop after this number of operations; 0: no limit")
 	flag.DurationVar(&c.Pause, "pause", 50*time.Millisecond, "average time between two operations of a client")
 	flag.StringVar(&endpoints, "endpoints", "", "base URLs, separated by commas")
+	flag.StringVar(&c.Zone, "zone", "", "zone of the clients that look up the addresses of the nodes")
 	flag.DurationVar(&c.Tick, "tick", 0, "begin operations only at multiples of this time; 0: at any time")
 	flag.Float64Var(&c.Rate, "rate", 0, "operations a second of all clients together, instead of -pause")
 	flag.BoolVar(&c.Shared, "shared", false, "use one Go client, which auto-batches the calls")
@@ -41,7 +42,7 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&lifetime, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], add-voters SHARD NODES, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -128,21 +129,23 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 		return cl.DrainNode(ctx, about, name == "undrain")
 	case "remove":
 		return remove(ctx, cl, about)
+	case "leader-zone":
+		return cl.ChangeSettings(ctx, wire.SettingsChange{LeaderZone: &about})
 	}
-	var shard uint32
-	if _, err := fmt.Sscan(about, &shard); err != nil {
+	var number uint32
+	if _, err := fmt.Sscan(about, &number); err != nil {
 		return nil, fmt.Errorf("action %q: %w", name, err)
 	}
 	_, nodes, _ := strings.Cut(about, " ")
 	switch name {
-	case "add-voters":
-		return struct{}{}, addVoters(ctx, shard, strings.Fields(nodes))
+	case "replicas":
+		return cl.ChangeSettings(ctx, wire.SettingsChange{Replicas: &number})
 	case "transfer":
-		return cl.TransferLeader(ctx, shard, nodes)
+		return cl.TransferLeader(ctx, number, nodes)
 	case "snapshot":
-		return cl.Snapshot(ctx, shard)
+		return cl.Snapshot(ctx, number)
 	case "split":
-		return cl.SplitShard(ctx, shard)
+		return cl.SplitShard(ctx, number)
 	}
 	return nil, fmt.Errorf("no action %q", name)
 }

@@ -31,7 +31,7 @@ type action struct {
 
 // recordAction checks the reply of a client that has just been started with the command.
 func (ad *administration) recordAction(command string, c *cluster.Client) {
-	a := &action{words: strings.Fields(command), outcome: wire.Unknown, began: ad.Timeline.Elapsed()}
+	a := &action{words: strings.Split(command, " "), outcome: wire.Unknown, began: ad.Timeline.Elapsed()}
 	ad.actions = append(ad.actions, a)
 	c.OnExit = func() {
 		a.ended = ad.Timeline.Elapsed()
@@ -48,6 +48,9 @@ func (ad *administration) recordAction(command string, c *cluster.Client) {
 }
 
 func (ad *administration) wrongReply(a *action, text json.RawMessage) string {
+	if !slices.Contains([]string{"split", "transfer", "snapshot"}, a.words[0]) {
+		return "" // the slot table shows their effect at the end
+	}
 	var reply struct {
 		wire.TransferReply
 		NewShard uint32            `json:"new_shard"`
@@ -120,7 +123,7 @@ func (ad *administration) contradictedAction(table wire.Table) string {
 			return fmt.Sprintf("%s is %s, and the last action for it was one of %q", n.Name, state, possible)
 		}
 	}
-	return ""
+	return ad.contradictedSettings(table.Settings)
 }
 
 // possibleLastActions lists the actions for a node that may have taken effect last. To join counts

@@ -45,7 +45,7 @@ func (lv *liveness) checkChangesEnd() {
 	lv.nemesis.HealAll()
 	var status wire.ClusterStatus
 	lv.eventually("unfinished-changes", finishTime, func() string {
-		lv.replaceDisks(status.Table.Nodes)
+		lv.replaceDisks(status.Table)
 		return lv.unfinished(&status)
 	})
 	lv.Journal.Reach("splits and moves have ended")
@@ -58,13 +58,14 @@ func (lv *liveness) checkChangesEnd() {
 		}
 		return cmp.Or(lv.unfinished(&status), lv.administration.contradictedAction(status.Table)) // it may be old
 	})
+	lv.checkNearestReads()
 	lv.checkCompaction()
 }
 
 // replaceDisks starts the nodes that have refused their disks with empty ones, as an administrator
 // would. It does the same for a lost node if too few others are left to take its replicas.
-func (lv *liveness) replaceDisks(registered []wire.Node) {
-	tooFew := len(registered) > 0 && len(lv.usable(registered)) < cluster.MaxReplicas
+func (lv *liveness) replaceDisks(table wire.Table) {
+	tooFew := len(table.Nodes) > 0 && len(lv.usable(table, false)) < int(table.Settings.Replicas)
 	for _, n := range lv.Topology.Present() {
 		if n.Broken && (!n.Lost || tooFew) {
 			start := lv.Supervisor.WipeDisk(n)
@@ -85,7 +86,7 @@ func (lv *liveness) unfinished(status *wire.ClusterStatus) (why string) {
 	if splits := status.Table.Splits; len(splits) > 0 {
 		return fmt.Sprintf("shard %d is still being split: %+v", splits[0].Shard, splits[0])
 	}
-	if why := lv.misplaced(status.Table.Nodes); why != "" {
+	if why := cmp.Or(lv.misplaced(status.Table), lv.misplacedInZones(*status)); why != "" {
 		return why
 	}
 	var plan wire.PlacementPlan
@@ -100,10 +101,10 @@ func (lv *liveness) unfinished(status *wire.ClusterStatus) (why string) {
 	return strings.Join(plan.Blocked, "; ")
 }
 
-// usable names the nodes that can have replicas.
-func (lv *liveness) usable(nodes []wire.Node) (names []string) {
-	for _, n := range nodes {
-		if !n.Draining && !lv.Topology.Node(n.Name).Lost {
+// usable names the nodes that can have voters, or those that can have read replicas.
+func (lv *liveness) usable(table wire.Table, nonVoting bool) (names []string) {
+	for _, n := range table.Nodes {
+		if lv.Schedule.IsNonVoting(n.Name) == nonVoting && !n.Draining && !lv.Topology.Node(n.Name).Lost {
 			names = append(names, n.Name)
 		}
 	}
@@ -112,21 +113,21 @@ func (lv *liveness) usable(nodes []wire.Node) (names []string) {
 
 // misplaced compares the members of all shards, and the directories on all disks, with the nodes of
 // the cluster.
-func (lv *liveness) misplaced(nodes []wire.Node) string {
-	usable := lv.usable(nodes)
+func (lv *liveness) misplaced(table wire.Table) string {
+	usable := lv.usable(table, false)
 	for _, shard := range lv.Topology.ShardNumbers() {
 		voters := lv.Tap.Voters(uint32(shard))
 		on := map[string]bool{}
 		for _, id := range voters {
 			on[tap.NodeOf(id)] = slices.Contains(usable, tap.NodeOf(id))
 		}
-		if want := min(cluster.MaxReplicas, len(usable)); len(voters) != want || len(on) != want || slices.ContainsFunc(voters, func(id string) bool { return !on[tap.NodeOf(id)] }) {
+		if want := min(int(table.Settings.Replicas), len(usable)); len(voters) != want || len(on) != want || slices.ContainsFunc(voters, func(id string) bool { return !on[tap.NodeOf(id)] }) {
 			return fmt.Sprintf("shard %d has the voters %q, and should have %d of the nodes %q", shard, voters, want, usable)
 		}
 		for _, n := range lv.Topology.Alive() {
 			_, missing := n.Disk.Stat(cluster.DataDir + "/" + nodedisk.ReplicaDirectory(uint32(shard)))
 			has := missing == 0
-			if _, votes := on[n.Name]; has != votes {
+			if _, votes := on[n.Name]; has != (votes || slices.Contains(lv.Topology.ReadReplicas(shard), n)) {
 				return fmt.Sprintf("shard %d has the voters %q, and %s has a directory for it: %t", shard, voters, n.Name, has)
 			}
 		}

@@ -158,7 +158,7 @@ func TestNodeThatForwardsOwnReadsIsReported(t *testing.T) {
 		read(1002, "b", "n1"), // answers the client of another node
 	}
 	asked := w.Topology.Voters(0)
-	if got := w.liveness.notAnsweredBySelf(asked[:2], reads, 1000); len(got) != 1 || got[0] != asked[1] {
+	if got := w.liveness.answeredElsewhere(asked[:2], reads, 1000, w.liveness.itselfIfVoter); len(got) != 1 || got[0] != asked[1] {
 		t.Errorf("%v left reads to others, want n2", got)
 	}
 }

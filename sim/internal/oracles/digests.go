@@ -43,7 +43,7 @@ func (lc *LogChecker) readDigests(c *cluster.Client) (wire.ClusterStatus, error)
 		return status, err
 	}
 	for _, shard := range status.Shards {
-		for _, r := range shard.Replicas {
+		for _, r := range slices.Concat(shard.Replicas, shard.ReadReplicas) {
 			if n := lc.Topology.Node(r.ID); r.Status != nil && n != nil && !n.BeyondRaft {
 				lc.reportedDigests = append(lc.reportedDigests, reportedDigest{r.ID, int(shard.Shard), r.Status.AppliedIndex, r.Status.Digest, lc.Timeline.Now()})
 			}

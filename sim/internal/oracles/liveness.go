@@ -40,7 +40,7 @@ func (lv *liveness) check() {
 		return why
 	})
 	lv.checkExpiry()
-	lv.finalReads(alive)
+	lv.finalReads("final reads", 1000, alive, lv.itselfIfVoter)
 	lv.runFinalAction("final writes", "not every key can be written", alive, "write-all", "2000")
 	lv.addMissingWrites(alive)
 	lv.checkTransactionsEnd()
@@ -77,29 +77,39 @@ func (lv *liveness) addMissingWrites(alive []*cluster.Node) {
 }
 
 // finalReads reads every key at every running node. A node that cannot answer forwards the read to
-// another one. Nodes that did not answer all reads of their own shards themselves are asked
-// again.
-func (lv *liveness) finalReads(asked []*cluster.Node) {
-	const oracle = "final reads"
-	for end, first := lv.Timeline.Now().Add(convergenceTime), 1000; len(asked) > 0 && !lv.Journal.Stopped; first += len(asked) {
+// another one. Nodes whose reads were answered by other nodes than expected are asked again. first
+// is the number of the first client.
+func (lv *liveness) finalReads(oracle string, first int, asked []*cluster.Node, expected answerers) {
+	for end := lv.Timeline.Now().Add(convergenceTime); len(asked) > 0 && !lv.Journal.Stopped; first += len(asked) {
 		if lv.Timeline.Now() >= end {
-			lv.Journal.Fail(oracle, fmt.Sprintf("%s does not itself answer reads of its own shards within %s", asked[0].Name, convergenceTime))
+			lv.Journal.Fail(oracle, fmt.Sprintf("reads at %s are not answered by the nearest replica within %s", asked[0].Name, convergenceTime))
 			return
 		}
 		before := len(lv.History.Ops)
 		if !lv.runFinalAction(oracle, "not every replica serves every key", asked, "read-all", fmt.Sprint(first)) {
 			return
 		}
-		asked = lv.notAnsweredBySelf(asked, lv.History.Ops[before:], first)
+		asked = lv.answeredElsewhere(asked, lv.History.Ops[before:], first, expected)
 	}
 }
 
-// notAnsweredBySelf returns the nodes that forwarded a read of a key of their own shards. Client
+// answerers returns the nodes that may answer a read of a shard at n; none if all may.
+type answerers func(n *cluster.Node, shard int) []*cluster.Node
+
+func (lv *liveness) itselfIfVoter(n *cluster.Node, shard int) []*cluster.Node {
+	if lv.Topology.HasReplica(n, shard) {
+		return []*cluster.Node{n}
+	}
+	return nil
+}
+
+// answeredElsewhere returns the nodes with a read that an unexpected node has answered. Client
 // first+i asked node i.
-func (lv *liveness) notAnsweredBySelf(asked []*cluster.Node, reads []lin.Operation, first int) (list []*cluster.Node) {
+func (lv *liveness) answeredElsewhere(asked []*cluster.Node, reads []lin.Operation, first int, expected answerers) (list []*cluster.Node) {
 	for i, n := range asked {
 		if slices.ContainsFunc(reads, func(o lin.Operation) bool {
-			return o.Client == first+i && o.Output.Result != "" && o.Node != n.Name && lv.Topology.HasReplica(n, lv.Topology.ShardOf(&o))
+			may := namesOf(expected(n, lv.Topology.ShardOf(&o)))
+			return o.Client == first+i && o.Output.Result != "" && len(may) > 0 && !slices.Contains(may, o.Node)
 		}) {
 			list = append(list, n)
 		}
@@ -162,7 +172,7 @@ func disagreementOf(s wire.ShardStatus, living map[string]bool, commit uint64) s
 		return fmt.Sprintf("shard %d has no leader", s.Shard)
 	}
 	digests := map[uint64]string{}
-	for _, r := range s.Replicas {
+	for _, r := range slices.Concat(s.Replicas, s.ReadReplicas) {
 		switch {
 		case !living[r.ID]:
 		case r.Status == nil:

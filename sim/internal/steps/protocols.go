@@ -110,7 +110,7 @@ func ofTopology() []Protocol {
 			call("slot table", "GET /v1/shard/table ", "", ""),
 			call("release", "POST /v1/shard/release-part", "", "parent"), entry("release-part", "parent"),
 		),
-		Protocol{Name: "move", UsedBy: []string{"drain", "remove-node", "lost-node", "wiped-disk", "new-node"}}.with(
+		Protocol{Name: "move", UsedBy: []string{"drain", "remove-node", "lost-node", "wiped-disk", "new-node", "set-replicas"}}.with(
 			call("report", "GET /v1/node/report", "", ""),
 			call("new replica", "POST /v1/node/replica", "", "learner"),
 			logged("replica made", "made a replica of a shard", "learner"),
@@ -121,6 +121,9 @@ func ofTopology() []Protocol {
 			entry("register-shard", ""),
 		),
 		Protocol{Name: "departure", UsedBy: []string{"drain", "remove-node"}}.with(entry("drain-node", ""), entry("remove-node", "")),
+		Protocol{Name: "settings", UsedBy: []string{"set-replicas", "leader-zone"}}.with(
+			call("change", "POST /v1/shard/settings", "forwarder", ""), entry("change-settings", ""),
+		),
 		Protocol{Name: "join", UsedBy: []string{"new-node", "wiped-disk"}}.with(
 			call("search", "GET /v1/node ", "joiner", ""),
 			call("registration", "POST /v1/shard/change-node", "joiner", ""), entry("register-node", ""),

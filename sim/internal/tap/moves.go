@@ -6,8 +6,9 @@ import "slices"
 // and an old one is removed. Raft is safe in any order, so clients notice a wrong one only if
 // further replicas fail just then. These checks see it in the log.
 
-// fewestVoters is how many voters a move must leave.
-const fewestVoters = 3
+// AllowVoters says that somebody has asked for so many voters of each shard. From now on a move may
+// leave that few, whatever the reply is.
+func (t *Tap) AllowVoters(replicas int) { t.report.fewestVoters = min(t.report.fewestVoters, replicas) }
 
 // progress is how far a replica that began without a log can be.
 type progress struct {
@@ -17,6 +18,18 @@ type progress struct {
 	// All entries up to this index were sent to it. Replies would not do: it may have applied
 	// entries whose acknowledgement was never sent.
 	sent uint64
+}
+
+// checkReadReplicas looks at the members on non-voting nodes. That these cannot lead or count for a
+// majority follows: the other checks count only voters.
+func (s *shard) checkReadReplicas(c *configuration) {
+	isNonVoting := func(id string) bool { return slices.Contains(s.report.config.NonVoting, NodeOf(id)) }
+	if i := slices.IndexFunc(c.voters, isNonVoting); i >= 0 {
+		s.fail("read-replica-votes", "entry %d gives %s a vote, and its node is non-voting", c.index, c.voters[i])
+	}
+	if slices.ContainsFunc(c.learners, isNonVoting) {
+		s.report.reach("shard with a read replica")
+	}
 }
 
 // checkMove compares a new configuration with those before it in the log.
@@ -37,7 +50,7 @@ func (s *shard) checkMove(c *configuration) {
 		}
 	}
 	for _, id := range before.voters {
-		if !slices.Contains(c.voters, id) && len(c.voters) < fewestVoters && !s.report.lostData[NodeOf(id)] {
+		if !slices.Contains(c.voters, id) && len(c.voters) < s.report.fewestVoters && !s.report.lostData[NodeOf(id)] {
 			s.fail("move-keeps-voters", "entry %d removes %s, which has lost no data, and leaves only the voters %q", c.index, id, c.voters)
 		}
 	}

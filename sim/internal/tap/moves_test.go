@@ -101,3 +101,15 @@ func TestRemovedReplicaIsNotAddedAgain(t *testing.T) {
 		m.ask("c", "d", appendEntries, request{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, Entries: append(entries(4, 3), e)})
 	})
 }
+
+func TestMoveKeepsAsManyVotersAsWereAskedFor(t *testing.T) {
+	checkMove(t, "five were asked for", func(m *move) {
+		m.tap.report.fewestVoters = 5
+		m.change("a b c d", "")
+	}, "move-keeps-voters")
+	checkMove(t, "five, and then three", func(m *move) {
+		m.tap.report.fewestVoters = 5
+		m.tap.AllowVoters(3)
+		m.leaveThreeVoters()
+	})
+}

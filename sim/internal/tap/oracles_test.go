@@ -42,6 +42,10 @@ func violations() map[string]func(p *play) {
 			m.leaveThreeVoters()
 			m.change("a b", "")
 		},
+		"read-replica-votes: gives e a vote": func(p *play) {
+			p.tap.report.config.NonVoting = []string{"e"}
+			(&move{p, 4}).addLearner()
+		},
 		"raft-one-leader: both lead in term 2": func(p *play) {
 			p.ask("b", "c", appendEntries, request{Term: 2})
 		},

@@ -91,7 +91,8 @@ func Oracles() []Doc {
 		{"raft-snapshot", "a snapshot that is sent ends at a committed entry, has its term, and can be restored"},
 		{"raft-removed", "a replica that was removed from its shard is never added again under its id. When its node has deleted it, it never takes part again"},
 		{"move-caught-up", "a learner gets a vote only after it was sent all entries that were committed before it was added"},
-		{"move-keeps-voters", "a voter is removed only if three others stay, or if the disk of its node was damaged"},
+		{"move-keeps-voters", "a voter is removed only if as many others stay as the lowest number of replicas that was asked for, or if the disk of its node was damaged"},
+		{"read-replica-votes", "no replica on a non-voting node gets a vote"},
 		{"raft-wrong-disk", "nodes do not exchange messages with a node whose disk was emptied or belongs to another node"},
 		{"durable-promise", "what a node has promised (its term, its vote, entries that it acknowledged or, as leader, announced as committed) is durable on its disk. Checked after crashes and at random acknowledgements"},
 	}
@@ -143,6 +144,7 @@ func Probes() []Doc {
 		{"majority has entries of former terms only, not committed", "a majority had entries of earlier terms that were not committed yet (figure 8 of the Raft paper)"},
 		{"members of a shard changed", "a shard got or lost a replica, or one began to vote"},
 		{"shard with five voters", "a shard got its fifth voter"},
+		{"shard with a read replica", "a shard got a replica on a non-voting node"},
 		{"node restarted", "a node started again"},
 		{"one entry sent", "a leader sent a message with one entry"},
 		{"connection with TLS", "nodes with a secret connected to each other"},

@@ -41,6 +41,7 @@ func commandNames() map[store.CommandKind]string {
 		store.CommandDecide: "decide", store.CommandFinish: "finish", store.CommandForget: "forget",
 		store.CommandRegisterShard: "register-shard", store.CommandRegisterNode: "register-node",
 		store.CommandDrainNode: "drain-node", store.CommandCancelDrain: "drain-node", store.CommandRemoveNode: "remove-node",
+		store.CommandChangeSettings: "change-settings", store.CommandRegisterReadReplicas: "register-shard",
 		store.CommandCreateToken: "create-token", store.CommandRevokeToken: "revoke-token",
 		store.CommandPlanSplit: "plan-split", store.CommandSplit: "split", store.CommandAdvanceSplit: "advance-split", store.CommandReleaseSplit: "release-part",
 	}

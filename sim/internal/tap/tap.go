@@ -1,6 +1,8 @@
 package tap
 
 import (
+	"cmp"
+
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
@@ -17,6 +19,10 @@ type Config struct {
 	Voters map[uint32][]string
 	// PeerPort is the port of the Raft connections; all others are of clients. Default 7080.
 	PeerPort int
+	// Replicas is how many voters each shard shall have at first; 0: three. See AllowVoters.
+	Replicas int
+	// NonVoting names the nodes that may have only read replicas.
+	NonVoting []string
 	// Message, if not nil, is called for each message when it is sent.
 	Message func(what Message, shard uint32, from, to string)
 	// Signal, if not nil, is called while the bytes that show it are sent.
@@ -41,16 +47,17 @@ type Tap struct {
 
 // reporter records the messages, and passes on failures, probes and signals.
 type reporter struct {
-	config      Config
-	decoder     *decoder
-	lostData    map[string]bool // nodes whose disk was ever damaged
-	failed      map[string]int
-	reached     map[string]int
-	acks        int           // number of acknowledgements so far
-	now         timeline.Time // time of the current message
-	messages    []*traceviewer.Message
-	current     *traceviewer.Message // the one that is being checked, or nil
-	explanation explanation
+	config       Config
+	decoder      *decoder
+	lostData     map[string]bool // nodes whose disk was ever damaged
+	fewestVoters int             // that a move must leave
+	failed       map[string]int
+	reached      map[string]int
+	acks         int           // number of acknowledgements so far
+	now          timeline.Time // time of the current message
+	messages     []*traceviewer.Message
+	current      *traceviewer.Message // the one that is being checked, or nil
+	explanation  explanation
 }
 
 var _ vnet.Tap = (*Tap)(nil)
@@ -63,7 +70,7 @@ func New(c Config) *Tap {
 	if c.DurableEvery == 0 {
 		c.DurableEvery = 256
 	}
-	r := &reporter{config: c, decoder: newDecoder(), lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
+	r := &reporter{config: c, fewestVoters: cmp.Or(c.Replicas, 3), decoder: newDecoder(), lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
 	return &Tap{report: r, shards: &shardSet{map[uint32]*shard{}, r}, connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}}
 }
 

@@ -59,6 +59,7 @@ func (s *shard) recordConfiguration(e *logEntry) {
 		s.report.reach("shard with five voters")
 	}
 	s.known.configurations = append(s.known.configurations, c)
+	s.checkReadReplicas(c)
 	s.checkMove(c)
 }
 
@@ -110,6 +111,11 @@ func (t *Tap) Voters(shard uint32) []string {
 	return t.shards.get(shard).known.committedConfiguration().voters
 }
 
+// Learners lists the other members of that configuration.
+func (t *Tap) Learners(shard uint32) []string {
+	return t.shards.get(shard).known.committedConfiguration().learners
+}
+
 // PossibleVoters lists the sets of voters that a replica of a shard may go by: the committed one,
 // later ones, and each of these with one of its learners, whose vote a leader may not have sent.
 func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
@@ -121,7 +127,9 @@ func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
 		}
 		sets = append(sets, c.voters)
 		for _, learner := range c.learners {
-			sets = append(sets, append(slices.Clone(c.voters), learner))
+			if !slices.Contains(t.report.config.NonVoting, NodeOf(learner)) {
+				sets = append(sets, append(slices.Clone(c.voters), learner))
+			}
 		}
 	}
 	return sets
