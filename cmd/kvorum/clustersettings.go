@@ -10,9 +10,10 @@ import (
 )
 
 type clusterSettingsCmd struct {
-	Replicas   *uint32 `placeholder:"N" help:"Voting replicas of each shard: 1, 3, 5 or 7."`
-	LeaderZone *string `placeholder:"ZONE" help:"The zone in which leaders shall be; \"\" for any."`
-	connection `embed:""`
+	Replicas     *uint32 `placeholder:"N" help:"Voting replicas of each shard: 1, 3, 5 or 7."`
+	LeaderZone   *string `placeholder:"ZONE" xor:"zone" help:"The zone in which leaders shall be."`
+	NoLeaderZone bool    `xor:"zone" help:"Let leaders be in any zone again."`
+	connection   `embed:""`
 }
 
 // Run changes the settings that are given, and prints all of them.
@@ -23,6 +24,9 @@ func (c *clusterSettingsCmd) Run(p *program) error {
 	}
 	defer kv.Close()
 	change := wire.SettingsChange{Replicas: c.Replicas, LeaderZone: c.LeaderZone}
+	if c.NoLeaderZone {
+		change.LeaderZone = new("")
+	}
 	now, err := settingsAfter(p, kv, change)
 	if err != nil {
 		return err

@@ -39,10 +39,11 @@ func (s *Supervisor) args(n *Node) []string {
 	} else {
 		args = append(args, "--insecure")
 	}
+	zone := s.schedule.ZoneOf(n.Name)
 	if args = append(args, s.schedule.Flags...); n == s.topology.Router {
-		return append(s.routerArgs(n, args), "--zone="+s.schedule.ClientZone())
+		args, zone = s.routerArgs(n, args), s.schedule.ClientZone()
 	}
-	if zone := s.schedule.ZoneOf(n.Name); zone != "" {
+	if zone != "" {
 		args = append(args, "--zone="+zone)
 	}
 	if s.schedule.IsNonVoting(n.Name) {
