@@ -141,7 +141,7 @@ func TestClusterStatusOfManyShardsFitsTheTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	if len(lines) != 2+13+1+13 {
+	if len(lines) != 3+13+1+13 {
 		t.Errorf("%d lines", len(lines))
 	}
 	for _, line := range lines {

@@ -141,6 +141,9 @@ func (r *relief) judge(shard int, from, to choice) (move reliefMove, helps bool)
 	others = r.cluster.staying(others)
 	inZoneOf := func(c choice) int { return r.cluster.othersInZone(others, r.cluster.Nodes[c.place].Name) }
 	morePairs := max(inZoneOf(to)-inZoneOf(from), 0)
+	if nodes := r.cluster.Nodes; r.cluster.isInLeaderZone(&nodes[from.place]) && !r.cluster.isInLeaderZone(&nodes[to.place]) && inZoneOf(from) == 0 {
+		morePairs++ // to lose the zone of leaders counts alike, or the replica would come back
+	}
 	after := max(r.fullness(from.place, -size), r.fullness(to.place, size))
 	return reliefMove{shard, from, to, [4]float64{float64(morePairs), float64(to.cost[moves]), -was, after}}, morePairs == 0 || was > quiteFull
 }

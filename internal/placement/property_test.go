@@ -15,6 +15,7 @@ import (
 // anywhere, and what is left of plans that did not end.
 func drawCluster(t *rapid.T) Cluster {
 	c := Cluster{ReplaceAfter: 5 * time.Minute, Factor: rapid.IntRange(0, 5).Draw(t, "factor")}
+	c.LeaderZone = rapid.SampledFrom([]string{"", "a"}).Draw(t, "zone of leaders")
 	var names []string
 	for i := range rapid.IntRange(1, 8).Draw(t, "nodes") {
 		names = append(names, fmt.Sprint("n", i+1))

@@ -11,20 +11,22 @@ import (
 type readZone struct {
 	cluster *Cluster
 	name    string
-	held    map[string]int // by node: the number of its read replicas
+	held    map[string]int   // by node: the number of its read replicas
+	shares  map[string]int64 // by node: how much one of them counts, see Cluster.shares
 }
 
 // readZones lists the zones that have non-voting nodes, by name.
 func (c *Cluster) readZones() (zones []*readZone) {
-	for _, n := range c.Nodes {
+	shares := c.shares()
+	for place, n := range c.Nodes {
 		if !n.NonVoting {
 			continue
 		}
 		at := slices.IndexFunc(zones, func(z *readZone) bool { return z.name == n.Zone })
 		if at < 0 {
-			at, zones = len(zones), append(zones, &readZone{cluster: c, name: n.Zone, held: map[string]int{}})
+			at, zones = len(zones), append(zones, &readZone{cluster: c, name: n.Zone, held: map[string]int{}, shares: map[string]int64{}})
 		}
-		zones[at].held[n.Name] = 0
+		zones[at].held[n.Name], zones[at].shares[n.Name] = 0, shares[place]
 	}
 	for _, z := range zones {
 		for i := range c.Shards {
@@ -45,13 +47,18 @@ func (z *readZone) holders(s *Shard) []string {
 	})
 }
 
-// emptiest returns the healthy node with the fewest replicas among those that have space for a new
-// one of a shard; "" if there is none.
+// load is how full a node counts with so many more replicas.
+func (z *readZone) load(node string, more int) int64 {
+	return int64(z.held[node]+more) * z.shares[node]
+}
+
+// emptiest returns the healthy node with the least load among those that have space for a new
+// replica of a shard; "" if there is none.
 func (z *readZone) emptiest(s *Shard) (best string) {
 	holders := z.holders(s)
 	for _, n := range z.cluster.Nodes {
-		held, isOfZone := z.held[n.Name]
-		if isOfZone && n.isHealthy() && s.Bytes <= n.FreeBytes && !slices.Contains(holders, n.Name) && (best == "" || held < z.held[best]) {
+		_, isOfZone := z.held[n.Name]
+		if isOfZone && n.isHealthy() && s.Bytes <= n.FreeBytes && !slices.Contains(holders, n.Name) && (best == "" || z.load(n.Name, 1) < z.load(best, 1)) {
 			best = n.Name
 		}
 	}
@@ -70,11 +77,11 @@ func (z *readZone) kept(s *Shard) string {
 	if len(staying) == 0 {
 		return ""
 	}
-	return slices.MinFunc(staying, func(a, b string) int { return cmp.Compare(z.held[a], z.held[b]) })
+	return slices.MinFunc(staying, func(a, b string) int { return cmp.Compare(z.load(a, 0), z.load(b, 0)) })
 }
 
 // placeReadReplicas gives each zone with non-voting nodes one read replica of each shard, and
-// spreads them evenly over these nodes. Only a leader with a majority can change them.
+// spreads them over these nodes by capacity. Only a leader with a majority can change them.
 func (p *planner) placeReadReplicas() {
 	for _, z := range p.cluster.readZones() {
 		for more := true; more; { // a removal may make space for another shard
@@ -102,7 +109,7 @@ func (p *planner) completeReadReplica(z *readZone, s *Shard) {
 
 func (p *planner) spreadReadReplica(z *readZone, s *Shard) {
 	from, to := z.kept(s), z.emptiest(s)
-	if from != "" && to != "" && p.cluster.node(from).isReachable() && z.held[from] > z.held[to]+1 {
+	if from != "" && to != "" && p.cluster.node(from).isReachable() && z.load(from, 0) > z.load(to, 1) {
 		p.moveReadReplica(z, s, to, fmt.Sprintf("node %s has %s, node %s has %d", from, count(z.held[from], "read replica"), to, z.held[to]))
 	}
 }

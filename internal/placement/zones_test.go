@@ -85,10 +85,11 @@ func TestEachZoneGetsOneReadReplicaOfEachShard(t *testing.T) {
 			nodes: []string{r1 + " drained", r2}, shards: []string{"n1* ~r1 +~r2"},
 			want: []string{"add a read replica of shard 0 on node r2: its zone needs one", "remove the replica of shard 0 from node r1: node r1 is drained"},
 		},
-		"a node is down": {nodes: []string{r1 + " unreachable=1m", r2}, shards: []string{"n1* ~r1"}},
+		"a node is small": {nodes: []string{r1 + " capacity=100", r2 + " capacity=20"}, shards: []string{"n1* ~r1", "n1* ~r1"}},
+		"a node is down":  {nodes: []string{r1 + " unreachable=1m", r2}, shards: []string{"n1* ~r1"}},
 		"a node is lost": {
 			nodes: []string{r1 + " unreachable=5m", r2}, shards: []string{"n1* ~r1"},
-			want: []string{"add a read replica of shard 0 on node r2: its zone needs one", "remove the replica of shard 0 from node r1: node r1 has been silent for 5m0s"},
+			want: []string{"add a read replica of shard 0 on node r2: its zone needs one", "remove the replica of shard 0 from node r1: node r1 has been unreachable for 5m0s"},
 		},
 		"the last node is drained": {
 			nodes: []string{r1 + " drained"}, shards: []string{"n1* ~r1"},
