@@ -87,7 +87,7 @@ func TestEventsOfFaultsExist(t *testing.T) {
 
 func TestSeedsAimAtEveryStepAndRole(t *testing.T) {
 	drawn := map[string]bool{}
-	for seed := range uint64(2000) {
+	for seed := range uint64(4000) {
 		s := schedule.Draw(seed, schedule.Defaults{Common: CommonClasses(), Topology: DrawTopology, Aimed: DrawAimed}, DrawFault)
 		for _, f := range s.Faults {
 			for _, name := range slices.Concat(f.Nodes, s.Workload.Features, []string{f.ID, f.Mode}) {
