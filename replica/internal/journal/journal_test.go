@@ -54,21 +54,39 @@ func TestDamageIsRefusedOrHarmless(t *testing.T) {
 	})
 }
 
+// newFullRing has one free block. A checkpoint has ended, but no frame names the new tail yet.
+func newFullRing(t *testing.T) *testNode {
+	n := newTestNode(t)
+	j, log := n.journal, n.logs[0]
+	fill(t, log, 12)
+	synctest.Wait()
+	log.stream.archiving.Lock() // delays the second checkpoint
+	for j.head+block < j.last.tail+MinBytes {
+		fill(t, log, 1)
+	}
+	log.stream.archiving.Unlock()
+	synctest.Wait()
+	return n
+}
+
+func TestJ4TornFrameDoesNotOverwriteTheOldTail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFullRing(t)
+		log := n.logs[0]
+		n.faults = []fault{losesFirstHalf}
+		_ = log.StoreLogs(newEntries(log.span().last+1, 1, 1, block+1000))
+		n.crash(true)
+		must(t, n.start())
+		n.crash(false)
+	})
+}
+
 // In a full ring, the block after the last frame is free only once that frame is durable (J4).
 func TestPowerLossWhileAFullRingStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newTestNode(t)
-		j, log := n.journal, n.logs[0]
-		fill(t, log, 12)
-		synctest.Wait()
-		log.stream.archiving.Lock() // delays the second checkpoint
-		for j.head+block < j.last.tail+MinBytes {
-			fill(t, log, 1)
-		}
-		log.stream.archiving.Unlock()
-		synctest.Wait()
+		n := newFullRing(t)
 		n.faults = []fault{isOnlyCached} // the empty frame that names the new tail
-		_ = log.DeleteRange(1, 1)
+		_ = n.logs[0].DeleteRange(1, 1)
 		n.crash(false)
 		n.beforeIO = func() { n.faults = []fault{losesFirstHalf} }
 		_ = n.start()
