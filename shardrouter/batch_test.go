@@ -65,6 +65,9 @@ func (s *scriptedBatches) ExecuteBatch(_ context.Context, requests []*kv.Request
 }
 
 func (s *scriptedBatches) Next() (_ kv.Reply, err error) {
+	if len(s.errs) == 0 {
+		return kv.Reply{}, wire.Invalid("more operations than expected")
+	}
 	err, s.errs = s.errs[0], s.errs[1:]
 	return kv.Reply{}, err
 }

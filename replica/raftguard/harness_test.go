@@ -101,14 +101,18 @@ func (f *indexFSM) CheckSnapshot(content io.Reader, _ uint64) error {
 	return err
 }
 
-// slowLog takes a time for each write.
+// slowLog takes a time for each write, and may refuse it.
 type slowLog struct {
 	raft.LogStore
-	takes time.Duration
+	takes   time.Duration
+	refusal error // of new entries
 }
 
 func (l *slowLog) StoreLogs(entries []*raft.Log) error {
 	time.Sleep(l.takes)
+	if l.refusal != nil {
+		return l.refusal
+	}
 	return l.LogStore.StoreLogs(entries)
 }
 
