@@ -59,7 +59,7 @@ func (a *Admin) ChangeSplit(ctx context.Context, kind store.CommandKind, split s
 	}
 	switch applied.Result.Code {
 	case store.OK:
-		if kind == store.CommandPlanSplit {
+		if kind == store.CommandPlanSplit || kind == store.CommandPlanAutomaticSplit {
 			split.NewShard, split.Epoch, split.State = applied.Result.Shard, applied.Result.Epoch, store.SplitPlanned
 		}
 		return split, nil

@@ -53,6 +53,8 @@ const (
 	CommandAdvanceSplit CommandKind = 35 // shard 0 only: says how far the split is
 	CommandSplit        CommandKind = 36 // hands slots of this shard to a new one
 	CommandReleaseSplit CommandKind = 37 // drops what the parent kept for the new shard
+	// CommandPlanSplit for a split that the cluster has decided on by itself
+	CommandPlanAutomaticSplit CommandKind = 70
 )
 
 // Condition under which a put or delete takes effect. The numbers are part of the log format.

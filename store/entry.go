@@ -74,7 +74,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = appendToken(dst, c.Token)
 	case CommandChangeSettings, CommandInitSettings:
 		dst = appendSettings(dst, c.Settings)
-	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
+	case CommandPlanSplit, CommandPlanAutomaticSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
 		dst = appendSplitCommand(dst, c)
 	}
 	return dst
@@ -289,7 +289,7 @@ func decodeCommand(c *cursor, cmd *Command) {
 		cmd.Members = decodeMembers(c)
 	case CommandPrepareRestore:
 		cmd.SlotRevision = Revision(c.uvarint())
-	case CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
+	case CommandPlanSplit, CommandPlanAutomaticSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
 		decodeSplitCommand(c, cmd)
 	case CommandRegisterNode, CommandCancelDrain:
 		cmd.ClusterNode = new(decodeNode(c))

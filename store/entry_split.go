@@ -12,6 +12,9 @@ func appendSplitCommand(dst []byte, c *Command) []byte {
 		s = &Split{State: SplitPlanned} // the state machine refuses it
 	}
 	switch c.Kind {
+	case CommandPlanAutomaticSplit:
+		dst = binary.AppendUvarint(dst, uint64(s.Epoch))
+		fallthrough
 	case CommandPlanSplit:
 		dst = binary.AppendUvarint(dst, uint64(s.Parent))
 		return append(dst, s.Slots[:]...)
@@ -30,6 +33,9 @@ func decodeSplitCommand(c *cursor, cmd *Command) {
 	s := new(Split)
 	cmd.Split = s
 	switch cmd.Kind {
+	case CommandPlanAutomaticSplit:
+		s.Epoch = Epoch(c.uvarint())
+		fallthrough
 	case CommandPlanSplit:
 		s.Parent, s.Slots = Shard(c.uvarint32()), c.slotSet()
 	case CommandAdvanceSplit:

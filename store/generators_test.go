@@ -21,9 +21,9 @@ var topics = [][]CommandKind{
 	{CommandPut, CommandIncrement, CommandPut, CommandDelete, CommandIncrement, CommandSetExpiry},
 	{CommandPrepareRestore, CommandRestore, CommandRestore, CommandRestore, CommandDelete},
 	{CommandPut, CommandDeletePrefix, CommandTick, CommandTermStart, CommandInit},
-	{CommandPlanSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit, CommandRegisterShard},
+	{CommandPlanSplit, CommandPlanAutomaticSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit, CommandRegisterShard},
 	{CommandRegisterNode, CommandRegisterNode, CommandDrainNode, CommandDrainNode, CommandCancelDrain, CommandRemoveNode, CommandRemoveNode, CommandCreateToken, CommandRevokeToken},
-	{CommandInitSettings, CommandChangeSettings, CommandRegisterReadReplicas},
+	{CommandInitSettings, CommandChangeSettings, CommandRegisterReadReplicas, CommandPlanAutomaticSplit},
 }
 
 // The exported generators are for package store_test.
@@ -145,6 +145,8 @@ func drawAdministration(t *rapid.T, c *Command) {
 		c.Shard, c.Members = shard, pick(t, "members", []Member{{name, "peer:1", "api:1"}, {"n4", "peer:2", "api:2"}}, nil)
 	case CommandPlanSplit:
 		c.Split = &Split{Parent: shard, Slots: GenSlots.Draw(t, "slots")}
+	case CommandPlanAutomaticSplit:
+		c.Split = &Split{Parent: shard, Slots: GenSlots.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2)}
 	case CommandSplit:
 		c.Split = &Split{NewShard: shard, Slots: GenSlots.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2, 3)}
 	case CommandAdvanceSplit:
@@ -158,6 +160,7 @@ func drawAdministration(t *rapid.T, c *Command) {
 		c.ClusterNode = &Node{Name: name, Disk: name + pick(t, "disk", "a", "b"), Zone: pick(t, "zone", "", "z"), Draining: rapid.Bool().Draw(t, "draining"), NonVoting: rapid.Bool().Draw(t, "non-voting")}
 	case CommandChangeSettings, CommandInitSettings:
 		c.Settings = &SettingsChange{Replicas: pick(t, "replicas", nil, new(uint32(3)), new(uint32(5))), LeaderZone: pick(t, "zone", nil, new(""), new("z"))}
+		c.Settings.AutoSplit = pick(t, "auto split", nil, new(false), new(true))
 	case CommandCreateToken, CommandRevokeToken:
 		prefix := strings.Repeat("p", pick(t, "length", 1, MaxTokenPermissions-17, MaxTokenPermissions-16))
 		c.Token = &Token{ID: pick(t, "id", "1", "2"), Name: name, Read: []string{prefix}, Write: []string{"w"}, Admin: rapid.Bool().Draw(t, "admin")}

@@ -17,6 +17,7 @@ import (
 // fields:
 //
 //	CommandPlanSplit     Parent, Slots
+//	CommandPlanAutomaticSplit  the same, and the Epoch of the table on which it was decided
 //	CommandSplit         NewShard, Slots, Epoch
 //	CommandAdvanceSplit  NewShard, State
 //	CommandReleaseSplit   NewShard

@@ -33,7 +33,7 @@ func initialTable(shardCount uint32) *Table {
 func (k CommandKind) changesTable() bool {
 	switch k {
 	case CommandRegisterShard, CommandPlanSplit, CommandAdvanceSplit, CommandCreateToken, CommandRevokeToken,
-		CommandChangeSettings, CommandInitSettings, CommandRegisterReadReplicas:
+		CommandChangeSettings, CommandInitSettings, CommandRegisterReadReplicas, CommandPlanAutomaticSplit:
 		return true
 	}
 	return k.ChangesNode()
@@ -49,6 +49,8 @@ func (t *Table) apply(c *Command, shardCount uint32, r *Result) *Table {
 		t, r.Code = t.registerReadReplicas(c.Shard, c.Members)
 	case CommandPlanSplit:
 		t, *r = t.planSplit(c.Split)
+	case CommandPlanAutomaticSplit:
+		t, *r = t.planAutomaticSplit(c.Split)
 	case CommandAdvanceSplit:
 		t, r.Code = t.advanceSplit(c.Split, shardCount)
 	case CommandCreateToken, CommandRevokeToken:

@@ -10,26 +10,29 @@ const DefaultReplicas = 3
 type Settings struct {
 	Replicas   uint32 // voters of each shard, if there are enough nodes
 	LeaderZone string // leaders shall be in this zone; "": in any
+	AutoSplit  bool   // the cluster splits shards by itself
 }
 
 // DefaultSettings are those of a new slot table.
-func DefaultSettings() Settings { return Settings{Replicas: DefaultReplicas} }
+func DefaultSettings() Settings { return Settings{Replicas: DefaultReplicas, AutoSplit: true} }
 
 // SettingsChange changes the settings that are not nil. So two administrators who change different
 // settings do not undo each other's change. The values are checked before they are proposed.
 type SettingsChange struct {
 	Replicas   *uint32
 	LeaderZone *string
+	AutoSplit  *bool
 }
 
 // AsChange returns the change that sets all of these settings.
 func (s Settings) AsChange() *SettingsChange {
-	return &SettingsChange{Replicas: &s.Replicas, LeaderZone: &s.LeaderZone}
+	return &SettingsChange{Replicas: &s.Replicas, LeaderZone: &s.LeaderZone, AutoSplit: &s.AutoSplit}
 }
 
 func (s Settings) with(change *SettingsChange) Settings {
 	setIfGiven(&s.Replicas, change.Replicas)
 	setIfGiven(&s.LeaderZone, change.LeaderZone)
+	setIfGiven(&s.AutoSplit, change.AutoSplit)
 	return s
 }
 
@@ -56,11 +59,19 @@ func appendSettings(dst []byte, change *SettingsChange) []byte {
 		change = &SettingsChange{}
 	}
 	dst = appendOptional(dst, change.Replicas, func(b []byte, n uint32) []byte { return binary.AppendUvarint(b, uint64(n)) })
-	return appendOptional(dst, change.LeaderZone, appendBytes[string])
+	dst = appendOptional(dst, change.LeaderZone, appendBytes[string])
+	return appendOptional(dst, change.AutoSplit, appendFlag)
+}
+
+func appendFlag(dst []byte, isSet bool) []byte {
+	if isSet {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
 }
 
 func decodeSettings(c *cursor) *SettingsChange {
-	return &SettingsChange{Replicas: decodeOptional(c, c.uvarint32), LeaderZone: decodeOptional(c, c.string)}
+	return &SettingsChange{Replicas: decodeOptional(c, c.uvarint32), LeaderZone: decodeOptional(c, c.string), AutoSplit: decodeOptional(c, c.flag)}
 }
 
 func appendOptional[T any](dst []byte, value *T, appendValue func([]byte, T) []byte) []byte {

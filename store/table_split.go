@@ -38,6 +38,15 @@ func (t *Table) planSplit(s *Split) (*Table, Result) {
 	return &changed, Result{Code: OK, Shard: planned.NewShard, Epoch: planned.Epoch}
 }
 
+// planAutomaticSplit executes CommandPlanAutomaticSplit. The command may be late, so it is refused
+// if automatic splits were turned off since, or if another split has begun.
+func (t *Table) planAutomaticSplit(s *Split) (*Table, Result) {
+	if !t.Settings.AutoSplit || len(t.Splits) > 0 || s.Epoch != t.Epoch {
+		return t, Result{Code: SplitRefused}
+	}
+	return t.planSplit(s)
+}
+
 // advanceSplit executes CommandAdvanceSplit. A state that the split has reached already changes
 // nothing; none can be left out.
 func (t *Table) advanceSplit(s *Split, shardCount uint32) (*Table, Code) {

@@ -74,3 +74,34 @@ func TestSplitInTheTable(t *testing.T) {
 		}
 	}
 }
+
+// TestAutomaticSplitNeedsTheTableThatItWasDecidedOn: its command may arrive late, or twice.
+func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
+	table := initialTable(3)
+	automatic := func(parent Shard, epoch Epoch) Command {
+		return Command{Kind: CommandPlanAutomaticSplit, Split: &Split{Parent: parent, Slots: SlotsOf(Slot(parent)), Epoch: epoch}}
+	}
+	turn := func(on bool) Command {
+		return Command{Kind: CommandChangeSettings, Settings: &SettingsChange{AutoSplit: &on}}
+	}
+	for _, step := range []struct {
+		what    string
+		command Command
+		want    Code
+	}{
+		{"turn off", turn(false), OK},
+		{"while it is off", automatic(1, 1), SplitRefused},
+		{"turn on", turn(true), OK},
+		{"the first", automatic(1, 1), OK},
+		{"beside the first", automatic(2, 1), SplitRefused},
+		{"handed over", Command{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 3, State: SplitHandedOver}}, OK},
+		{"done", Command{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 3, State: SplitDone}}, OK},
+		{"decided before the first", automatic(2, 1), SplitRefused},
+		{"decided after it", automatic(2, 2), OK},
+	} {
+		var r Result
+		if table = table.apply(&step.command, 3, &r); r.Code != step.want {
+			t.Errorf("%s: %v, want %v", step.what, r.Code, step.want)
+		}
+	}
+}

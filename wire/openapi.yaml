@@ -1725,6 +1725,19 @@ components:
               reason: {type: string}
         blocked: {type: array, items: {type: string}, description: 'What is not as it should be, and what would help'}
         bytes: {type: integer, description: To be copied between nodes}
+        automatic_splits:
+          type: array
+          description: Splits that the present leader of shard 0 has begun by itself in the last minutes, or has left out
+          items:
+            type: object
+            additionalProperties: false
+            required: [shard, reason, seconds]
+            properties:
+              shard: {type: integer}
+              new_shard: {type: integer}
+              reason: {type: string, description: What called for it at that time}
+              refusal: {type: string, description: 'Why it would not have helped; left out: it has begun'}
+              seconds: {type: number, description: Since then}
         copies:
           type: array
           description: New replicas that do not vote yet. Each gets a snapshot if it needs one, and then the log
@@ -1759,6 +1772,7 @@ components:
       properties:
         replicas: {type: integer, enum: [1, 3, 5, 7], description: "Voters of each shard, if there are enough nodes"}
         leader_zone: {type: string, description: "Leaders shall be in this zone. Empty: in any"}
+        auto_split: {type: boolean, description: The cluster splits large and busy shards by itself}
     DrainRequest:
       type: object
       additionalProperties: false

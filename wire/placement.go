@@ -11,6 +11,8 @@ type PlacementPlan struct {
 	Blocked []string         `json:"blocked,omitempty"` // what is not as it should be, and would help
 	Bytes   int64            `json:"bytes"`             // to be copied between nodes
 	Copies  []ReplicaCopy    `json:"copies,omitempty"`  // that are under way
+	// AutomaticSplits are those of the last minutes, as far as the present leader of shard 0 knows.
+	AutomaticSplits []AutomaticSplit `json:"automatic_splits,omitempty"`
 }
 
 // ReplicaCopy is a new replica that does not vote yet. It gets a snapshot, unless the leader still
@@ -60,4 +62,14 @@ type PlacementStep struct {
 	Node   string `json:"node"`
 	Bytes  int64  `json:"bytes"`
 	Reason string `json:"reason"`
+}
+
+// AutomaticSplit is a split that the cluster has begun by itself, or has left out because it would
+// not have helped.
+type AutomaticSplit struct {
+	Shard    uint32  `json:"shard"`
+	NewShard uint32  `json:"new_shard,omitempty"` // 0 with a Refusal
+	Reason   string  `json:"reason"`              // what called for it at that time
+	Refusal  string  `json:"refusal,omitempty"`   // why it would not have helped
+	Seconds  float64 `json:"seconds"`             // since then
 }

@@ -10,7 +10,7 @@ import (
 type clusterCmd struct {
 	Init           initCmd            `cmd:"" help:"Create the cluster of new nodes that have --join. Safe to repeat."`
 	Status         statusCmd          `cmd:"" help:"Show shards, leaders and replicas, and what to do."`
-	Settings       clusterSettingsCmd `cmd:"" help:"Show or change the number of replicas and the zone of leaders."`
+	Settings       clusterSettingsCmd `cmd:"" help:"Show or change the number of replicas, the zone of leaders, and automatic splits."`
 	Split          splitCmd           `cmd:"" help:"Split shards in two, while the cluster is in use."`
 	Rebalance      rebalanceCmd       `cmd:"" help:"Watch how replicas and leaders move between nodes, or see what is planned."`
 	Drain          drainCmd           `cmd:"" help:"Move all replicas away from a node."`

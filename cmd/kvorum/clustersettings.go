@@ -13,6 +13,7 @@ type clusterSettingsCmd struct {
 	Replicas     *uint32 `placeholder:"N" help:"Voting replicas of each shard: 1, 3, 5 or 7."`
 	LeaderZone   *string `placeholder:"ZONE" xor:"zone" help:"The zone in which leaders shall be."`
 	NoLeaderZone bool    `xor:"zone" help:"Let leaders be in any zone again."`
+	AutoSplit    *string `enum:"on,off" placeholder:"on|off" help:"Whether the cluster splits large and busy shards by itself."`
 	connection   `embed:""`
 }
 
@@ -27,11 +28,15 @@ func (c *clusterSettingsCmd) Run(p *program) error {
 	if c.NoLeaderZone {
 		change.LeaderZone = new("")
 	}
+	if c.AutoSplit != nil {
+		change.AutoSplit = new(*c.AutoSplit == "on")
+	}
 	now, err := settingsAfter(p, kv, change)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\n", now.Replicas, cmp.Or(now.LeaderZone, "any"))
+	autoSplit := map[bool]string{true: "on", false: "off"}[now.AutoSplit]
+	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\nauto split: %s\n", now.Replicas, cmp.Or(now.LeaderZone, "any"), autoSplit)
 	if err == nil && change != (wire.SettingsChange{}) {
 		_, err = fmt.Fprintf(p.stdout, "The cluster follows by itself. To watch it: '%s'\n", commandText([]string{"cluster", "rebalance"}))
 	}

@@ -108,6 +108,7 @@ func TestDevClusterKeepsItsData(t *testing.T) {
 	do("3 nodes, 3 shards, slot function last-byte", exitOK, "cluster", "status")
 	do(`"slot_function": "last-byte"`, exitOK, "cluster", "status", "--json")
 	do("replicas: 3\nleader zone: any", exitOK, "cluster", "settings")
+	do("auto split: off", exitOK, "cluster", "settings", "--auto-split", "off")
 	do("give 1, 3, 5 or 7", exitFailed, "cluster", "settings", "--replicas=4")
 	do("no node that can lead is in zone", exitFailed, "cluster", "settings", "--leader-zone=mars")
 	do("follows by itself", exitOK, "cluster", "settings", "--replicas=3", "--no-leader-zone")

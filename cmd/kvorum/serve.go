@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"time"
 
@@ -27,6 +28,10 @@ type serveCmd struct {
 	Zone         string        `group:"cluster" placeholder:"NAME" help:"Failure domain, such as a rack. Replicas are spread over zones."`
 	NonVoting    bool          `group:"cluster" help:"Hold only read replicas, which never vote or lead."`
 	ReplaceAfter time.Duration `default:"5m" group:"cluster" help:"Replace the replicas of a node that is unreachable for this long."`
+
+	SplitBytes byteSize      `hidden:"" placeholder:"SIZE" help:"A shard of this size is split if another node has room for a half. Default: a quarter of a node's capacity, at least 8MiB."`
+	SplitLoad  int64         `default:"5000" hidden:"" help:"A shard whose leader has so many operations a second is split if another node can take half of them."`
+	SplitAfter time.Duration `default:"5m" hidden:"" help:"How long --split-load must last."`
 
 	security `embed:""`
 	limits   `embed:""`
@@ -102,8 +107,11 @@ func (c *serveCmd) config() (node.Config, error) {
 	if err := errors.Join(c.limits.validate(), c.Timing.Validate(), c.Tuning.Validate()); err != nil {
 		return node.Config{}, cli.UsageError{Err: err}
 	}
+	if c.SplitBytes > math.MaxInt64 || c.SplitLoad < 1 || c.SplitAfter < time.Second {
+		return node.Config{}, cli.Usagef("--split-load must be at least 1, --split-after at least 1s, and --split-bytes below 8EiB; for no automatic splits, run 'kvorum cluster settings --auto-split off'")
+	}
 	config := c.limits.config()
-	config.Timing = c.Timing
+	config.Timing, config.Splits = c.Timing, node.SplitLimits{Bytes: int64(c.SplitBytes), Load: c.SplitLoad, After: c.SplitAfter}
 	config.Cluster, config.Node, config.ShardCount, config.SlotFunction = c.Cluster, c.Name, c.Shards, slotFunction
 	config.Join, config.Replicas, config.ReplaceAfter = c.Join, c.Replicas, c.ReplaceAfter
 	config.Zone, config.NonVoting = c.Zone, c.NonVoting

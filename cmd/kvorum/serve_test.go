@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -32,7 +33,7 @@ func TestFlagsReachTheNodesConfiguration(t *testing.T) {
 	t.Setenv("KVORUM_SHARDS", "2")
 	t.Setenv("KVORUM_TRAILING_LOGS", "99")
 	t.Setenv("KVORUM_SNAPSHOT_THRESHOLD", "60")
-	c := parseServe(t, "--config", file, "--name=n1", "--data=/d", "--slot-function=hash", "--zone=rack1", "--replace-after=1m", "--advertise-peer=kv1:7080", "--max-value-bytes=2MiB", "--idempotency-bytes=32MiB", "--drain-time=3s", "--leader-wait=4s", "--http-idle-timeout=5m")
+	c := parseServe(t, "--config", file, "--name=n1", "--data=/d", "--slot-function=hash", "--zone=rack1", "--replace-after=1m", "--advertise-peer=kv1:7080", "--max-value-bytes=2MiB", "--idempotency-bytes=32MiB", "--drain-time=3s", "--leader-wait=4s", "--split-bytes=1GiB", "--http-idle-timeout=5m")
 	config, err := c.config()
 	if err != nil {
 		t.Fatal(err)
@@ -45,6 +46,9 @@ func TestFlagsReachTheNodesConfiguration(t *testing.T) {
 	}
 	if config.MaxValueBytes != 2<<20 || config.MemoryQuota != 2<<30 || config.IdempotencyBytes != 32<<20 || config.DrainTime != 3*time.Second || config.RequestTimeout != 10*time.Second {
 		t.Errorf("limits: %+v", config)
+	}
+	if splits := config.Splits; splits.Bytes != 1<<30 || splits.Load != node.DefaultSplitLoad || splits.After != node.DefaultSplitAfter {
+		t.Errorf("splits: %+v", splits)
 	}
 	if timing := config.Timing; timing.LeaderWait != 4*time.Second || timing.IdleTimeout != 5*time.Minute || timing.ReadAttempt != 3*time.Second {
 		t.Errorf("timing: %+v", timing)

@@ -18,3 +18,17 @@ func ofSmallDisks(nodes []*Node, plan wire.PlacementPlan) (all []Finding) {
 	}
 	return all
 }
+
+// ofAutomaticSplits says why the cluster has split shards lately, and which it could not split.
+func ofAutomaticSplits(plan wire.PlacementPlan) (all []Finding) {
+	for _, s := range plan.AutomaticSplits {
+		if s.Refusal != "" {
+			text := fmt.Sprintf("shard %d should be split: %s; but %s", s.Shard, s.Reason, s.Refusal)
+			all = append(all, Finding{ID: fmt.Sprint("not-split/", s.Shard), Severity: Warning, Text: text})
+			continue
+		}
+		text := fmt.Sprintf("shard %d is split automatically, into itself and shard %d: %s", s.Shard, s.NewShard, s.Reason)
+		all = append(all, Finding{ID: fmt.Sprint("automatic-split/", s.NewShard), Severity: Progress, Text: text, Seconds: s.Seconds})
+	}
+	return all
+}

@@ -26,6 +26,7 @@ type balancer struct {
 	shards   Shards
 	host     Host
 	observer *observer
+	splits   *autoSplitter
 	timeout  time.Duration // of the steps of one pass
 	log      *slog.Logger
 
@@ -50,8 +51,11 @@ func (b *balancer) run(ctx context.Context) {
 		}
 		o := b.observer.observe(ctx)
 		b.invite(ctx, o.wiped)
+		b.splits.noteLoads(&o, &b.observer.loads, time.Now())
 		if b.reconcile(ctx, o) {
 			interval = movingInterval
+		} else {
+			b.splits.splitIfNeeded(ctx, o)
 		}
 	}
 }

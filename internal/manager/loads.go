@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"time"
@@ -16,6 +17,8 @@ const loadTime = time.Minute
 
 // loads are the operations per second of the leaders of all shards, as moving averages.
 type loads struct {
+	time time.Duration // 0: loadTime
+
 	mu      sync.Mutex
 	byShard map[uint32]*load
 }
@@ -46,7 +49,7 @@ func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
 	}
 	if s.replica == leader.ReplicaID && leader.Operations >= s.operations { // else another one leads, or it was started again
 		present := float64(leader.Operations-s.operations) / passed.Seconds()
-		s.perSecond += (present - s.perSecond) * (1 - math.Exp(-passed.Seconds()/loadTime.Seconds()))
+		s.perSecond += (present - s.perSecond) * (1 - math.Exp(-passed.Seconds()/cmp.Or(l.time, loadTime).Seconds()))
 	}
 	s.replica, s.operations, s.at = leader.ReplicaID, leader.Operations, now
 	return int64(s.perSecond)
@@ -67,7 +70,7 @@ func (l *loads) settled(now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.byShard {
-		if now.Sub(s.since) < 2*loadTime {
+		if now.Sub(s.since) < 2*cmp.Or(l.time, loadTime) {
 			return false
 		}
 	}

@@ -23,6 +23,7 @@ type Config struct {
 	RequestTimeout time.Duration // of one change
 	LeaderWait     time.Duration // how long a request may wait for an election
 	ReplaceAfter   time.Duration // how long a node may be unreachable before it loses its replicas
+	Splits         SplitLimits   // not for a standalone router
 	Logger         *slog.Logger
 }
 
@@ -92,18 +93,21 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	dir, shards, timeout, log := cfg.Directory, cfg.Shards, cfg.RequestTimeout, cfg.Logger
 	observer := &observer{dir: dir, replaceAfter: cfg.ReplaceAfter}
+	observer.loads.time = min(loadTime, cfg.Splits.After/5) // an average must not outlast a short peak
+	splits := &autoSplitter{shards: shards, limits: cfg.Splits, timeout: timeout, log: log}
 	m := &Manager{
-		Planner:  &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, node: cfg.Node},
+		Planner:  &Planner{dir: dir, leaders: cfg.Leaders, observer: observer, splits: splits, node: cfg.Node},
 		Nodes:    &NodeAdmin{dir: dir, shards: shards, host: cfg.Host, observer: observer, timeout: timeout, leaderWait: cfg.LeaderWait},
 		Shards:   &ShardAdmin{dir: dir, shards: shards, leaders: cfg.Leaders, timeout: timeout},
 		Settings: &SettingsAdmin{dir: dir, shards: shards, timeout: timeout},
 	}
 	if cfg.Host != nil {
 		started := time.Now()
+		splits.divide = m.Shards.divideFor
 		m.Agent = &Agent{dir: dir, host: cfg.Host, planner: m.Planner, node: cfg.Node, started: started, notReady: cfg.NotReady}
 		m.Registrar = &Registrar{dir: dir, shards: shards, started: started, timeout: timeout, replaceAfter: cfg.ReplaceAfter, log: log}
 		splitter := &splitter{dir: dir, shards: shards, timeout: timeout, log: log}
-		balancer := &balancer{dir: dir, shards: shards, host: cfg.Host, observer: observer, timeout: timeout, log: log, moves: leaderMoves{}}
+		balancer := &balancer{dir: dir, shards: shards, host: cfg.Host, observer: observer, splits: splits, timeout: timeout, log: log, moves: leaderMoves{}}
 		m.loops = append(m.loops, m.Registrar.shardLoop, splitter.run, balancer.run, m.Agent.findingsLoop)
 	}
 	m.Status = &Status{dir: dir, local: m.Agent}

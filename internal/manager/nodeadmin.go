@@ -117,7 +117,7 @@ func (a *NodeAdmin) PlanDrain(ctx context.Context, node string) (steps []wire.Pl
 	if err != nil {
 		return nil, nil, wire.Errorf(wire.CodeConflict, "%v", err)
 	}
-	for _, n := range o.registered {
+	for _, n := range o.table.Nodes {
 		if n.Name != node && !n.Draining {
 			staying = append(staying, n.Name)
 		}

@@ -18,8 +18,8 @@ type observation struct {
 	parents map[uint32]uint32 // of shards whose split is not finished
 	wiped   []wire.Node       // nodes that have lost their data, and belong to no cluster now
 
-	registered   []wire.Node              // the nodes in the slot table
-	readReplicas map[uint32][]wire.Member // those in the slot table, by shard
+	table  wire.Table // older than the reports
+	shards []uint32   // in the table, also those without a leader
 }
 
 func (o *observation) addNode(n wire.Node, report *wire.NodeReport, unreachable time.Duration) {

@@ -39,9 +39,9 @@ func (ob *observer) observe(ctx context.Context) observation {
 	}
 	calls.Wait()
 	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[uint32]wire.NodeStatus{}, parents: map[uint32]uint32{}}
-	o.registered, o.cluster.ReplaceAfter = nodes, ob.replaceAfter
+	o.cluster.ReplaceAfter = ob.replaceAfter
 	o.cluster.Factor, o.cluster.LeaderZone = int(routing.Table.Settings.Replicas), routing.Table.Settings.LeaderZone
-	o.readReplicas = routing.Table.ReadReplicas
+	o.table, o.shards = routing.Table, routing.Shards()
 	for _, split := range routing.Table.Splits {
 		o.parents[split.NewShard] = split.Shard
 	}

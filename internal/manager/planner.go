@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/placement"
@@ -16,6 +17,7 @@ type Planner struct {
 	dir      Directory
 	leaders  Leaders
 	observer *observer
+	splits   *autoSplitter
 	node     string
 }
 
@@ -41,6 +43,7 @@ func (p *Planner) localPlan(ctx context.Context) wire.PlacementPlan {
 	o := p.observer.observe(ctx)
 	next := placement.Rebalance(o.cluster)
 	plan := wire.PlacementPlan{Nodes: []wire.PlacementNode{}, Shards: []wire.PlacementShard{}, Steps: stepsOf(next), Blocked: next.Blocked, Bytes: next.Bytes(), Copies: o.copies()}
+	plan.AutomaticSplits = p.splits.describe(time.Now())
 	for _, s := range o.cluster.Shards {
 		plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: uint32(s.Number), Bytes: s.Bytes, OperationsPerSecond: p.observer.loads.of(uint32(s.Number))})
 	}

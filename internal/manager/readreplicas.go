@@ -12,14 +12,14 @@ import (
 // place in the slot table, and routers begin to send reads to it.
 
 func (o *observation) isNonVoting(node string) bool {
-	return slices.ContainsFunc(o.registered, func(n wire.Node) bool { return n.Name == node && n.NonVoting })
+	return slices.ContainsFunc(o.table.Nodes, func(n wire.Node) bool { return n.Name == node && n.NonVoting })
 }
 
 // servesReads reports whether a learner is a read replica that has caught up once. One that is down
 // for a moment stays in the slot table, as a voter does.
 func (o *observation) servesReads(shard uint32, id string) bool {
 	node := kv.NodeOf(id)
-	isListed := slices.ContainsFunc(o.readReplicas[shard], func(m wire.Member) bool { return m.ID == node })
+	isListed := slices.ContainsFunc(o.table.ReadReplicas[shard], func(m wire.Member) bool { return m.ID == node })
 	return o.isNonVoting(node) && (isListed || o.isReady(shard, id))
 }
 
@@ -27,12 +27,12 @@ func (o *observation) servesReads(shard uint32, id string) bool {
 func (b *balancer) registerReadReplicas(ctx context.Context, o observation) {
 	for _, s := range o.cluster.Shards {
 		registration := kv.Registration{Shard: uint32(s.Number), ReadReplicas: true}
-		for _, n := range o.registered {
+		for _, n := range o.table.Nodes {
 			if slices.Contains(s.ReadReplicas, n.Name) {
 				registration.Members = append(registration.Members, kv.MemberOf(n))
 			}
 		}
-		if slices.Equal(registration.Members, o.readReplicas[registration.Shard]) {
+		if slices.Equal(registration.Members, o.table.ReadReplicas[registration.Shard]) {
 			continue
 		}
 		err := b.shards.Write(ctx, 0, func(ctx context.Context, to kv.Target) error { return to.Admin.Register(ctx, registration) })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -105,6 +106,12 @@ func (a *ShardAdmin) StartSplit(ctx context.Context, shard uint32, slots store.S
 	defer cancel()
 	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: store.Shard(shard), Slots: slots})
 	return wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: slots.Len()}, err
+}
+
+// divideFor says what would leave a shard in an automatic split. It fails like PlanSplit.
+func (a *ShardAdmin) divideFor(_ context.Context, wanted placement.Split) (store.Split, error) {
+	slots, err := a.PlanSplit(uint32(wanted.Shard))
+	return store.Split{Parent: store.Shard(wanted.Shard), Slots: slots}, err
 }
 
 // PlanSplit returns the slots that would leave a shard, or CodeConflict if it cannot split now.

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/manager"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -46,6 +47,7 @@ type Config struct {
 	// ReplaceAfter is how long a node may be unreachable before its replicas are created again
 	// on others.
 	ReplaceAfter time.Duration
+	Splits       SplitLimits // which shards the node splits by itself while it leads shard 0
 	// names of the operator's under which clients may reach the node; see httpapi.Config
 	AllowedHosts []string
 
@@ -84,6 +86,9 @@ const (
 	DefaultDrainTime = 1500 * time.Millisecond
 	// long enough for a machine to start again
 	DefaultReplaceAfter = 5 * time.Minute
+	// operations a second; below it no leader is short of CPU time
+	DefaultSplitLoad  = 5000
+	DefaultSplitAfter = 5 * time.Minute
 )
 
 func (c Config) withDefaults() Config {
@@ -105,6 +110,7 @@ func (c Config) withDefaults() Config {
 	if c.ReplaceAfter <= 0 {
 		c.ReplaceAfter = DefaultReplaceAfter
 	}
+	c.Splits.Load, c.Splits.After = cmp.Or(c.Splits.Load, DefaultSplitLoad), cmp.Or(c.Splits.After, DefaultSplitAfter)
 	c.Timing = c.Timing.withDefaults()
 	if c.SlotFunction == 0 {
 		c.SlotFunction = store.LastByte
@@ -186,6 +192,7 @@ func checkMaxValueBytes(limit int64) error {
 type (
 	Tuning       = controller.Tuning
 	SlotFunction = store.SlotFunction
+	SplitLimits  = manager.SplitLimits
 )
 
 // ParseSlotFunction reads the flag --slot-function: last-byte or hash.

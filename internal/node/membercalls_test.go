@@ -64,6 +64,7 @@ var memberCalls = []memberCall{
 	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Slots: store.SlotsOf('b')}}}}))},
 	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"slots":"@","after":{"slots":"@","revisions":[#,#],"restored":{"#":#}}}`},
 	{"POST", "/v1/shard/prepare-restore", `#`},
+	{"POST", "/v1/shard/plan-automatic-split", `{"Parent":#,"Slots":"@","Epoch":#}`},
 	{"POST", "/v1/shard/hold-writes", `"$"`},
 	{"POST", "/v1/shard/release-writes", `"$"`},
 	{"POST", "/v1/shard/transfer-leader", `{"to":"$"}`},

@@ -33,6 +33,7 @@ type StackConfig struct {
 	health       healthConfig
 	host         manager.Host  // nil: a standalone router
 	replaceAfter time.Duration // 0: DefaultReplaceAfter
+	splits       SplitLimits   // of a node
 }
 
 // Stack is all that serves clients in a node, in a standalone router, and in front of a Dev.
@@ -64,7 +65,7 @@ func NewStack(cfg StackConfig) *Stack {
 	s.Service = s.auth.Wrap(s.Router)
 	s.manager = manager.New(manager.Config{
 		Directory: s.Router.Directory(), Shards: s.Router.Shards(), Leaders: s.Router.Leaders(),
-		Host: cfg.host, Node: routing.Node, NotReady: health.ofServer, Logger: logger,
+		Host: cfg.host, Node: routing.Node, NotReady: health.ofServer, Splits: cfg.splits, Logger: logger,
 		RequestTimeout: routing.RequestTimeout, LeaderWait: routing.LeaderWait, ReplaceAfter: cmp.Or(cfg.replaceAfter, DefaultReplaceAfter),
 	})
 	health.dir, health.auth, health.shardStatus = s.Router.Directory(), s.auth, s.manager.Status.Shard

@@ -43,6 +43,10 @@ type Shard struct {
 	// ReadReplicas are non-voting nodes whose replicas serve reads. Those in NewReadReplicas are
 	// still catching up. Neither are in Learners.
 	ReadReplicas, NewReadReplicas []string
+
+	// For NextSplit.
+	BusyFor              time.Duration // for how long its load has been SplitLimits.Load or more
+	NotBySize, NotByLoad bool          // such a split would not help: one key has too much
 }
 
 // notListed is for how long a node is unreachable that has replicas but is not in Cluster.Nodes.

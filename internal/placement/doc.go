@@ -19,6 +19,8 @@
 //
 // These rules are about voters. Non-voting nodes have only read replicas: see readreplicas.go.
 //
+// [NextSplit] says when a shard is too large or too busy to be placed well.
+//
 // # Adding a rule
 //
 // Rules are in rules.go. A hard rule removes a choice in replicaItems or leaderItems. A preference

@@ -14,7 +14,8 @@ const gigabyte = 1 << 30
 //
 //	nodes:  "n1", "n1 zone=a", "n1 drained", "n1 disk-fails", "n1 unreachable=7m", "n1 free=3",
 //	        "n1 capacity=8" (in GB)
-//	shards: "n1* n2 n3" (n1 leads), "n1* n2 n3 +n4" (n4 learns), "n1* n2 n3 bytes=5 load=900" (in GB)
+//	shards: "n1* n2 n3" (n1 leads), "n1* n2 n3 +n4" (n4 learns), "n1* n2 n3 bytes=5" (in GB),
+//	        "n1* load=900 busy=5m"
 //	read replicas: the node "r1 non-voting"; "n1* ~r1" (it serves), "n1* +~r1" (it catches up)
 func parse(t testing.TB, nodes, shards []string) Cluster {
 	t.Helper()
@@ -58,6 +59,8 @@ func parse(t testing.TB, nodes, shards []string) Cluster {
 				s.NewReadReplicas = append(s.NewReadReplicas, name[2:])
 			case strings.HasPrefix(name, "~"):
 				s.ReadReplicas = append(s.ReadReplicas, name[1:])
+			case name == "busy":
+				s.BusyFor, _ = time.ParseDuration(value)
 			case strings.HasPrefix(name, "+"):
 				s.Learners = append(s.Learners, name[1:])
 			case strings.HasSuffix(name, "*"):

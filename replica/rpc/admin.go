@@ -36,6 +36,8 @@ func splitPaths() map[store.CommandKind]string {
 		store.CommandAdvanceSplit: "/v1/shard/advance-split",
 		store.CommandSplit:        "/v1/shard/split",
 		store.CommandReleaseSplit: "/v1/shard/release-part",
+
+		store.CommandPlanAutomaticSplit: "/v1/shard/plan-automatic-split",
 	}
 }
 

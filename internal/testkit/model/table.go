@@ -35,7 +35,7 @@ func newTable(shardCount uint32) *Table {
 	t := &Table{
 		Epoch: 1, Version: 1, shardCount: store.Shard(shardCount), Members: map[store.Shard][]store.Member{},
 		Splits: map[store.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
-		Settings: store.Settings{Replicas: 3}, ReadReplicas: map[store.Shard][]store.Member{},
+		Settings: store.Settings{Replicas: 3, AutoSplit: true}, ReadReplicas: map[store.Shard][]store.Member{},
 	}
 	for slot := range t.Owners {
 		t.Owners[slot] = store.Shard(slot) % t.shardCount
@@ -64,6 +64,8 @@ func (s *Shard) changeTable(c *store.Command) (r store.Result) {
 		r.Code = t.registerReadReplicas(c.Shard, c.Members)
 	case store.CommandPlanSplit:
 		r = t.planSplit(*c.Split)
+	case store.CommandPlanAutomaticSplit:
+		r = t.planAutomaticSplit(*c.Split)
 	case store.CommandAdvanceSplit:
 		r.Code = t.advanceSplit(c.Split.NewShard, c.Split.State)
 	case store.CommandRegisterNode:
@@ -93,6 +95,9 @@ func (t *Table) changeSettings(change *store.SettingsChange) {
 	}
 	if change.LeaderZone != nil {
 		t.Settings.LeaderZone = *change.LeaderZone
+	}
+	if change.AutoSplit != nil {
+		t.Settings.AutoSplit = *change.AutoSplit
 	}
 }
 
@@ -130,6 +135,17 @@ func (t *Table) planSplit(split store.Split) store.Result {
 	t.Splits[split.NewShard] = split
 	t.shardCount++
 	return store.Result{Code: store.OK, Shard: split.NewShard, Epoch: split.Epoch}
+}
+
+func (t *Table) planAutomaticSplit(split store.Split) store.Result {
+	isAllowed := t.Settings.AutoSplit && split.Epoch == t.Epoch
+	for _, other := range t.Splits {
+		isAllowed = isAllowed && other.State == store.SplitDone
+	}
+	if !isAllowed {
+		return store.Result{Code: store.SplitRefused}
+	}
+	return t.planSplit(split)
 }
 
 // advanceSplit goes at most one step forward, and never back.

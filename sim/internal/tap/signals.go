@@ -43,7 +43,8 @@ func commandNames() map[store.CommandKind]string {
 		store.CommandDrainNode: "drain-node", store.CommandCancelDrain: "drain-node", store.CommandRemoveNode: "remove-node",
 		store.CommandChangeSettings: "change-settings", store.CommandRegisterReadReplicas: "register-shard",
 		store.CommandCreateToken: "create-token", store.CommandRevokeToken: "revoke-token",
-		store.CommandPlanSplit: "plan-split", store.CommandSplit: "split", store.CommandAdvanceSplit: "advance-split", store.CommandReleaseSplit: "release-part",
+		store.CommandPlanAutomaticSplit: "plan-split",
+		store.CommandPlanSplit:          "plan-split", store.CommandSplit: "split", store.CommandAdvanceSplit: "advance-split", store.CommandReleaseSplit: "release-part",
 	}
 }
 
