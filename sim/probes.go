@@ -25,6 +25,7 @@ func Probes() []Probe {
 		{ID: "journal frame torn", Line: "a crash left a frame with a valid header and incomplete records", Rare: true},
 		{ID: "journal damaged", Line: "a fault hit a needed part of the journal, so the node had to refuse it", Rare: true},
 		{ID: "splits and moves have ended", Line: "the check unfinished-changes ran, and nothing was left to do"},
+		{ID: "automatic split", Line: "the cluster split a shard by itself"},
 		{ID: "lost node replaced", Line: "a node died for good, and at the end all shards had their replicas on other nodes", Rare: true},
 		{ID: "a node stays broken for good", Line: "a node was cut off, stopped or had a full disk after the last fault, so the others had to recover without it"},
 		{ID: "recovered from a majority", Line: "kvorum recover said that a shard has all acknowledged writes"},

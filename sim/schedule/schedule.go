@@ -34,6 +34,8 @@ type Schedule struct {
 	Zones []string `json:"zones,omitempty"`
 	// NonVoting names the nodes with --non-voting.
 	NonVoting []string `json:"non_voting,omitempty"`
+	// Quotas are --memory-quota of the first nodes, in bytes. The others have 64 MiB.
+	Quotas []int64 `json:"quotas,omitempty"`
 	// Router: a further host runs 'kvorum router', and clients use it too.
 	Router bool `json:"router,omitempty"`
 	// time with clients and faults; the recovery comes later
@@ -60,6 +62,16 @@ type Schedule struct {
 // numbers are used for other purposes.
 func (s *Schedule) Random(purpose string, number int) *rand.Rand {
 	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendf(nil, "%d/%s/%d", s.Seed, purpose, number))))
+}
+
+// Quota is --memory-quota of the node with this name, in bytes.
+func (s *Schedule) Quota(node string) int64 {
+	for i, quota := range s.Quotas {
+		if NodeName(i) == node {
+			return quota
+		}
+	}
+	return 64 << 20
 }
 
 // IsSecured reports whether all connections use TLS, and clients need a token.

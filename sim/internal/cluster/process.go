@@ -32,7 +32,7 @@ func (s *Supervisor) args(n *Node) []string {
 	args := []string{"kvorum", "serve", "--data=/data", "--name=" + n.Name, "--join=" + s.join(n), fmt.Sprintf("--shards=%d", s.schedule.Shards), "--cluster=sim",
 		fmt.Sprintf("--listen=0.0.0.0:%d", APIPort), fmt.Sprintf("--peer-listen=0.0.0.0:%d", PeerPort),
 		fmt.Sprintf("--advertise-api=%s:%d", n.Name, APIPort), fmt.Sprintf("--advertise-peer=%s:%d", n.Name, PeerPort),
-		"--memory-quota=64MiB", "--journal-bytes=262144", "--log-format=json", "--log-level=debug"}
+		fmt.Sprint("--memory-quota=", s.schedule.Quota(n.Name)), "--journal-bytes=262144", "--log-format=json", "--log-level=debug"}
 	if s.schedule.IsSecured() {
 		// The keys are for the monitor.
 		args = append(args, "--log-peer-keys")

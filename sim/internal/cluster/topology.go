@@ -123,7 +123,7 @@ func firstVoters(s *schedule.Schedule) map[uint32][]string {
 	var places []placement.Node
 	for i := range s.Nodes {
 		name := schedule.NodeName(i)
-		places = append(places, placement.Node{Name: name, Zone: s.ZoneOf(name), NonVoting: s.IsNonVoting(name)})
+		places = append(places, placement.Node{Name: name, Zone: s.ZoneOf(name), NonVoting: s.IsNonVoting(name), Capacity: s.Quota(name)})
 	}
 	voters := map[uint32][]string{}
 	for shard, first := range placement.Create(places, s.Shards, s.Replicas()) {

@@ -19,7 +19,8 @@ const actionTime = schedule.Duration(3 * time.Second)
 func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 	s := d.Schedule
 	if grow {
-		return slices.Concat(drawZones(s), drawSplits(d), drawMoves(d))
+		list = slices.Concat(drawZones(s), drawSplits(d), drawMoves(d))
+		return append(list, drawCapacities(s, list)...)
 	}
 	s.Router = d.IntN(5) == 0
 	if s.Nodes == schedule.UsualReplicas && d.IntN(8) == 0 {
@@ -34,6 +35,7 @@ func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 			list = append(list, kind.draw(d)...)
 		}
 	}
+	list = append(list, drawCapacities(s, list)...)
 	return append(list, drawSequences(s, list)...)
 }
 

@@ -321,6 +321,8 @@ func operationObservations() map[string]observation {
 		"set-replicas":    {schedule.Fault{Mode: "5", For: 2 * second}, nothing},
 		leaderZone:        {schedule.Fault{Mode: "a", For: 2 * second}, nothing},
 		zoneLoss:          {schedule.Fault{Nodes: []string{"n2", "n3"}, Mode: "cut", For: 4 * second}, apart("12", "13")},
+		Fill:              {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
+		AutoSplitOff:      {schedule.Fault{For: 2 * second}, nothing},
 		"drain":           {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
 		"remove-node":     {schedule.Fault{Nodes: []string{"n2"}, For: 2 * second}, nothing},
 		"new-node": {schedule.Fault{Nodes: []string{"n4"}}, func(t *testing.T, p *probed) {

@@ -13,6 +13,7 @@ import (
 // operations, these are not faults, but they must work during faults.
 func growth() map[string]class {
 	return map[string]class{
+		Fill: fillClass(), AutoSplitOff: autoSplitOffClass(),
 		"split": {
 			line: "an administrator splits a shard in two",
 			tier: Tolerated,

@@ -25,6 +25,8 @@ func CheckSchedule(s *schedule.Schedule) error {
 		return fmt.Errorf("schedule: %d shards on %d nodes: at least 1 of both is needed", s.Shards, s.Nodes)
 	case s.Spares < 0 || s.Spares > 0 && s.Nodes < 2:
 		return fmt.Errorf("schedule: %d spare nodes and %d others: of a single node, the log is not known", s.Spares, s.Nodes)
+	case len(s.Quotas) > s.Nodes+s.Spares:
+		return fmt.Errorf("schedule: %d quotas for %d nodes", len(s.Quotas), s.Nodes+s.Spares)
 	case time.Duration(s.Duration) < shortest:
 		return fmt.Errorf("schedule: duration %s: the nodes take %s to start", s.Duration, shortest)
 	case s.Drift < 0 || s.Drift > cluster.MaxDrift:

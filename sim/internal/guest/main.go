@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -42,7 +43,7 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&lifetime, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, split SHARD, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, split SHARD, fill SHARD BYTES, auto-split on|off, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -125,6 +126,8 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 		return struct{}{}, err
 	case "plan":
 		return cl.Plan(ctx)
+	case "auto-split":
+		return cl.ChangeSettings(ctx, wire.SettingsChange{AutoSplit: new(about == "on")})
 	case "drain", "undrain":
 		return cl.DrainNode(ctx, about, name == "undrain")
 	case "remove":
@@ -140,6 +143,12 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	switch name {
 	case "replicas":
 		return cl.ChangeSettings(ctx, wire.SettingsChange{Replicas: &number})
+	case "fill":
+		bytes, err := strconv.Atoi(nodes)
+		if err != nil {
+			return nil, fmt.Errorf("action %q: %w", name, err)
+		}
+		return struct{}{}, fill(ctx, cl, number, bytes)
 	case "transfer":
 		return cl.TransferLeader(ctx, number, nodes)
 	case "snapshot":

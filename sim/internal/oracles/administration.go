@@ -99,8 +99,8 @@ func (ad *administration) missingSnapshot(shard int, indexes map[string]uint64) 
 
 // contradictedAction compares the actions with a slot table that has no unfinished split. It
 // returns an error text or "".
-func (ad *administration) contradictedAction(table wire.Table) string {
-	most := ad.Schedule.Shards
+func (ad *administration) contradictedAction(table wire.Table, automaticSplits int) string {
+	most := ad.Schedule.Shards + automaticSplits
 	for _, a := range ad.actions {
 		if a.words[0] == "split" && a.outcome != wire.NotApplied {
 			most++

@@ -52,12 +52,16 @@ func (lv *liveness) checkChangesEnd() {
 	if len(lv.Topology.Alive()) < len(lv.Topology.Present()) {
 		lv.Journal.Reach("lost node replaced")
 	}
+	contradicted := func() string {
+		return lv.administration.contradictedAction(status.Table, len(automaticSplits(lv.logs.Replay())))
+	}
 	lv.eventually("administration", convergenceTime, func() string {
-		if lv.administration.contradictedAction(status.Table) == "" {
+		if contradicted() == "" {
 			return ""
 		}
-		return cmp.Or(lv.unfinished(&status), lv.administration.contradictedAction(status.Table)) // it may be old
+		return cmp.Or(lv.unfinished(&status), contradicted()) // it may be old
 	})
+	lv.checkGrowth(&status)
 	lv.checkNearestReads()
 	lv.checkCompaction()
 }

@@ -24,7 +24,7 @@ func NewChecker(x *faults.Nemesis) *Checker {
 	actions := &administration{Cluster: c}
 	c.Clients.OnAction = actions.recordAction
 	ch := &Checker{Cluster: c, nemesis: x, disasters: &disasters{Cluster: c}}
-	ch.Logs = &LogChecker{Cluster: c, disks: disks, disasters: ch.disasters}
+	ch.Logs = &LogChecker{Cluster: c, disks: disks, disasters: ch.disasters, splits: &splitWatch{Cluster: c}}
 	ch.liveness = &liveness{Cluster: c, nemesis: x, logs: ch.Logs, administration: actions}
 	return ch
 }
@@ -34,6 +34,7 @@ func (ch *Checker) Watch() {
 	ch.watchStepDown()
 	ch.watchSlowLeaders()
 	ch.Logs.watchDigests()
+	ch.Logs.splits.watch()
 	ch.disasters.planDisasters()
 }
 

@@ -21,6 +21,7 @@ type LogChecker struct {
 	*cluster.Cluster
 	disks           *diskChecker
 	disasters       *disasters
+	splits          *splitWatch
 	logs            CommittedLogs // as of the last Replay
 	reportedDigests []reportedDigest
 }
@@ -120,6 +121,7 @@ func (lc *LogChecker) Check(logs CommittedLogs) (all []lin.Commit) {
 		lc.Journal.Fail("one decision", err.Error())
 	}
 	lc.checkOwnership(logs)
+	lc.splits.check(logs)
 	lc.disasters.checkRecoveries(logs)
 	return all
 }

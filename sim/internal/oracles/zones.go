@@ -100,6 +100,7 @@ func (ad *administration) contradictedSettings(now wire.Settings) string {
 	for _, setting := range []struct{ action, first, now string }{
 		{"replicas", fmt.Sprint(ad.Schedule.Replicas()), fmt.Sprint(now.Replicas)},
 		{"leader-zone", "", now.LeaderZone},
+		{"auto-split", "on", map[bool]string{true: "on", false: "off"}[now.AutoSplit]},
 	} {
 		if possible := ad.possibleValues(setting.action, setting.first); !slices.Contains(possible, setting.now) {
 			return fmt.Sprintf("the setting %s is %q, and its last value was one of %q", setting.action, setting.now, possible)
