@@ -26,6 +26,9 @@ const (
 	callTimeout = time.Second
 	firstPause  = 50 * time.Millisecond
 	lastPause   = time.Second
+	// Each waiting node calls all of --join, each time with a new handshake. With a longer list it
+	// pauses longer, or the calls of many nodes would keep them from answering in time.
+	callsInAPause = 3
 	// between two lines in the log about what the node waits for
 	noticeInterval = 30 * time.Second
 )
@@ -51,7 +54,7 @@ func (m *Member) Join(ctx context.Context) (Plan, error) {
 		}
 		select {
 		case <-m.news: // another node has told it, or it has itself taken a step
-		case <-time.After(pause):
+		case <-time.After(pause * time.Duration(max(1, len(m.cfg.Join)/callsInAPause))):
 			pause = min(2*pause, lastPause)
 		case <-ctx.Done():
 			return Plan{}, ctx.Err()
