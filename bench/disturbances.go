@@ -3,10 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/bench/cluster"
 	"github.com/kvorum/kvorum/bench/load"
 	"github.com/kvorum/kvorum/bench/report"
 )
@@ -56,8 +54,7 @@ func snapshotHalfway(ctx context.Context, r *runner, t timing) (report.Round, er
 
 // followerCatchesUp lets a follower miss puts, and measures from its start until it has them.
 func followerCatchesUp(ctx context.Context, r *runner, t timing) (report.Round, error) {
-	nodes := r.cluster.Nodes
-	follower := nodes[slices.IndexFunc(nodes, func(n *cluster.Node) bool { return n.Address != r.leaders[0] })]
+	follower := r.follower()
 	follower.Kill()
 	return r.measureDuring(ctx, t.window, func() error {
 		if err := follower.Start(ctx); err != nil {

@@ -25,10 +25,14 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 	for _, s := range scenarios {
 		for _, d := range s.sides {
 			needed[d.system] = true
+			needed["haproxy"] = needed["haproxy"] || d.entry == haproxy
 		}
 	}
 	if _, err := exec.LookPath(o.redis); err != nil && needed["redis"] {
 		return fmt.Errorf("install the package redis-server, or leave redis out of --systems: %w", err)
+	}
+	if _, err := exec.LookPath(o.haproxy); err != nil && needed["haproxy"] {
+		return fmt.Errorf("install the package haproxy, or name its program with --haproxy: %w", err)
 	}
 	if o.kvorum == "" && (needed["kvorum"] || needed["secure"]) {
 		// In its own module, so that it has its own versions of the libraries that etcd uses too.
@@ -70,18 +74,21 @@ func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Clust
 	if d.shards > 0 {
 		flags = append(flags, fmt.Sprint("--shards=", d.shards))
 	}
+	if d.layout.Voters != 3 {
+		flags = append(flags, fmt.Sprint("--replicas=", d.layout.Voters))
+	}
 	if d.maxRequests > 0 {
 		flags = append(flags, fmt.Sprint("--max-requests=", d.maxRequests))
 	}
 	systems := map[string]cluster.System{
-		"kvorum":   cluster.Kvorum(o.kvorum, d.roundTrip, append(strings.Fields(o.kvorumFlags), flags...)),
+		"kvorum":   cluster.Kvorum(o.kvorum, append(strings.Fields(o.kvorumFlags), flags...)),
 		"secure":   cluster.SecureKvorum(o.kvorum, append(strings.Fields(o.kvorumFlags), flags...)),
-		"baseline": cluster.Kvorum(o.baseline, d.roundTrip, flags),
-		"etcd":     cluster.Etcd(o.etcd, o.etcdConnections, d.roundTrip),
+		"baseline": cluster.Kvorum(o.baseline, flags),
+		"etcd":     cluster.Etcd(o.etcd, o.etcdConnections),
 		"redis":    cluster.Redis(o.redis),
 		"bare":     cluster.BareHTTP(o.bare),
 	}
-	return cluster.Start(ctx, systems[d.system], o.work, filepath.Join(o.out, "logs", s.name+"-"+d.name()))
+	return cluster.Start(ctx, systems[d.system], d.layout, o.work, filepath.Join(o.out, "logs", s.name+"-"+d.name()))
 }
 
 func (o *options) profiles(d side) bool {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,6 +28,11 @@ func inShortRounds(ctx context.Context, o *options, s scenario) ([]report.Series
 // inLongRounds is for requests and disturbances that can take seconds.
 func inLongRounds(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
 	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 2) / 3, warmUp: 3 * o.duration, window: 4 * o.duration, reconnect: true})
+}
+
+// inRoundsOfSlowNodes is for requests that take a tenth of a second.
+func inRoundsOfSlowNodes(ctx context.Context, o *options, s scenario) ([]report.Series, error) {
+	return o.inTurn(ctx, s, timing{rounds: (o.rounds + 1) / 2, warmUp: o.duration / 2, window: 2 * o.duration})
 }
 
 // inRoundsWithRetries lets each client that was refused at first come back before it measures.
@@ -82,7 +88,7 @@ func (o *options) startRunners(ctx context.Context, s scenario) (runners []*runn
 	owners := map[setup]*runner{}
 	var starting errgroup.Group
 	for _, d := range s.sides {
-		r := &runner{side: d, data: load.NewData(d.keys, d.valueBytes)}
+		r := &runner{side: d, haproxy: o.haproxy, data: load.NewData(d.keys, d.valueBytes)}
 		runners = append(runners, r)
 		if owners[d.setup] == nil {
 			owners[d.setup] = r
@@ -98,7 +104,7 @@ func (o *options) startRunners(ctx context.Context, s scenario) (runners []*runn
 		if err == nil && owners[r.setup] == r {
 			progress("  loading %d keys into %s", r.keys, r.name())
 			if r.stall, err = fill(ctx, r.cluster, r.data); err == nil {
-				err = r.cluster.AwaitCalm(ctx)
+				err = errors.Join(r.cluster.AwaitCalm(ctx), r.cluster.LimitCPU())
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
@@ -17,6 +18,7 @@ import (
 // runner measures the rounds of one side.
 type runner struct {
 	side
+	haproxy  string // its program
 	cluster  *cluster.Cluster
 	data     *load.Data
 	leaders  []string // when the pool was opened
@@ -31,8 +33,9 @@ func (r *runner) round(ctx context.Context, t timing) (report.Round, error) {
 	if err != nil {
 		return report.Round{}, err
 	}
+	t.reconnect = t.reconnect || r.entry == haproxy // it closes connections that are idle between rounds
 	if r.pool == nil || !slices.Equal(r.leaders, target.Addresses) {
-		if err := r.connect(target); err != nil {
+		if err := r.connect(ctx, target); err != nil {
 			return report.Round{}, err
 		}
 		if !t.reconnect {
@@ -49,11 +52,21 @@ func (r *runner) round(ctx context.Context, t timing) (report.Round, error) {
 	return r.measureFor(ctx, t)
 }
 
-func (r *runner) connect(target driver.Target) (err error) {
+func (r *runner) connect(ctx context.Context, target driver.Target) (err error) {
 	r.disconnect()
 	r.leaders = target.Addresses
-	if r.anyNode {
+	switch r.entry {
+	case anyNode:
 		target = r.cluster.AnyOf(r.cluster.Nodes...)
+	case follower:
+		target = r.cluster.AnyOf(r.follower())
+	case haproxy:
+		if target, err = r.cluster.ThroughHAProxy(ctx, r.haproxy); err != nil {
+			return err
+		}
+	}
+	if r.maxStale > 0 {
+		target.GetQuery = "?consistency=bounded&max_stale=" + r.maxStale.String()
 	}
 	open := r.cluster.Direct
 	if r.library {
@@ -61,6 +74,22 @@ func (r *runner) connect(target driver.Target) (err error) {
 	}
 	r.pool, err = open(target, r.clients)
 	return err
+}
+
+// follower returns a node that does not lead. The cluster must have one shard.
+func (r *runner) follower() *cluster.Node {
+	return r.cluster.Nodes[slices.IndexFunc(r.cluster.Nodes, func(n *cluster.Node) bool { return n.Address != r.leaders[0] })]
+}
+
+// chooser returns the Choose of a load.Plan.
+func (r *runner) chooser() func(client int) int {
+	switch {
+	case !r.evenShards:
+		return nil
+	case r.entry == leader:
+		return func(client int) int { return r.data.KeyOfShard(client%r.shards, r.shards) }
+	}
+	return func(int) int { return r.data.KeyOfShard(rand.IntN(r.shards), r.shards) }
 }
 
 func (r *runner) disconnect() {
@@ -77,7 +106,7 @@ func (r *runner) measureFor(ctx context.Context, t timing) (report.Round, error)
 func (r *runner) measureDuring(ctx context.Context, warmUp time.Duration, window func() error) (report.Round, error) {
 	var used usage
 	result, err := load.Run(ctx, load.Plan{Clients: r.pool.Clients, Operation: r.operation, Data: r.data,
-		Connects: r.connects, WarmUp: warmUp, Pause: r.pause,
+		Choose: r.chooser(), Connects: r.connects, WarmUp: warmUp, Pause: r.pause,
 		Window: func() (err error) {
 			used, err = usageDuring(r.cluster, window)
 			return err

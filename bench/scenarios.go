@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/bench/cluster"
 	"github.com/kvorum/kvorum/bench/load"
 	"github.com/kvorum/kvorum/bench/report"
 )
@@ -27,9 +28,19 @@ type scenario struct {
 type setup struct {
 	system              string
 	keys, valueBytes    int
-	shards, maxRequests int           // of kvorum; 0: its default
-	roundTrip           time.Duration // added between the nodes
+	shards, maxRequests int // of kvorum; 0: its default
+	layout              cluster.Layout
 }
+
+// entry is where the requests of a side go.
+type entry int
+
+const (
+	leader   entry = iota // that of each key
+	anyNode               // the clients are spread over the nodes
+	follower              // one node that leads no shard
+	haproxy
+)
 
 // side is one load on one system.
 type side struct {
@@ -39,8 +50,11 @@ type side struct {
 	clients   int
 	pause     time.Duration // see load.Plan
 	library   bool          // all clients share the system's Go client
-	anyNode   bool          // requests do not seek the leader
-	beside    disturbance
+	entry     entry
+	maxStale  time.Duration // of gets; 0: they are linearizable
+	// evenShards gives each shard the same load. At the leaders, each client stays with one shard.
+	evenShards bool
+	beside     disturbance
 }
 
 func (d side) name() string { return d.system + d.variant }
@@ -63,7 +77,8 @@ func (d side) on(systems ...string) (sides []side) {
 }
 
 func (o *options) side(operation load.Operation, clients int) side {
-	return side{setup: setup{shards: 1, keys: o.keys, valueBytes: valueBytes}, operation: operation, clients: clients}
+	return side{setup: setup{shards: 1, keys: o.keys, valueBytes: valueBytes, layout: cluster.Layout{Nodes: 3, Voters: 3}},
+		operation: operation, clients: clients}
 }
 
 // againstEtcd returns this side for kvorum's default settings, etcd, one shard, and other systems.
@@ -86,8 +101,8 @@ func (d side) throughLibrary() side {
 	return d
 }
 
-func (d side) atAnyNode() side {
-	d.anyNode = true
+func (d side) at(e entry) side {
+	d.entry = e
 	return d
 }
 
@@ -107,7 +122,7 @@ func (o *options) scenarios() []scenario {
 		{"client-get", inShortRounds, o.side(load.Get, 256).throughLibrary().againstEtcd("secure")},
 		{"batch", inShortRounds, slices.Concat(o.side(load.Batch, 16).againstEtcd(), o.side(load.Put, 256).as("single").on("etcd"))},
 		{"sustained", forOneMinute, slices.Concat(large.withDefaults().while(snapshotHalfway).on("kvorum"), large.on("etcd"))},
-		o.regionScenario(), o.manyShardsScenario(),
+		o.regionScenario(), o.nodeScenario(), o.manyShardsScenario(),
 		{"reads-beside-writes", inShortRounds, slices.Concat(
 			reads.as("calm").on("etcd", "kvorum"), reads.while(writersSaturate).on("kvorum", "etcd"))},
 		{"maintenance", inLongRounds, slices.Concat(large.as("snapshot").while(snapshotIsWritten).on("kvorum"),
@@ -122,13 +137,43 @@ func (o *options) scenarios() []scenario {
 func (o *options) putScenario(clients int) scenario {
 	d := o.side(load.Put, clients)
 	return scenario{fmt.Sprint("put-", clients), inShortRounds,
-		slices.Concat(d.againstEtcd("secure"), d.withDefaults().atAnyNode().as("default-forwarded").on("kvorum"))}
+		slices.Concat(d.againstEtcd("secure"), d.withDefaults().at(anyNode).as("default-forwarded").on("kvorum"))}
 }
 
 func (o *options) regionScenario() scenario {
-	d := o.side(load.Put, 32)
-	d.keys, d.roundTrip, d.pause = 1000, 60*time.Millisecond, 100*time.Millisecond
-	return scenario{"regions", inShortRounds, d.againstEtcd()}
+	put := o.side(load.Put, 32)
+	put.keys, put.layout.RoundTrip, put.pause = 1000, 60*time.Millisecond, 100*time.Millisecond
+	get := put
+	get.operation = load.Get
+	bounded, five := get.at(follower), get.at(follower)
+	bounded.maxStale = 500 * time.Millisecond
+	five.layout.Nodes, five.layout.Voters = 5, 5
+	return scenario{"regions", inShortRounds, slices.Concat(put.againstEtcd(),
+		put.at(follower).as("put-follower").on("etcd", "kvorum"), get.as("get").on("etcd", "kvorum"),
+		get.at(follower).as("get-follower").on("etcd", "kvorum"), five.as("get-follower-of-5").on("etcd", "kvorum"),
+		bounded.as("bounded-follower").on("kvorum"))}
+}
+
+// nodeScenario gives each node a small machine of its own, so that one host shows what more machines
+// bring.
+func (o *options) nodeScenario() scenario {
+	var sides []side
+	for _, row := range []struct {
+		name      string
+		operation load.Operation
+		entry     entry
+	}{
+		{"put", load.Put, leader}, {"put-forwarded", load.Put, anyNode}, {"put-haproxy", load.Put, haproxy},
+		{"get", load.Get, leader}, {"get-forwarded", load.Get, anyNode}, {"get-haproxy", load.Get, haproxy},
+	} {
+		for _, nodes := range []int{3, 9} {
+			d := o.side(row.operation, 64*nodes).at(row.entry).as(fmt.Sprint(row.name, "-", nodes))
+			d.keys, d.shards, d.evenShards = 1000*nodes, nodes, true
+			d.layout.Nodes, d.layout.CPUPercent = nodes, 12
+			sides = append(sides, d.on("kvorum")...)
+		}
+	}
+	return scenario{"nodes", inRoundsOfSlowNodes, sides}
 }
 
 func (o *options) manyShardsScenario() scenario {
@@ -136,7 +181,7 @@ func (o *options) manyShardsScenario() scenario {
 	many := one.as("12-shards")
 	many.shards = 12
 	return scenario{"shards-many", inShortRounds, slices.Concat(one.on("kvorum"), many.on("kvorum"),
-		one.atAnyNode().as("forwarded").on("kvorum"), many.atAnyNode().as("12-shards-forwarded").on("kvorum"))}
+		one.at(anyNode).as("forwarded").on("kvorum"), many.at(anyNode).as("12-shards-forwarded").on("kvorum"))}
 }
 
 // overloadScenario looks for the peak with a twelfth and a third of the clients. They go to all
@@ -144,15 +189,15 @@ func (o *options) manyShardsScenario() scenario {
 func (o *options) overloadScenario() scenario {
 	var sides []side
 	for _, clients := range []int{o.sizes.ManyClients / 12, o.sizes.ManyClients / 3} {
-		sides = append(sides, o.side(load.Put, clients).atAnyNode().as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
+		sides = append(sides, o.side(load.Put, clients).at(anyNode).as(fmt.Sprint(clients, "-clients")).on("kvorum")...)
 	}
-	many := o.side(load.Put, o.sizes.ManyClients).atAnyNode()
+	many := o.side(load.Put, o.sizes.ManyClients).at(anyNode)
 	return scenario{"overload", inLongRounds, slices.Concat(sides, many.on("kvorum", "etcd"))}
 }
 
 // refusalScenario is overloadScenario with nodes that take half of the clients at a time.
 func (o *options) refusalScenario() scenario {
-	many := o.side(load.Put, o.sizes.ManyClients).atAnyNode()
+	many := o.side(load.Put, o.sizes.ManyClients).at(anyNode)
 	many.maxRequests = o.sizes.ManyClients / 6
 	few := many.as("peak")
 	few.clients /= 3

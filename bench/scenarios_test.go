@@ -21,7 +21,7 @@ func TestScenariosMeasureAllGoals(t *testing.T) {
 			results.Series = append(results.Series, report.Series{Scenario: s.name, Side: d.name(), Rounds: []report.Round{round}})
 		}
 	}
-	const goals = 43
+	const goals = 52
 	table := results.Table()
 	if judged := strings.Count(table, "reached") + strings.Count(table, "missed"); judged != goals {
 		t.Errorf("%d of %d goals are judged:\n%s", judged, goals, table)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -19,10 +20,16 @@ import (
 )
 
 const (
-	replicas     = 3
 	waitLimit    = 2 * time.Minute
 	pollInterval = 25 * time.Millisecond
 )
+
+// Layout says what the nodes of a cluster have.
+type Layout struct {
+	Nodes, Voters int
+	RoundTrip     time.Duration // added between the nodes
+	CPUPercent    int           // of one core for each node, after LimitCPU; 0: no limit
+}
 
 // Cluster is the processes of one system.
 type Cluster struct {
@@ -30,10 +37,14 @@ type Cluster struct {
 	// Direct opens the cheapest clients; Library the system's own Go client, if it has one.
 	Direct, Library driver.Open
 
+	layout               Layout
 	directory, logPrefix string
 	access               driver.Target    // without addresses
 	admins               []*client.Client // of kvorum, one for each node
 	proxies              []net.Listener   // between the nodes
+	peers                []string         // addresses at which the nodes reach each other
+	balancer             []*Node          // HAProxy and its router, if they were started
+	cgroups              []string         // their directories
 	// ready fails until clients can use each node.
 	ready func(context.Context) error
 	// leaders returns the Addresses of a driver.Target.
@@ -45,12 +56,12 @@ type System func(context.Context, *Cluster) error
 
 // Start runs a system with its data in a new directory under work, and waits until it is ready. The
 // names of its logs begin with logPrefix. After an error nothing but the logs is left.
-func Start(ctx context.Context, system System, work, logPrefix string) (*Cluster, error) {
+func Start(ctx context.Context, system System, layout Layout, work, logPrefix string) (*Cluster, error) {
 	directory, err := os.MkdirTemp(work, "kvorum-bench-")
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{directory: directory, logPrefix: logPrefix}
+	c := &Cluster{layout: layout, directory: directory, logPrefix: logPrefix}
 	if err = system(ctx, c); err == nil {
 		err = c.StartNodes(ctx)
 	}
@@ -86,29 +97,37 @@ func (c *Cluster) Kill() {
 
 // Close kills all nodes and removes their data.
 func (c *Cluster) Close() {
-	c.Kill()
+	for _, n := range c.processes() {
+		n.Kill()
+	}
 	for _, admin := range c.admins {
 		_ = admin.Close()
 	}
 	for _, proxy := range c.proxies {
 		_ = proxy.Close()
 	}
-	if err := os.RemoveAll(c.directory); err != nil {
+	err := os.RemoveAll(c.directory)
+	for _, cgroup := range c.cgroups {
+		err = errors.Join(err, os.Remove(cgroup))
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 	}
 }
 
+func (c *Cluster) processes() []*Node { return slices.Concat(c.Nodes, c.balancer) }
+
 // CheckAlive fails if a node has ended by itself. Two nodes would be faster than three.
 func (c *Cluster) CheckAlive() (err error) {
-	for _, n := range c.Nodes {
+	for _, n := range c.processes() {
 		err = errors.Join(err, n.checkAlive())
 	}
 	return err
 }
 
-// CPU returns the CPU time of all running nodes together.
+// CPU returns the CPU time of all running nodes together, and of HAProxy.
 func (c *Cluster) CPU() (sum time.Duration) {
-	for _, n := range c.Nodes {
+	for _, n := range c.processes() {
 		if n.process != nil {
 			sum += ProcessCPU(n.process.Pid)
 		}
@@ -168,11 +187,11 @@ func (c *Cluster) await(ctx context.Context, condition func(context.Context) err
 // healthCheck returns a condition: all nodes answer this path with 200.
 func (c *Cluster) healthCheck(path string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		// A request that came before the election may wait for longer than the election takes.
-		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-		defer cancel()
 		for _, n := range c.Nodes {
-			if _, err := c.fetch(ctx, http.MethodGet, c.access.URL(n.Address)+path, ""); err != nil {
+			// A request that came before the election may wait for longer than the election takes.
+			asking, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+			_, err := c.fetch(asking, http.MethodGet, c.access.URL(n.Address)+path, "")
+			if cancel(); err != nil {
 				return err
 			}
 		}

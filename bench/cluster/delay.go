@@ -6,22 +6,23 @@ import (
 	"time"
 )
 
-// peerAddresses returns where the nodes listen for each other, and where they reach each other.
+// placePeers returns where the nodes listen for each other, and sets where they reach each other.
 // With a round trip, these are proxies that delay each byte by half of it.
-func (c *Cluster) peerAddresses(roundTrip time.Duration) (listen, advertise []string, err error) {
-	listen = freeAddresses(replicas)
-	if roundTrip == 0 {
-		return listen, listen, nil
+func (c *Cluster) placePeers() (listen []string, err error) {
+	listen = freeAddresses(c.layout.Nodes)
+	if c.layout.RoundTrip == 0 {
+		c.peers = listen
+		return listen, nil
 	}
 	for _, address := range listen {
 		proxy, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		c.proxies, advertise = append(c.proxies, proxy), append(advertise, proxy.Addr().String())
-		go forward(proxy, address, roundTrip/2)
+		c.proxies, c.peers = append(c.proxies, proxy), append(c.peers, proxy.Addr().String())
+		go forward(proxy, address, c.layout.RoundTrip/2)
 	}
-	return listen, advertise, nil
+	return listen, nil
 }
 
 // forward returns when proxy is closed. Its connections end with the nodes.

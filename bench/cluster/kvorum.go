@@ -9,25 +9,27 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/bench/driver"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Kvorum is three nodes that each hold all shards. flags are added to those of serve.
-func Kvorum(program string, roundTrip time.Duration, flags []string) System {
+// Kvorum is the nodes of one cluster. flags are added to those of serve.
+func Kvorum(program string, flags []string) System {
 	return func(_ context.Context, c *Cluster) error {
-		listen, peers, err := c.peerAddresses(roundTrip)
+		listen, err := c.placePeers()
 		if err != nil {
 			return err
 		}
-		for i, address := range freeAddresses(replicas) {
+		for i, address := range freeAddresses(len(listen)) {
 			name := fmt.Sprint("n", i)
 			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.directory, name),
-				"--listen", address, "--peer-listen", listen[i], "--advertise-peer", peers[i],
-				"--join", strings.Join(peers, ",")}, flags...)...)
+				"--listen", address, "--peer-listen", listen[i], "--advertise-peer", c.peers[i],
+				"--join", strings.Join(c.peers, ",")}, flags...)...)
 			n.profiler = freeAddresses(1)[0]
+			if c.layout.CPUPercent > 0 {
+				n.env = []string{"GOMAXPROCS=1"} // as on a small machine
+			}
 			admin, err := driver.NewKvorumClient(c.AnyOf(n))
 			if err != nil {
 				return err
@@ -50,25 +52,31 @@ func (c *Cluster) kvorumReady(ctx context.Context) error {
 	return nil
 }
 
-// kvorumLeaders returns the leader of each slot, once each shard has three voters and no node leads
-// more than its share. Until then the cluster would still change by itself.
+// kvorumLeaders returns the leader of each slot, once each shard has its voters and no node has more
+// than its share of leaders or replicas. Until then the cluster would still change by itself.
 func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error) {
 	status, err := c.admins[0].ClusterStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
-	byShard, leads := map[uint32]string{}, map[string]int{}
-	share := (len(status.Shards) + replicas - 1) / replicas
+	byShard, leads, holds := map[uint32]string{}, map[string]int{}, map[string]int{}
+	voters := c.layout.Voters
+	share := func(each int) int { return (each*len(status.Shards) + len(c.Nodes) - 1) / len(c.Nodes) }
 	for _, shard := range status.Shards {
 		i := slices.IndexFunc(shard.Replicas, func(r wire.ReplicaStatus) bool {
-			return r.Status != nil && r.Status.Role == "leader" && len(r.Status.Configuration.Voters) == replicas
+			return r.Status != nil && r.Status.Role == "leader" && len(r.Status.Configuration.Voters) == voters
 		})
-		if i < 0 || leads[shard.Replicas[i].APIAddress] == share {
-			return nil, fmt.Errorf("shard %d has no leader with %d voters, or its node leads too many", shard.Shard, replicas)
+		if i < 0 || leads[shard.Replicas[i].APIAddress] == share(1) {
+			return nil, fmt.Errorf("shard %d has no leader with %d voters, or its node leads too many", shard.Shard, voters)
 		}
 		address := shard.Replicas[i].APIAddress
 		byShard[shard.Shard] = address
 		leads[address]++
+		for _, r := range shard.Replicas {
+			if holds[r.APIAddress]++; holds[r.APIAddress] > share(voters) {
+				return nil, fmt.Errorf("the node at %s has too many replicas", r.APIAddress)
+			}
+		}
 	}
 	for _, shard := range status.Table.Slots {
 		bySlot = append(bySlot, byShard[shard])
@@ -116,7 +124,7 @@ func (c *Cluster) AwaitCatchUp(ctx context.Context) error {
 				current++
 			}
 		}
-		if current < replicas {
+		if current < c.layout.Voters {
 			return errors.New("a replica is behind")
 		}
 		return nil

@@ -14,12 +14,14 @@ import (
 
 // Node is one server process.
 type Node struct {
-	Address  string // for clients
-	profiler string // address of what testdata/profiler.go adds to kvorum
-	command  []string
-	log      string
-	process  *os.Process // nil while the node is meant to be down
-	exited   chan struct{}
+	Address     string // for clients
+	profiler    string // address of what testdata/profiler.go adds to kvorum
+	command     []string
+	env         []string // more variables
+	log         string
+	isTalkative bool        // its standard output is not kept
+	process     *os.Process // nil while the node is meant to be down
+	exited      chan struct{}
 }
 
 // Start starts the process and does not wait until it is ready. It is killed when ctx ends, and by
@@ -32,7 +34,10 @@ func (n *Node) Start(ctx context.Context) error {
 	defer log.Close()
 	command := exec.CommandContext(ctx, n.command[0], n.command[1:]...)
 	command.Stdout, command.Stderr = log, log
-	command.Env = append(os.Environ(), "BENCH_PROFILER="+n.profiler)
+	if n.isTalkative {
+		command.Stdout = nil
+	}
+	command.Env = append(append(os.Environ(), "BENCH_PROFILER="+n.profiler), n.env...)
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if err := command.Start(); err != nil {
 		return err

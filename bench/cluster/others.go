@@ -10,28 +10,27 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/bench/driver"
 )
 
-// Etcd is three members with default settings, except for a larger quota. Its direct clients share
+// Etcd is members with default settings, except for a larger quota. Its direct clients share
 // this many connections.
-func Etcd(program string, connections int, roundTrip time.Duration) System {
+func Etcd(program string, connections int) System {
 	return func(_ context.Context, c *Cluster) error {
-		listen, peers, err := c.peerAddresses(roundTrip)
+		listen, err := c.placePeers()
 		if err != nil {
 			return err
 		}
 		var members []string
-		for i, peer := range peers {
+		for i, peer := range c.peers {
 			members = append(members, fmt.Sprintf("n%d=http://%s", i, peer))
 		}
-		for i, address := range freeAddresses(replicas) {
+		for i, address := range freeAddresses(len(listen)) {
 			name := fmt.Sprint("n", i)
 			c.add(address, program, "--name", name, "--data-dir", filepath.Join(c.directory, name),
 				"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
-				"--listen-peer-urls", "http://"+listen[i], "--initial-advertise-peer-urls", "http://"+peers[i],
+				"--listen-peer-urls", "http://"+listen[i], "--initial-advertise-peer-urls", "http://"+c.peers[i],
 				"--initial-cluster", strings.Join(members, ","), "--quota-backend-bytes", strconv.Itoa(8<<30),
 				"--log-level", "error") // otherwise it spends time on a warning for each slow request
 		}

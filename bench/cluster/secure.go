@@ -37,7 +37,7 @@ func SecureKvorum(program string, flags []string) System {
 			return err
 		}
 		all := append([]string{"--secret-file", secret, "--tls-cert", certificate, "--tls-key", certificate}, flags...)
-		if err := Kvorum(program, 0, all)(ctx, c); err != nil {
+		if err := Kvorum(program, all)(ctx, c); err != nil {
 			return err
 		}
 		healthy := c.ready

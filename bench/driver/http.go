@@ -28,7 +28,7 @@ type httpClient struct {
 }
 
 func (c *httpClient) Get(ctx context.Context, key []byte) ([]byte, error) {
-	c.request = append(append(c.request[:0], "GET /v1/kv/"...), key...)
+	c.request = append(append(append(c.request[:0], "GET /v1/kv/"...), key...), c.target.GetQuery...)
 	err := c.send(ctx, key, nil)
 	if err == nil {
 		err = c.reply.checkApplied()
@@ -131,7 +131,7 @@ func (r *httpReply) read(from *bufio.Reader) error {
 	return r.readHeaders(from) // the trailer
 }
 
-// readHeaders knows names only as Go's servers spell them.
+// readHeaders knows names only as Go's servers and HAProxy spell them.
 func (r *httpReply) readHeaders(from *bufio.Reader) error {
 	for {
 		line, err := from.ReadSlice('\n')
@@ -141,17 +141,17 @@ func (r *httpReply) readHeaders(from *bufio.Reader) error {
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		value = bytes.TrimSpace(value)
 		switch string(name) {
-		case "Content-Length":
+		case "Content-Length", "content-length":
 			if r.length, err = strconv.Atoi(string(value)); err != nil || r.length < 0 {
 				return fmt.Errorf("%w: header %q", load.ErrWrong, line)
 			}
-		case "Retry-After":
+		case "Retry-After", "retry-after":
 			r.retryAfter, _ = strconv.Atoi(string(value)) // 0: as if it were absent
-		case "Transfer-Encoding":
+		case "Transfer-Encoding", "transfer-encoding":
 			r.chunked = true
-		case "Connection":
+		case "Connection", "connection":
 			r.closes = string(value) == "close"
-		case "Kvorum-Outcome":
+		case "Kvorum-Outcome", "kvorum-outcome":
 			r.applied, r.notApplied = string(value) == "applied", string(value) == "not-applied"
 		}
 	}

@@ -20,6 +20,7 @@ type Target struct {
 	Random    bool        // choose at random instead
 	TLS       *tls.Config // nil: none
 	Token     string
+	GetQuery  string // follows the key in a get by HTTP, with its question mark
 }
 
 // URL returns an address with its scheme.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -50,6 +49,7 @@ const (
 type caller struct {
 	client Client
 	data   *Data
+	choose func() int // the number of the next key
 	stamp  int
 	key    []byte
 	pairs  []Pair // of the latest request; empty for gets
@@ -57,7 +57,7 @@ type caller struct {
 }
 
 func (c *caller) call(ctx context.Context) error {
-	number := rand.IntN(c.data.Keys)
+	number := c.choose()
 	if len(c.pairs) == 0 {
 		return c.get(ctx, number)
 	}

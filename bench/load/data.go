@@ -41,6 +41,15 @@ func AppendKey(to []byte, number int) []byte {
 	return append(to, letters[number%len(letters)])
 }
 
+// KeyOfShard returns the number of a random key in a shard of a new cluster with up to 12 shards.
+func (d *Data) KeyOfShard(shard, shards int) int {
+	for {
+		if number := rand.IntN(d.Keys); int(letters[number%len(letters)])%shards == shard {
+			return number
+		}
+	}
+}
+
 func appendDigits(to []byte, number, digits int) []byte {
 	to = append(to, make([]byte, digits)...)
 	for i := range digits {

@@ -29,6 +29,8 @@ type Plan struct {
 	Clients   []Client
 	Operation Operation
 	Data      *Data // with at least as many keys as a request has puts
+	// Choose returns the number of the next key of a client. nil: any key, at random.
+	Choose func(client int) int
 	// Connects says that the clients have no connections yet. Then the warm-up begins when each has
 	// ended its first request, or after Timeout: thousands take seconds to connect.
 	Connects bool
@@ -77,8 +79,12 @@ func Run(ctx context.Context, plan Plan) (Result, error) {
 	var callers []*caller
 	var running sync.WaitGroup
 	began := time.Now()
-	for _, client := range plan.Clients {
+	for i, client := range plan.Clients {
 		c := &caller{client: client, data: plan.Data, stamp: stamp, pairs: make([]Pair, plan.Operation)}
+		c.choose = func() int { return rand.IntN(plan.Data.Keys) }
+		if plan.Choose != nil {
+			c.choose = func() int { return plan.Choose(i) }
+		}
 		callers = append(callers, c)
 		running.Go(func() { r.repeat(requests, c, plan.Pause) })
 	}

@@ -84,6 +84,36 @@ func manyShardsRows() []row {
 	}
 }
 
+func regionRows() []row {
+	regional := func(title, variant string, g goal) row {
+		return row{title + ": median", "regions", variant, Median, reference{"etcd" + variant, etcd.title}, g}
+	}
+	return []row{
+		regional("linearizable get at a follower", "-get-follower", limit(75)),
+		regional("the same with five voters", "-get-follower-of-5", limit(75)),
+		regional("linearizable get at the leader", "-get", limit(75)),
+		{"get at a follower with max_stale=500ms: p99", "regions", "-bounded-follower", P99, reference{}, limit(10)},
+		regional("put at a follower", "-put-follower", limit(130)),
+	}
+}
+
+// scalings are the loads of the scenario nodes.
+var scalings = []struct {
+	title, variant string
+	goal           goal
+}{
+	{"puts at the leader", "-put", atLeast(2.7)}, {"gets at the leader", "-get", atLeast(2.6)},
+	{"puts at any node", "-put-forwarded", atLeast(2.5)}, {"gets at any node", "-get-forwarded", atLeast(2)},
+	{"puts through HAProxy", "-put-haproxy", goal{}}, {"gets through HAProxy", "-get-haproxy", goal{}},
+}
+
+func nodeRows() (rows []row) {
+	for _, s := range scalings {
+		rows = append(rows, row{s.title, "nodes", s.variant + "-9", Rate, reference{"kvorum" + s.variant + "-3", "3 nodes"}, s.goal})
+	}
+	return rows
+}
+
 func (r *Results) sizeRows() []row {
 	keys, clients := whole(r.Sizes.ManyKeys)+" keys: ", whole(r.Sizes.ManyClients)+" clients: "
 	without, peak := reference{"kvorum-calm", "without"}, reference{"kvorum-peak", "peak"}
@@ -134,6 +164,14 @@ func keyRows() (rows []row) {
 }
 
 func (r *Results) column(w row, system string) Series { return r.find(w.scenario, system+w.variant) }
+
+// etcdColumn is the side of etcd that has the row's load, or else its only one.
+func (r *Results) etcdColumn(w row) Series {
+	if w.against.title == etcd.title || w.against == (reference{}) {
+		return r.find(w.scenario, w.against.side)
+	}
+	return r.find(w.scenario, etcd.side)
+}
 
 // spoiled says that requests failed. Only under overload is a refusal a proper answer.
 func (s Series) spoiled() bool {

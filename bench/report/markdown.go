@@ -20,9 +20,10 @@ func (r *Results) Write(directory string) error {
 	}
 	for name, content := range map[string]string{
 		"results.json": string(raw) + "\n", "table.md": r.Table(), "details.md": r.Details(),
-		"throughput.svg": r.plot("Operations a second (more is better)", Rate),
-		"p99.svg":        r.plot("Latency, 99th percentile (less is better)", P99),
-		"cpu.svg":        r.plot("CPU time of all servers for one operation (less is better)", ServerCPU),
+		"throughput.svg": r.plot(againstEtcd("Operations a second (more is better)", Rate)),
+		"p99.svg":        r.plot(againstEtcd("Latency, 99th percentile (less is better)", P99)),
+		"cpu.svg":        r.plot(againstEtcd("CPU time of all servers for one operation (less is better)", ServerCPU)),
+		"regions.svg":    r.plot(acrossRegions()), "nodes.svg": r.plot(withMoreNodes()),
 	} {
 		if err := os.WriteFile(filepath.Join(directory, name), []byte(content), 0o644); err != nil {
 			return err
@@ -34,7 +35,8 @@ func (r *Results) Write(directory string) error {
 // Table returns the goals and what was measured for them, in Markdown.
 func (r *Results) Table() string {
 	text := r.Setup + "\n" + r.section("default settings (3 shards)", r.defaultRows()) +
-		r.section("1 shard", slices.Concat(speedRows(), r.sizeRows(), keyRows())) + r.section("many shards", manyShardsRows())
+		r.section("1 shard", slices.Concat(speedRows(), r.sizeRows(), keyRows())) + r.section("many shards", manyShardsRows()) +
+		r.section("60 ms between nodes, 1 shard", regionRows()) + r.section("9 nodes, each with 12 % of a core", nodeRows())
 	for _, failure := range r.Failed {
 		text += "\n**Failed:** " + failure + "\n"
 	}
@@ -54,11 +56,11 @@ func (r *Results) section(title string, rows []row) (text string) {
 		}
 		if value := ratio(ours, other, w.metric); !math.IsNaN(value) {
 			ratioCell = fmt.Sprintf("%.2f × %s", value, w.against.title)
-			if w.against != etcd {
+			if w.against.title != etcd.title {
 				ratioCell += " (" + other.cell(w.metric) + ")"
 			}
 		}
-		text += line(w.title, r.find(w.scenario, "etcd").cell(w.metric), ours.cell(w.metric), secureCell, ratioCell, w.goalCell(), r.verdict(w))
+		text += line(w.title, r.etcdColumn(w).cell(w.metric), ours.cell(w.metric), secureCell, ratioCell, w.goalCell(), r.verdict(w))
 	}
 	if text == "" {
 		return ""

@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// cpuPeriod is the time, in µs, within which a node gets its share. With the kernel's default of
+// 100 ms it would stand still for too long.
+const cpuPeriod = 20_000
+
+// LimitCPU gives each running node the CPU time of the layout, by a cgroup of its own. It needs
+// root. Call it when the keys are loaded, which takes long with the limit.
+func (c *Cluster) LimitCPU() error {
+	if c.layout.CPUPercent == 0 {
+		return nil
+	}
+	for i, n := range c.Nodes {
+		if err := c.limitCPU(fmt.Sprintf("%s-n%d", filepath.Base(c.directory), i), n.process.Pid); err != nil {
+			return fmt.Errorf("limiting the CPU time of a node needs root and the cgroup controller cpu: %w", err)
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) limitCPU(name string, pid int) error {
+	type setting struct{ file, value string }
+	quota, period := fmt.Sprint(cpuPeriod*c.layout.CPUPercent/100), fmt.Sprint(cpuPeriod)
+	root, settings := "/sys/fs/cgroup", []setting{{"cpu.max", quota + " " + period}}
+	if _, err := os.Stat("/sys/fs/cgroup/cpu/cpu.cfs_quota_us"); err == nil { // version 1
+		root, settings = "/sys/fs/cgroup/cpu", []setting{{"cpu.cfs_period_us", period}, {"cpu.cfs_quota_us", quota}}
+	}
+	cgroup := filepath.Join(root, name)
+	if err := os.Mkdir(cgroup, 0o755); err != nil {
+		return err
+	}
+	c.cgroups = append(c.cgroups, cgroup)
+	for _, s := range append(settings, setting{"cgroup.procs", fmt.Sprint(pid)}) {
+		if err := os.WriteFile(filepath.Join(cgroup, s.file), []byte(s.value), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
