@@ -96,7 +96,7 @@ func canRetryRead(err error) bool {
 const (
 	rankLocal  = iota // needs no hop
 	rankZone          // in the router's zone; reads take turns among these
-	rankLeader        // needs no second hop
+	rankLeader        // never waits for entries, and leaders are spread over the nodes
 	rankOther
 	rankSlow // did not answer lately, or is local and starting: it may need seconds to apply its log
 	rankCount
@@ -131,6 +131,11 @@ func (s *Shards) readOrder(shard uint32, spread bool) []kv.Target {
 		turn := s.nextReplica.Add(1)
 		rotate(ranks[rankZone], turn)
 		rotate(ranks[rankOther], turn)
+	} else if leader == "" {
+		// Only writes make a leader known. Without them all routers would read at the same replica.
+		// Each stays with its own, so that its reads share a stream.
+		place := slices.IndexFunc(table.Nodes, func(n wire.Node) bool { return n.Name == s.dir.name })
+		rotate(ranks[rankOther], shard+uint32(max(place, 0)))
 	}
 	return slices.Concat(ranks[:]...)
 }

@@ -27,3 +27,17 @@ func TestReadsTakeTurnsInTheOwnZone(t *testing.T) {
 		c.want(c.shards.Read, "n1", "")
 	})
 }
+
+// The router is n0. It has no replica, and knows no leader, as it gets no writes.
+func TestNodesWithoutWritesReadAtDifferentReplicas(t *testing.T) {
+	for first, nodes := range map[string][]wire.Node{"n1": {{Name: "n0"}}, "n2": {{Name: "a"}, {Name: "n0"}}} {
+		withStubs(t, func(t *testing.T, c *stubCluster) {
+			c.dir.Install(wire.Table{
+				Version: 1, SlotFunction: "last-byte", Slots: make([]uint32, 256), Shards: map[uint32][]wire.Member{0: membersAt("n1", "n2")}, Nodes: nodes,
+			})
+			for range 2 {
+				c.want(c.shards.Read, first, "")
+			}
+		})
+	}
+}
