@@ -44,6 +44,8 @@ x-node: &node
     # Between HAProxy and the nodes, on the network of these containers. Metrics: for Prometheus; HAProxy does not pass them on.
     KVORUM_PLAIN_HTTP: "true"
     KVORUM_PUBLIC: all
+    # For a new cluster. With hash, keys that end alike are spread from the start.
+    KVORUM_SLOT_FUNCTION: "${KVORUM_SLOT_FUNCTION:-last-byte}"
     KVORUM_LISTEN: "0.0.0.0:8080"
     KVORUM_PEER_LISTEN: "0.0.0.0:7080"
     # HAProxy passes on the name that a client asked for. A web page can make a name of its own point to the published port: so

@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // The rules are under "Auto-batches" in README.md.
@@ -68,8 +70,8 @@ func (b *batcher) attemptShared(ctx context.Context, r *request, endpoint *url.U
 func (b *batcher) enqueue(ctx context.Context, r *request, endpoint *url.URL) (call *batchedCall, ended func()) {
 	key := queueKey{endpoint.Scheme, endpoint.Host, endpoint.User, unknownShard, r.write}
 	table := b.routes.table.Load()
-	if slot, ok := slotOf(table, r.key); ok {
-		key.shard = int(table.Slots[slot])
+	if shard, ok := wire.ShardOf(table, r.key); ok {
+		key.shard = int(shard)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -73,8 +73,18 @@ func (c *Client) Plan(ctx context.Context) (wire.PlacementPlan, error) {
 // SplitShard begins to split a shard in two. The split goes on by itself: Table lists it until it
 // is finished.
 func (c *Client) SplitShard(ctx context.Context, shard uint32) (wire.SplitReply, error) {
+	return c.SplitShardBy(ctx, shard, "")
+}
+
+// SplitShardBy is SplitShard that hands over about half of the shard's data or load. ErrConflict:
+// no split would do that, and the error says why.
+func (c *Client) SplitShardBy(ctx context.Context, shard uint32, by wire.SplitBy) (wire.SplitReply, error) {
 	var reply wire.SplitReply
-	return reply, c.call(ctx, shardRequest("split", shard, "split"), nil, &reply)
+	r := shardRequest("split", shard, "split")
+	if by != "" {
+		r.query = "by=" + url.QueryEscape(string(by))
+	}
+	return reply, c.call(ctx, r, nil, &reply)
 }
 
 // DrainNode lets the replicas and leaders of a node move to others, or lets it have some again.

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/sha256"
 	"net"
 	"net/url"
 	"slices"
@@ -53,11 +52,10 @@ func (rs *routes) candidates(ctx context.Context, r *request) []*url.URL {
 // those in the client's zone come before.
 func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
 	table := rs.freshTable(ctx)
-	slot, ok := slotOf(table, r.key)
+	shard, ok := wire.ShardOf(table, r.key)
 	if !ok {
 		return nil
 	}
-	shard := table.Slots[slot]
 	leader, _ := rs.leaders.Load(shard)
 	var list []*url.URL
 	for _, member := range table.Shards[shard] {
@@ -78,21 +76,6 @@ func (rs *routes) directCandidates(ctx context.Context, r *request) []*url.URL {
 	return append(near, slices.DeleteFunc(list, func(u *url.URL) bool {
 		return slices.ContainsFunc(near, func(other *url.URL) bool { return other.Host == u.Host })
 	})...)
-}
-
-// slotOf computes the slot of key by the table's slot function; ok is false without a usable table.
-func slotOf(table *wire.Table, key string) (slot int, ok bool) {
-	if table == nil || len(table.Slots) != 256 || key == "" {
-		return 0, false
-	}
-	switch table.SlotFunction {
-	case "last-byte":
-		return int(key[len(key)-1]), true
-	case "hash":
-		sum := sha256.Sum256([]byte(key))
-		return int(sum[0]), true
-	}
-	return 0, false
 }
 
 // freshTable returns the slot table, and fetches it again first if it was found out of date. While

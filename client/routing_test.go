@@ -82,25 +82,19 @@ func retryAfterClose(t *testing.T, c *Client) error {
 	return err
 }
 
-func TestSlotDependsOnTheSlotFunction(t *testing.T) {
-	slots := make([]uint32, 256)
-	tests := []struct {
-		table *wire.Table
-		key   string
-		slot  int
-		ok    bool
-	}{
-		{nil, "a", 0, false},
-		{&wire.Table{SlotFunction: "last-byte", Slots: slots}, "user:a", 97, true},
-		{&wire.Table{SlotFunction: "last-byte", Slots: slots}, "\xff", 255, true},
-		// sha256("abc") = ba7816bf...
-		{&wire.Table{SlotFunction: "hash", Slots: slots}, "abc", 0xba, true},
-		{&wire.Table{SlotFunction: "moon", Slots: slots}, "abc", 0, false},
-		{&wire.Table{SlotFunction: "hash", Slots: slots[:9]}, "abc", 0, false},
+func TestKeyOfADividedSlotGoesStraightToItsShard(t *testing.T) {
+	// the CRC-32C of 123456789 is e3069283
+	table := &wire.Table{Slots: make([]uint32, 256), Divisions: []wire.Division{{Slots: []int{'9'}, Parts: []wire.Part{{}, {FirstBucket: 0x83, Shard: 1}, {FirstBucket: 0x84}}}},
+		Shards: map[uint32][]wire.Member{0: {{ID: "n0", APIAddress: "127.0.0.1:1"}}, 1: {{ID: "n1", APIAddress: "127.0.0.1:2"}}}}
+	c, err := New(Config{Endpoints: []string{"http://127.0.0.1:9"}, DirectRouting: true})
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, test := range tests {
-		if slot, ok := slotOf(test.table, test.key); slot != test.slot || ok != test.ok {
-			t.Errorf("%q: %d %v, want %d %v", test.key, slot, ok, test.slot, test.ok)
+	defer c.Close()
+	c.routes.table.Store(table)
+	for key, want := range map[string]string{"123456789": "127.0.0.1:2", "9": "127.0.0.1:1", "a": "127.0.0.1:1", "": "127.0.0.1:9"} {
+		if got := c.routes.candidates(t.Context(), &request{key: key, receipted: true})[0].Host; got != want {
+			t.Errorf("%q goes to %s, want %s", key, got, want)
 		}
 	}
 }

@@ -24,8 +24,7 @@ const (
 	between = 300 // answered operations before the next fault
 )
 
-// Each key has a different last byte and so its own slot. The revision of the slot therefore counts
-// the writes to this key.
+// Each of three shards has three keys.
 var keys = []string{"h:a", "h:b", "h:c", "h:d", "h:e", "h:f", "h:g", "h:h", "h:i"}
 
 // history runs the common workload and records it.
@@ -144,29 +143,31 @@ func saved(t *testing.T, operations []lin.Operation, path string) []lin.Operatio
 	return operations
 }
 
-// countExecutions compares the last revision of each key, which counts executed writes, with the
+// countExecutions compares the last revision of each shard, which counts executed writes, with the
 // number of acknowledged writes and of those that may have been executed.
 func countExecutions(t *testing.T, operations []lin.Operation) {
 	t.Helper()
-	revisions, acked, maybe := map[string]uint64{}, map[string]uint64{}, map[string]uint64{}
+	revisions, acked, maybe := map[byte]uint64{}, map[byte]uint64{}, map[byte]uint64{}
 	totalAcked, totalMaybe := 0, 0
 	for _, o := range operations {
-		switch {
-		case o.Kind == lin.List:
+		if o.Kind == lin.List {
+			continue
+		}
+		switch shard := o.Key[len(o.Key)-1] % 3; {
 		case o.Kind == lin.Get:
-			revisions[o.Key] = o.Output.Revision // the last read follows all acknowledged writes
+			revisions[shard] = max(revisions[shard], o.Output.Revision) // the last read follows all acknowledged writes
 		case o.Outcome == lin.Applied:
-			acked[o.Key]++
+			acked[shard]++
 			totalAcked++
 		case o.Outcome == lin.Unknown:
-			maybe[o.Key]++
+			maybe[shard]++
 			totalMaybe++
 		}
 	}
-	for key, revision := range revisions {
-		if revision < acked[key] || revision > acked[key]+maybe[key] {
-			t.Errorf("%s: %d writes executed, %d acknowledged and %d unknown", key, revision, acked[key], maybe[key])
+	for shard, revision := range revisions {
+		if revision < acked[shard] || revision > acked[shard]+maybe[shard] {
+			t.Errorf("shard %d: %d writes executed, %d acknowledged and %d unknown", shard, revision, acked[shard], maybe[shard])
 		}
 	}
-	t.Logf("%d writes acknowledged, %d of unknown outcome; no key executed more or fewer", totalAcked, totalMaybe)
+	t.Logf("%d writes acknowledged, %d of unknown outcome; no shard executed more or fewer", totalAcked, totalMaybe)
 }

@@ -95,19 +95,25 @@ type curlCount struct {
 	repeated         int // of those got, by path
 	applied, unclear int // by the outcome that HAProxy saw of each
 	acked            int // to curl
-	executed         int // as the state machine counts: the slot's revision
+	executed         int // as the state machine counts: the shard's revision
 }
 
-// count waits until curl has ended and counts.
-func (c *curlRun) count(ctx context.Context, t *testing.T, h *cluster.HAProxy) (n curlCount) {
+// mark writes to the shard of the run, and returns its revision.
+func (c *curlRun) mark(ctx context.Context, t *testing.T, h *cluster.HAProxy, id string) uint64 {
+	t.Helper()
+	reply, err := h.Front.Do(ctx, http.MethodPut, fmt.Sprintf("/v1/kv/%s-mark-%%%02X", c.name, c.slot), []byte("v"), wire.HeaderRequestID, id)
+	check(t, err)
+	if reply.Outcome() != wire.Applied {
+		t.Fatal(reply)
+	}
+	return reply.Revision()
+}
+
+// count waits until curl has ended and counts. before is a mark from before its start.
+func (c *curlRun) count(ctx context.Context, t *testing.T, h *cluster.HAProxy, before uint64) (n curlCount) {
 	t.Helper()
 	_ = c.cmd.Wait() // says whether its last request got a reply
-	mark, err := h.Front.Do(ctx, http.MethodPut, fmt.Sprintf("/v1/kv/%s-mark-%%%02X", c.name, c.slot), []byte("v"), wire.HeaderRequestID, "mark-"+c.name)
-	check(t, err)
-	if mark.Outcome() != wire.Applied {
-		t.Fatal(mark)
-	}
-	n.executed = int(mark.Revision()) - 1
+	n.executed = int(c.mark(ctx, t, h, "mark-"+c.name)-before) - 1
 	n.sent = strings.Count(c.err.String(), "> PUT ")
 	n.acked = strings.Count(c.out.String(), " applied\n")
 	var log map[string][]cluster.Access
@@ -166,14 +172,17 @@ func TestCurlRepeatsByItself(t *testing.T) {
 		// With a new connection for each request, curl only repeats because of --retry, after a
 		// pause.
 		{curlRun{name: "plain-retry", slot: 'G', requests: 6, options: retry}, func(n int) bool { return n%2 == 0 }, false},
-		{curlRun{name: "keyed-retry", slot: 'J', requests: 6, options: retry, keyed: true}, func(n int) bool { return n%2 == 0 }, true},
+		{curlRun{name: "keyed-retry", slot: 'H', requests: 6, options: retry, keyed: true}, func(n int) bool { return n%2 == 0 }, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
+			if test.options != nil { // these pause, and each has its own shard
+				t.Parallel()
+			}
 			relay := startRelay(t, p.h.Front.API, test.cut)
 			c := &test.curlRun
+			before := c.mark(ctx, t, p.h, "first-"+c.name)
 			c.start(ctx, t, p.h.Directory, relay.address())
-			n := c.count(ctx, t, p.h)
+			n := c.count(ctx, t, p.h, before)
 			cuts := int(relay.cuts.Load())
 			t.Logf("%d writes, %d replies cut: HAProxy got %d requests, %d of them curl's own repeats; %d acknowledged, %d executed", c.requests, cuts, n.got, n.repeated, n.acked, n.executed)
 			want := n.got
@@ -262,7 +271,7 @@ func TestCurlThroughHAProxy(t *testing.T) {
 	plain := &curlRun{name: "curl-plain", slot: 'A', requests: 2000}
 	keyed := &curlRun{name: "curl-keyed", slot: 'D', requests: 2000, keyed: true, options: []string{"retry = 20", "retry-all-errors", "retry-delay = 1"}}
 	const shard = 'A' % 3 // of both
-	runs := []*curlRun{plain, keyed}
+	runs, before := []*curlRun{plain, keyed}, plain.mark(ctx, t, p.h, "first-mark")
 	for _, c := range runs {
 		c.start(ctx, t, p.h.Directory, p.h.Front.API)
 	}
@@ -295,8 +304,14 @@ func TestCurlThroughHAProxy(t *testing.T) {
 		check(t, leader.Start())
 		check(t, leader.WaitReady(ctx))
 	}
+	_ = keyed.cmd.Wait() // the revision counts the writes of both
+	// A write that is executed again replaces its key, so its reply is not 201.
+	keyedExecuted := keyed.requests + strings.Count(keyed.out.String(), " 200 applied\n")
 	for _, c := range runs {
-		n := c.count(ctx, t, p.h)
+		n := c.count(ctx, t, p.h, before)
+		if n.executed -= keyedExecuted; c.keyed {
+			n.executed = keyedExecuted
+		}
 		unlogged := n.sent - n.got
 		t.Logf("%s: %d writes, %d sent again by curl itself; of all that were sent HAProxy logged %d, %d of unknown outcome; %d acknowledged, %d executed", c.name, c.requests, n.sent-c.requests, n.got, n.unclear, n.acked, n.executed)
 		if !c.keyed && (n.executed < n.applied || n.executed > n.applied+n.unclear+unlogged || n.acked < c.requests/2) {

@@ -21,11 +21,11 @@ func TestHAProxySpeaksHTTP1Only(t *testing.T) {
 	check(t, h.Start())
 	check(t, cluster.WaitFor(ctx, "HAProxy", func(ctx context.Context) error { _, err := h.Pid(ctx); return err }))
 	w := newCountingWriters("http://"+h.Front.API, 1, 0).writers[0]
-	// The reply is sometimes lost, see put.
+	// The reply is sometimes lost, see increment.
 	check(t, cluster.WaitFor(ctx, "HTTP/2 to be answered as HTTP/1.1", func(ctx context.Context) error {
-		status, protocol, _, _ := w.put(ctx, newHTTPClient(http2Only), "a", "v")
+		status, protocol, _, _ := w.increment(ctx, newHTTPClient(http2Only), "a", "v")
 		if protocol != "" {
-			t.Errorf("a PUT in HTTP/2 is answered: %s %s", protocol, status)
+			t.Errorf("a write in HTTP/2 is answered: %s %s", protocol, status)
 		}
 		if status != answeredInHTTP1 {
 			return errors.New(status)
@@ -33,7 +33,7 @@ func TestHAProxySpeaksHTTP1Only(t *testing.T) {
 		return nil
 	}))
 	for _, s := range []httpVersion{http1, eitherHTTP} { // no node runs, so HAProxy replies itself
-		if status, protocol, outcome, _ := w.put(ctx, newHTTPClient(s), "a", "v"); protocol != "HTTP/1.1" {
+		if status, protocol, outcome, _ := w.increment(ctx, newHTTPClient(s), "a", "v"); protocol != "HTTP/1.1" {
 			t.Errorf("a client of kind %d gets %s %s %s, want HTTP/1.1", s, status, protocol, outcome)
 		}
 	}

@@ -177,13 +177,20 @@ func (p *haproxyCluster) stored(ctx context.Context, t *testing.T, prefix string
 
 const (
 	abRequests = 2000
-	abKey      = "ab-key-z" // of shard 2, and nobody else writes to its slot
+	abKey      = "ab-key-z" // of shard 2, to which nobody else writes meanwhile
 )
 
 // ab writes a single key many times. The revision of the key counts the executed writes.
 func (p *haproxyCluster) ab(ctx context.Context, t *testing.T, program string) {
 	body := filepath.Join(t.TempDir(), "body")
 	check(t, os.WriteFile(body, []byte("value"), 0o600))
+	check(t, cluster.WaitFor(ctx, "a write", func(ctx context.Context) error {
+		reply, err := p.Nodes[0].Put(ctx, abKey, "value")
+		if err == nil && reply.Outcome() != wire.Applied {
+			err = fmt.Errorf("%s", reply)
+		}
+		return err
+	}))
 	before := p.revision(ctx, t)
 	cmd := exec.CommandContext(ctx, program, "-q", "-v", "4", "-n", strconv.Itoa(abRequests), "-c", "8", "-k", "-r", "-s", "30", "-u", body, "-T", "application/octet-stream", "http://"+p.h.Front.API+"/v1/kv/"+abKey)
 	// Separate outputs, because text from the other one could appear in the middle of a reply's

@@ -22,8 +22,8 @@ import (
 )
 
 // countingWriters are clients that write through HAProxy and compare the number of executed writes
-// with the number of sent ones. Each client has its own slot in each shard. Nobody else writes to
-// it, so the revision of its single key is the number of executed writes.
+// with the number of sent ones. Each client increments a key of its own in each shard, so its value
+// is the number of executed writes.
 type countingWriters struct {
 	stopped atomic.Bool
 	done    sync.WaitGroup
@@ -40,7 +40,7 @@ type countingWriters struct {
 type acknowledgedWrite struct{ sent, came time.Time }
 
 // countingWriter is one client with its own connections. It sends each request once. net/http does
-// not repeat a PUT that it has sent, unless it has an Idempotency-Key or the server reports in
+// not repeat a POST that it has sent, unless it has an Idempotency-Key or the server reports in
 // HTTP/2 that it was refused.
 type countingWriter struct {
 	name   string
@@ -67,12 +67,12 @@ func newHTTPClient(s httpVersion) *http.Client {
 	return &http.Client{Transport: &http.Transport{Protocols: &protocols}, Timeout: 30 * time.Second}
 }
 
-// countedKey is a key in its own slot. counted.mu guards its counters.
+// countedKey is the key of one writer. counted.mu guards its counters.
 type countedKey struct {
 	key                                string
 	shard                              uint32
 	sent, applied, notApplied, unknown uint64
-	revision                           uint64 // of the last acknowledged write
+	value                              uint64 // after the last acknowledged write
 	beyond                             uint64 // largest number of executions that no sent write explains
 	repeated                           string // first write after which there were such executions
 	maybe                              uint64 // writes with an unknown outcome that may still be executed
@@ -127,7 +127,7 @@ func (c *countingWriters) start(ctx context.Context) {
 // write sends a write once and records its outcome.
 func (c *countingWriters) write(ctx context.Context, w *countingWriter, client *http.Client, k *countedKey, number int) {
 	start := time.Now()
-	status, protocol, outcome, revision := w.put(ctx, client, k.key, fmt.Sprintf("%s-%d", w.name, number))
+	status, protocol, outcome, value := w.increment(ctx, client, k.key, fmt.Sprintf("%s-%d", w.name, number))
 	if client == w.knock && protocol == "" {
 		// HAProxy refuses HTTP/2 after the first bytes. Its reply can be lost when it closes the
 		// connection while the client still sends. The test assumes that such a write was not
@@ -149,7 +149,7 @@ func (c *countingWriters) write(ctx context.Context, w *countingWriter, client *
 	switch outcome {
 	case wire.Applied:
 		k.applied++
-		k.count(revision, w.name, number)
+		k.count(value, w.name, number)
 	case wire.NotApplied:
 		k.notApplied++
 	default:
@@ -162,17 +162,17 @@ func (c *countingWriters) write(ctx context.Context, w *countingWriter, client *
 	}
 }
 
-// count compares the revision of an acknowledged write with the previous one. The difference can
+// count compares the value after an acknowledged write with the previous one. The difference can
 // only come from this write and from writes with an unknown outcome, each executed at most once.
-func (k *countedKey) count(revision uint64, name string, number int) {
-	between := revision - k.revision - 1
-	k.revision = revision
+func (k *countedKey) count(value uint64, name string, number int) {
+	between := value - k.value - 1
+	k.value = value
 	if between <= k.maybe {
 		k.maybe -= between
 		return
 	}
 	if k.repeated == "" {
-		k.repeated = fmt.Sprintf("write %d of %s to %s: revision %d, %d others executed since the last acknowledged one where at most %d can have been", number, name, k.key, revision, between, k.maybe)
+		k.repeated = fmt.Sprintf("write %d of %s to %s: value %d, %d others executed since the last acknowledged one where at most %d can have been", number, name, k.key, value, between, k.maybe)
 	}
 	k.beyond += between - k.maybe
 	k.maybe = 0
@@ -185,12 +185,12 @@ const (
 	cutInHTTP2      = "HTTP/2 refused, connection cut"
 )
 
-func (w *countingWriter) put(ctx context.Context, client *http.Client, key, value string) (status, protocol string, outcome wire.Outcome, revision uint64) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, w.base+"/v1/kv/"+key, strings.NewReader(value))
+func (w *countingWriter) increment(ctx context.Context, client *http.Client, key, id string) (status, protocol string, outcome wire.Outcome, value uint64) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, w.base+"/v1/kv/"+key+"/increment", nil)
 	if err != nil {
 		return err.Error(), "", wire.Unknown, 0
 	}
-	request.Header.Set(wire.HeaderRequestID, value)
+	request.Header.Set(wire.HeaderRequestID, id)
 	response, err := client.Do(request)
 	if err != nil && strings.Contains(err.Error(), "looked like an HTTP/1.1 header") {
 		return answeredInHTTP1, "", wire.NotApplied, 0
@@ -199,13 +199,13 @@ func (w *countingWriter) put(ctx context.Context, client *http.Client, key, valu
 		return "no reply", "", wire.Unknown, 0
 	}
 	defer response.Body.Close()
-	_, _ = io.Copy(io.Discard, response.Body) // only the headers matter
-	revision, _ = strconv.ParseUint(strings.Trim(response.Header.Get("ETag"), `"`), 10, 64)
+	body, err := io.ReadAll(response.Body)
+	value, _ = strconv.ParseUint(string(body), 10, 64)
 	outcome = wire.Outcome(response.Header.Get(wire.HeaderOutcome))
-	if !outcome.Valid() {
+	if !outcome.Valid() || err != nil {
 		outcome = wire.Unknown
 	}
-	return strconv.Itoa(response.StatusCode), response.Proto, outcome, revision
+	return strconv.Itoa(response.StatusCode), response.Proto, outcome, value
 }
 
 // stop stops the writers and waits for them.
@@ -264,8 +264,8 @@ func (c *countingWriters) stall(shard uint32, event, until time.Time) (longest t
 	return longest, ended
 }
 
-// repeats returns the writes that were executed more often than sent. It uses the revisions of the
-// replies and the final revision of each key.
+// repeats returns the writes that were executed more often than sent. It uses the values in the
+// replies and the final value of each key.
 func (c *countingWriters) repeats(ctx context.Context, front *cluster.Node) (found []string, executed, sent uint64, err error) {
 	for _, w := range c.writers {
 		for _, k := range w.keys {
@@ -273,7 +273,7 @@ func (c *countingWriters) repeats(ctx context.Context, front *cluster.Node) (fou
 			if err != nil || reply.Status != 200 {
 				return nil, 0, 0, errors.Join(fmt.Errorf("read %s back: %v", k.key, reply), err)
 			}
-			n := reply.Revision()
+			n, _ := strconv.ParseUint(string(reply.Body), 10, 64)
 			executed += n
 			sent += k.sent
 			if k.repeated != "" {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
@@ -12,9 +13,11 @@ import (
 
 // Admin implements kv.ReplicaAdmin for a replica in this process.
 type Admin struct {
-	controller *controller.Controller
-	shard      store.Shard
-	opt        Options
+	controller  *controller.Controller
+	shard       store.Shard
+	opt         Options
+	traffic     *traffic
+	isPreparing atomic.Bool // a split
 }
 
 // Status describes this replica. It never fails.
@@ -50,6 +53,37 @@ func (a *Admin) WaitLeader(ctx context.Context, after uint64, wait time.Duration
 	return kv.Leadership{Node: a.controller.Node(), Shard: uint32(a.shard), Leader: leader, Term: term}, ctx.Err()
 }
 
+// Sizes implements kv.ReplicaAdmin.
+func (a *Admin) Sizes(ctx context.Context) (kv.Weights, error) {
+	view, _, err := a.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable})
+	if err != nil {
+		return nil, err
+	}
+	sizes := kv.Weights{}
+	for slot := range view.Places().Slots {
+		if buckets := view.BucketSizes(slot); buckets != nil {
+			sizes[slot] = buckets
+		}
+	}
+	return sizes, nil
+}
+
+// Loads implements kv.ReplicaAdmin.
+func (a *Admin) Loads(ctx context.Context, during time.Duration) (kv.Weights, error) {
+	return a.traffic.measure(ctx, during)
+}
+
+// PrepareSplit implements kv.ReplicaAdmin. It goes on if the caller gives up, so that the next call
+// finds the work done.
+func (a *Admin) PrepareSplit(_ context.Context, leaving store.PlaceSet) error {
+	if !a.isPreparing.CompareAndSwap(false, true) {
+		return wire.Errorf(wire.CodeNotReady, "shard %d is still preparing a split: try again", a.shard)
+	}
+	defer a.isPreparing.Store(false)
+	a.controller.PrepareSplit(leaving)
+	return nil
+}
+
 // ChangeSplit carries out a command of a split. It may be repeated. CommandPlanSplit returns the
 // split with the number of the new shard and the epoch. This replica must lead.
 func (a *Admin) ChangeSplit(ctx context.Context, kind store.CommandKind, split store.Split) (store.Split, error) {
@@ -66,7 +100,7 @@ func (a *Admin) ChangeSplit(ctx context.Context, kind store.CommandKind, split s
 	case store.Uninitialised:
 		return split, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", a.shard)
 	default:
-		return split, wire.Errorf(wire.CodeConflict, "shard %d can't split like this now: it has one slot only, or another split of it is not finished", split.Parent)
+		return split, wire.Errorf(wire.CodeConflict, "shard %d can't split like this now: it has just split, or another split of it is not finished", split.Parent)
 	}
 }
 

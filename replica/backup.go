@@ -23,7 +23,7 @@ func (r *Replica) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpH
 		return nil, kv.DumpHeader{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	table, _ := TableOf(view)
-	header := kv.DumpHeader{Index: view.Index(), Slots: view.Slots(), Keys: view.VisibleKeys(), HighestRevision: uint64(view.HighestRevision()), Tokens: table.Tokens, Locks: view.Locks()}
+	header := kv.DumpHeader{Index: view.Index(), Places: view.Places(), Keys: view.VisibleKeys(), HighestRevision: uint64(view.Revision()), Tokens: table.Tokens, Locks: view.Locks()}
 	return r.rowsOf(view, kv.ShardScan{Limit: math.MaxInt}), header, nil
 }
 
@@ -33,7 +33,7 @@ func (a *Admin) Summary(ctx context.Context) (kv.ShardSummary, error) {
 	if err != nil {
 		return kv.ShardSummary{}, err
 	}
-	return kv.ShardSummary{Index: view.Index(), Slots: view.Slots(), HighestRevision: view.HighestRevision(), InUse: view.Keys() > 0 || view.HasLocks(), Restoring: view.RestoreRevision()}, nil
+	return kv.ShardSummary{Index: view.Index(), Places: view.Places(), HighestRevision: view.Revision(), InUse: view.Keys() > 0 || view.HasLocks(), Restoring: view.RestoreRevision()}, nil
 }
 
 // HoldWrites implements kv.ReplicaAdmin.
@@ -62,6 +62,6 @@ func (a *Admin) PrepareRestore(ctx context.Context, slotRevision store.Revision)
 	case store.Uninitialised:
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", a.shard)
 	default:
-		return wire.Errorf(wire.CodeConflict, "shard %d is not empty (slot %d): restore into a new cluster; a restore that was interrupted can go on only with the same backup, and only if nobody else has written since", a.shard, applied.Result.Slot)
+		return wire.Errorf(wire.CodeConflict, "shard %d is not empty: restore into a new cluster; a restore that was interrupted can go on only with the same backup, and only if nobody else has written since", a.shard)
 	}
 }

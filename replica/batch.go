@@ -149,12 +149,18 @@ func (b *batchRun) runInOrder(ctx context.Context) {
 func (b *batchRun) nextCommand(req *kv.Request) store.Command {
 	command := req.Command()
 	command.Batched = len(b.requests) > 1
-	if command.Number > 0 && !req.Operation.Reads() {
-		in := sequence{req.IdempotencyKey, b.replica.controller.View().Slot(req.Key)}
+	if command.Number > 0 && !req.Operation.Reads() && !b.hasMoved(req.Key) {
+		in := sequence{req.IdempotencyKey, store.SlotOf(req.Key)}
 		command.After = b.numbers[in]
 		b.numbers[in] = command.Number
 	}
 	return command
+}
+
+// hasMoved reports whether another shard has got a key, which then is in the sequence of that one.
+func (b *batchRun) hasMoved(key []byte) bool {
+	view := b.replica.controller.View()
+	return !view.Owns(key) && view.Ownership().MovedTo(store.PlaceOf(key)) != 0
 }
 
 // start proposes a request, or leaves it to the read. It may wait: see batchWindow.

@@ -71,26 +71,27 @@ func (r *Replica) setExpiry(reply *kv.Reply, expires, deadline uint64) {
 	}
 }
 
-// readable checks that the shard owns the key's slot in the view that is read. Otherwise the sender
+// readable checks that the shard owns the key in the view that is read. Otherwise the sender
 // has an old slot table. It counts the read.
 func (r *Replica) readable(view *store.View, key []byte) error {
 	if _, known := view.Identity(); !known {
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	slot := view.Slot(key)
-	if owned := view.Ownership(slot); !owned.Owned {
-		return r.notOwner(slot, view.Epoch(), owned.MovedTo)
+	if !view.Owns(key) {
+		return notOwner(r.shard, view, store.SlotOf(key), view.Ownership().MovedTo(store.PlaceOf(key)))
 	}
-	r.slotReads[slot].Add(1)
+	r.traffic.count(key)
 	return nil
 }
 
-// notOwner refuses a key whose slot this shard does not own. movedTo is the shard that it handed
-// the slot to; 0 if it never had the slot.
-func (r *Replica) notOwner(slot store.Slot, epoch store.Epoch, movedTo store.Shard) *wire.Error {
-	refusal := wire.Errorf(wire.CodeMisdirected, "slot %d is not shard %d's at epoch %d", slot, r.shard, epoch)
+// notOwner refuses a key in a slot that a shard does not own. movedTo is the shard that it handed
+// the key to; 0 if it never had it. The refusal names all that went there of the slot: the router
+// must keep the writes of one slot to one shard together, or their sequence numbers would overtake
+// each other.
+func notOwner(shard store.Shard, view *store.View, slot store.Slot, movedTo store.Shard) *wire.Error {
+	refusal := wire.Errorf(wire.CodeMisdirected, "a key in slot %d is not shard %d's at epoch %d", slot, shard, view.Epoch())
 	if movedTo != 0 {
-		refusal.Code, refusal.MovedTo = wire.CodeSlotMoved, uint32(movedTo)
+		refusal.Code, refusal.MovedTo, refusal.Moved = wire.CodeSlotMoved, uint32(movedTo), view.Ownership().HandedTo(movedTo).InSlot(slot).String()
 	}
 	return refusal
 }
@@ -168,6 +169,7 @@ func (r *Replica) answerWrite(req *kv.Request, applied controller.Applied) (kv.R
 	if err := r.notForShard(result); err != nil {
 		return kv.Reply{}, err
 	}
+	r.traffic.count(req.Key)
 	reply := kv.WriteReply(req, result)
 	reply.Receipt = r.writeReceipt(applied)
 	r.setExpiry(&reply, result.Expires, result.Deadline)
@@ -175,11 +177,11 @@ func (r *Replica) answerWrite(req *kv.Request, applied controller.Applied) (kv.R
 }
 
 // notForShard is the error if this shard does not execute such commands: because another one has
-// the slot, or because it is being set up.
+// the key, or because it is being set up.
 func (r *Replica) notForShard(result store.Result) error {
 	switch result.Code {
 	case store.NotOwner:
-		return r.notOwner(result.Slot, result.Epoch, result.Shard)
+		return notOwner(r.shard, r.controller.View(), result.Slot, result.Shard)
 	case store.Uninitialised:
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}

@@ -31,5 +31,6 @@ func (r *Replica) Propose(ctx context.Context, command store.Command, locks kv.L
 	if err != nil {
 		return kv.Applied{}, err
 	}
+	r.traffic.countTransaction(&command)
 	return kv.Applied{Result: applied.Result, Receipt: r.writeReceipt(applied), CommitDeadline: r.controller.View().CommitDeadline()}, nil
 }

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"sync/atomic"
-
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
@@ -31,7 +29,7 @@ type Replica struct {
 	slow       *slowReplies
 	watches    watches
 	trackValue func(w kv.Connection, size int64) (sent func()) // slow.trackValue, made once
-	slotReads  [store.SlotCount]atomic.Uint64
+	traffic    traffic
 }
 
 // New makes the replica of c.
@@ -43,8 +41,8 @@ func New(c *controller.Controller, opt Options) *Replica {
 		slow:       newSlowReplies(opt.Budget, c.View),
 	}
 	r.trackValue = r.slow.trackValue
-	r.admin = &Admin{controller: c, shard: r.shard, opt: opt}
-	r.watches.init(c, r.notOwner)
+	r.admin = &Admin{controller: c, shard: r.shard, opt: opt, traffic: &r.traffic}
+	r.watches.init(c, r.shard)
 	return r
 }
 
@@ -70,14 +68,12 @@ func (r *Replica) Target() kv.Target {
 // Controller is the replication controller of the replica.
 func (r *Replica) Controller() *controller.Controller { return r.controller }
 
-// SlotUsage describes the slots that the shard owns.
+// SlotUsage describes what the shard owns of each slot.
 func (r *Replica) SlotUsage() (all []kv.SlotUsage) {
 	view := r.controller.View()
-	for s := range store.SlotCount {
-		if slot := store.Slot(s); view.Ownership(slot).Owned {
-			keys, bytes := view.SlotSize(slot)
-			all = append(all, kv.SlotUsage{Slot: slot, Keys: keys, Bytes: bytes, Revision: uint64(view.SlotRevision(slot)), Reads: r.slotReads[slot].Load()})
-		}
+	for slot := range view.Places().Slots {
+		keys, bytes := view.SlotSize(slot)
+		all = append(all, kv.SlotUsage{Shard: uint32(r.shard), Index: view.Index(), Slot: slot, Keys: keys, Bytes: bytes, Operations: r.traffic.bySlot[slot].Load()})
 	}
 	return all
 }

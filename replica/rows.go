@@ -47,11 +47,7 @@ func (r *Replica) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.Sca
 	if _, known := view.Identity(); !known {
 		return nil, kv.ScanHeader{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	header := kv.ScanHeader{Index: read.Index, Slots: view.Slots()}
-	if query.WithPosition {
-		header.Position = view.Position(header.Slots)
-	}
-	return r.rowsOf(view, query), header, nil
+	return r.rowsOf(view, query), kv.ScanHeader{Index: read.Index, Places: view.Places(), Revision: view.Revision()}, nil
 }
 
 func (r *Replica) rowsOf(view *store.View, query kv.ShardScan) *viewRows {

@@ -76,11 +76,9 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 	body := wire.Table{
 		Cluster: identity.Cluster, Epoch: uint64(table.Epoch), Version: table.Version,
 		SlotFunction: identity.SlotFunction.String(), ShardCount: identity.ShardCount, Settings: wire.Settings(table.Settings),
-		Slots: make([]uint32, store.SlotCount), Shards: membersBody(table.Shards), ReadReplicas: membersBody(table.ReadReplicas),
+		Shards: membersBody(table.Shards), ReadReplicas: membersBody(table.ReadReplicas),
 	}
-	for slot, shard := range table.Slots {
-		body.Slots[slot] = uint32(shard)
-	}
+	kv.SetPlaces(&body, table.Places)
 	for _, n := range table.Nodes {
 		body.Nodes = append(body.Nodes, wire.Node(n))
 	}
@@ -95,7 +93,7 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 		if split.State == store.SplitHandedOver {
 			state = "handed-over"
 		}
-		body.Splits = append(body.Splits, wire.Split{Shard: uint32(split.Parent), NewShard: uint32(split.NewShard), Slots: split.Slots.Len(), State: state})
+		body.Splits = append(body.Splits, wire.Split{Shard: uint32(split.Parent), NewShard: uint32(split.NewShard), Slots: kv.SlotsIn(split.Places), State: state})
 	}
 	return body
 }

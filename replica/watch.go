@@ -16,7 +16,7 @@ import (
 // new view, so that a change costs the same work however many watchers it does not concern.
 type watches struct {
 	controller *controller.Controller
-	notOwner   func(store.Slot, store.Epoch, store.Shard) *wire.Error
+	shard      store.Shard
 
 	mu struct {
 		sync.Mutex
@@ -42,15 +42,16 @@ type watch struct {
 // needsMoreThan reports whether the watch asks for a value that a change does not have any more.
 func (o *watch) needsMoreThan(c *store.Change) bool { return o.query.Previous && c.LacksOldValue() }
 
-func (w *watches) init(c *controller.Controller, notOwner func(store.Slot, store.Epoch, store.Shard) *wire.Error) {
-	w.controller, w.notOwner = c, notOwner
+func (w *watches) init(c *controller.Controller, shard store.Shard) {
+	w.controller, w.shard = c, shard
 	w.mu.byKey, w.mu.byStart, w.mu.lengths = map[string]map[*watch]struct{}{}, map[string]map[*watch]struct{}{}, map[int]int{}
 }
 
 // subscription is the handle of a watch.
 type subscription struct {
-	all *watches
-	w   *watch
+	all   *watches
+	w     *watch
+	start store.Revision
 }
 
 // Watch implements kv.Replica.
@@ -63,50 +64,60 @@ func (r *Replica) Watch(ctx context.Context, query kv.ShardWatch, queue *kv.Watc
 	if _, known := view.Identity(); !known {
 		return nil, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	watching, err := r.watches.begin(query, queue)
-	if err != nil && wire.AsError(err).Code == wire.CodeWatchGap {
-		// The missing changes may be of other keys only. This reads all watched rows, so it is done
-		// only now, and outside of the mutex.
-		query.After = view.SkipUnchanged(query.After, query.Keys)
-		return r.watches.begin(query, queue)
+	if err := r.watches.ownsAll(view, query.Places); err != nil {
+		return nil, err
 	}
-	return watching, err
+	start, isKnown := view.Revision(), true
+	if query.After != nil {
+		start, isKnown = view.SeenUpTo(query.After)
+	}
+	added := &watch{query, queue}
+	missed, complete := added.changesSince(start, view) // outside of the mutex: it may read many rows
+	if !isKnown || !complete {
+		return nil, errWatchGap()
+	}
+	if err := r.watches.begin(added, missed, view.Revision()); err != nil {
+		return nil, err
+	}
+	return subscription{&r.watches, added, start}, nil
 }
 
-func (w *watches) begin(query kv.ShardWatch, queue *kv.WatchQueue) (kv.Subscription, error) {
+// changesSince reports false if the view cannot give all that the watch asks for.
+func (o *watch) changesSince(after store.Revision, view *store.View) ([]*store.Change, bool) {
+	changes, complete := view.ChangesSince(after, o.query.Keys, o.query.Places)
+	return changes, complete && !slices.ContainsFunc(changes, o.needsMoreThan)
+}
+
+// begin adds a watch that has missed these changes up to a revision.
+func (w *watches) begin(added *watch, missed []*store.Change, upTo store.Revision) *wire.Error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.closed {
-		return nil, errClosing()
-	}
-	if w.mu.count == 0 {
-		w.mu.seen = w.controller.View()
+		return errClosing()
 	}
 	w.passOn()
-	view := w.mu.seen
-	if err := w.ownsAll(view, query.Slots); err != nil {
-		return nil, err
+	if err := w.ownsAll(w.mu.seen, added.query.Places); err != nil {
+		return err
 	}
-	added := &watch{query, queue}
-	if query.After != nil {
-		changes, complete := view.ChangesSince(query.After, query.Slots)
-		if !complete || slices.ContainsFunc(changes, func(c *store.Change) bool { return added.needsMoreThan(c) && query.Keys.Has(c.Key()) }) {
-			return nil, errWatchGap()
-		}
-		for _, c := range changes {
-			if query.Keys.Has(c.Key()) {
-				queue.Push(kv.WatchUpdate{Change: w.change(c, query.Previous)})
-			}
-		}
+	later, complete := added.changesSince(upTo, w.mu.seen)
+	if !complete {
+		return errWatchGap()
 	}
-	queue.Push(kv.WatchUpdate{Position: view.Position(query.Slots)})
-	added.query.After = nil // it is large, and not needed any more
+	for _, c := range append(missed, later...) {
+		added.queue.Push(kv.WatchUpdate{Change: w.change(c, added.query.Previous)})
+	}
+	added.queue.Push(w.position())
 	w.add(added)
 	if !w.mu.running {
 		w.mu.running = true
 		w.joined.Go(w.run)
 	}
-	return subscription{w, added}, nil
+	return nil
+}
+
+// position says how far the changes were passed on.
+func (w *watches) position() kv.WatchUpdate {
+	return kv.WatchUpdate{Position: &store.ShardRevision{Shard: w.shard, Revision: w.mu.seen.Revision()}}
 }
 
 func errClosing() *wire.Error {
@@ -116,6 +127,8 @@ func errClosing() *wire.Error {
 func errWatchGap() *wire.Error {
 	return wire.Errorf(wire.CodeWatchGap, "this position is too old, or of other data: the changes since then are not kept; begin anew without it")
 }
+
+func (o subscription) Start() store.Revision { return o.start }
 
 func (o subscription) Close() {
 	o.all.mu.Lock()
@@ -129,7 +142,7 @@ func (o subscription) RequestPosition() {
 	defer o.all.mu.Unlock()
 	o.all.passOn()
 	if o.all.has(o.w) {
-		o.w.queue.Push(kv.WatchUpdate{Position: o.all.mu.seen.Position(o.w.query.Slots)})
+		o.w.queue.Push(o.all.position())
 	}
 }
 
@@ -248,8 +261,8 @@ func (w *watches) passOn() {
 		w.passOnChange(c)
 		w.mu.sincePosition += c.Bytes()
 	}
-	if now.Epoch() != before.Epoch() {
-		w.endIf(func(o *watch) *wire.Error { return w.ownsAll(now, o.query.Slots) })
+	if now.Places() != before.Places() {
+		w.endIf(func(o *watch) *wire.Error { return w.ownsAll(now, o.query.Places) })
 	}
 	w.refreshPositions()
 }
@@ -267,21 +280,16 @@ func (w *watches) refreshPositions() {
 		return
 	}
 	w.mu.sincePosition = 0
-	shared := map[store.SlotSet]*store.Position{}
-	w.each(func(o *watch) {
-		if shared[o.query.Slots] == nil {
-			shared[o.query.Slots] = w.mu.seen.Position(o.query.Slots)
-		}
-		o.queue.Push(kv.WatchUpdate{Position: shared[o.query.Slots]})
-	})
+	position := w.position()
+	w.each(func(o *watch) { o.queue.Push(position) })
 }
 
 func (w *watches) passOnChange(c *store.Change) {
-	key := c.Key()
+	key, place := c.Key(), store.PlaceOf(c.Key())
 	var whole, noPrevious *kv.KeyChange // all watchers share these two
 	tell := func(group map[*watch]struct{}) {
 		for o := range group {
-			if !o.query.Slots.Has(c.Slot) {
+			if !o.query.Places.Has(place) {
 				continue
 			}
 			if o.needsMoreThan(c) {
@@ -308,7 +316,7 @@ func (w *watches) passOnChange(c *store.Change) {
 }
 
 func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
-	change := &kv.KeyChange{Slot: c.Slot, Revision: uint64(c.Revision), Key: c.Key()}
+	change := &kv.KeyChange{At: store.ShardRevision{Shard: w.shard, Revision: c.Revision}, Revision: uint64(c.Revision), Key: c.Key()}
 	switch c.Kind {
 	case store.Stored:
 		change.Kind = "put"
@@ -318,7 +326,7 @@ func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
 		change.Kind = "expired"
 	}
 	if row, present := c.Row(); present {
-		change.Value, change.Deadline = row.Value, row.Deadline
+		change.Revision, change.Value, change.Deadline = uint64(row.Revision), row.Value, row.Deadline
 		if row.Expires > 0 {
 			change.TTL = uint64(w.controller.ExpiresIn(row.Expires).Milliseconds())
 		}
@@ -326,18 +334,13 @@ func (w *watches) change(c *store.Change, withPrevious bool) *kv.KeyChange {
 	if before, present := c.Before(); present && withPrevious {
 		change.PreviousValue, change.PreviousRevision = before.Value, uint64(before.Revision)
 	}
-	if rows, restoring := c.RestoredRows(); restoring {
-		change.RestoredRows = new(rows)
-	}
 	return change
 }
 
-// ownsAll returns an error if the shard does not own one of the slots.
-func (w *watches) ownsAll(view *store.View, slots store.SlotSet) *wire.Error {
-	for slot := range slots.All() {
-		if o := view.Ownership(slot); !o.Owned {
-			return w.notOwner(slot, view.Epoch(), o.MovedTo)
-		}
+// ownsAll returns an error if the shard does not own one of the places.
+func (w *watches) ownsAll(view *store.View, places store.PlaceSet) *wire.Error {
+	if foreign := places.Without(view.Places()); foreign != "" {
+		return notOwner(w.shard, view, foreign.First().Slot(), view.Ownership().MovedTo(foreign.First()))
 	}
 	return nil
 }

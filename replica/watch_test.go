@@ -9,7 +9,7 @@ import (
 
 func TestEndOfAWatchKeepsOtherPrefixesOfItsLength(t *testing.T) {
 	var all watches
-	all.init(nil, nil)
+	all.init(nil, 0)
 	var last *watch
 	for _, prefix := range []string{"a", "b"} {
 		last = &watch{query: kv.ShardWatch{Keys: store.Keys{Start: []byte(prefix), IsPrefix: true}}}

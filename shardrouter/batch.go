@@ -190,7 +190,7 @@ func (g *shardBatch) keep(results kv.Results) {
 	})
 }
 
-// resendMoved makes a new batch of the operations whose slots another shard has now.
+// resendMoved makes a new batch of the operations whose keys another shard has now.
 func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
 	var moved []kv.BatchItem
 	var positions []int
@@ -216,6 +216,7 @@ func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
 //   - an operation after which another one on the same key was executed: the order would change
 //   - a write with an idempotency key after one whose outcome is unknown. If that one is lost, the
 //     client will repeat it, and its sequence number would make it look like a duplicate.
+//   - for the same reason, such a write after one with a sequence number that was refused here
 func repeatable(requests []*kv.Request, results []kv.Result) (positions []int) {
 	executed := map[string]int{} // the last position of each key
 	for i := range results {
@@ -223,15 +224,16 @@ func repeatable(requests []*kv.Request, results []kv.Result) (positions []int) {
 			executed[string(requests[i].Key)] = i
 		}
 	}
-	isUnknown := false
+	mayComeLater := false
 	for i, req := range requests {
 		outcome, err := results[i].Reply.Outcome, results[i].Err
 		if err != nil {
 			outcome = wire.AsError(kv.FinalError(err)).Outcome()
 		}
-		isUnknown = isUnknown || outcome == wire.Unknown
-		if kv.IsForAnotherReplica(err) && executed[string(req.Key)] <= i && !(req.IdempotencyKey != "" && isUnknown) {
+		if kv.IsForAnotherReplica(err) && executed[string(req.Key)] <= i && !(req.IdempotencyKey != "" && mayComeLater) {
 			positions = append(positions, i)
+		} else if outcome == wire.Unknown || outcome == wire.NotApplied && req.IdempotencyNumber > 0 {
+			mayComeLater = true
 		}
 	}
 	return positions

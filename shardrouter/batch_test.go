@@ -46,6 +46,15 @@ func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {
 	}
 }
 
+// If the later write were sent to the new owner, the earlier one would look like a duplicate there.
+func TestSequencedWriteDoesNotOvertakeARefusedOne(t *testing.T) {
+	requests := []*kv.Request{{Key: []byte("1a"), IdempotencyKey: "k", IdempotencyNumber: 1}, {Key: []byte("2a"), IdempotencyKey: "k", IdempotencyNumber: 2}}
+	results := []kv.Result{{Reply: kv.Reply{Outcome: wire.NotApplied, Code: wire.CodeLocked}}, {Err: &wire.Error{Code: wire.CodeSlotMoved}}}
+	if got := repeatable(requests, results); len(got) > 0 {
+		t.Errorf("%v are repeated", got)
+	}
+}
+
 // scriptedBatches is a replica, and its results: the next errors of a list.
 type scriptedBatches struct {
 	kv.Replica
@@ -79,7 +88,7 @@ func (s *scriptedBatches) Close()              {}
 // The batch puts a, b and c, and gets d.
 func TestBatchRepeatsOnlyWhatWasRefused(t *testing.T) {
 	lost, refused := &kv.TransportError{Sent: true}, &wire.Error{Code: wire.CodeMisdirected}
-	moved := &wire.Error{Code: wire.CodeSlotMoved, MovedTo: 1}
+	moved := &wire.Error{Code: wire.CodeSlotMoved, MovedTo: 1, Moved: "97-100"}
 	const cut = "ok no-leader outcome-unknown shard-unreachable"
 	for name, test := range map[string]struct {
 		replica    scriptedBatches

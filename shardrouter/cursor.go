@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"hash/crc32"
+	"math/bits"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ import (
 // So one that was cut or changed, or belongs to another request, is refused and not misunderstood.
 const (
 	cursorVersion  = "3."
-	eventIDVersion = "1."
+	eventIDVersion = "2."
 	trailerBytes   = 12 // after the payload
 )
 
@@ -71,50 +72,51 @@ func (s cursorScope) parseCursor(given string) ([]byte, error) {
 	return key, nil
 }
 
-// formatEventID makes the id that says which changes a watcher has seen. Its payload is pairs of
-// varints. For each slot with changes, ascending: its distance to the one before, and its revision.
-// If a restore may still store rows in the slot, then also 0 and how many rows it had.
-func (s cursorScope) formatEventID(p *store.Position) string {
-	text := make([]byte, 0, 64)
-	last := -1
-	for slot := range p.Slots.All() {
-		if revision := p.Revisions[slot]; revision > 0 {
-			text = binary.AppendUvarint(text, uint64(int(slot)-last))
-			text = binary.AppendUvarint(text, uint64(revision))
-			last = int(slot)
-		}
-		if rows, restoring := p.Restored[slot]; restoring && last == int(slot) {
-			text = binary.AppendUvarint(append(text, 0), rows)
-		}
+// lengthBits hold the length of a revision in an event id. Seven bytes are enough, as revisions
+// stay below 2^53.
+const lengthBits = 3
+
+// formatEventID makes the id that says which changes a watcher has seen. For each shard its payload
+// has a varint with the number of shards that were left out before it and a length, and so many
+// bytes with the difference to the revision before, as a signed number in zigzag encoding. So a
+// shard takes 8 bytes at most, and few also after a restore has raised all revisions.
+func (s cursorScope) formatEventID(p store.Position) string {
+	text := make([]byte, 0, 8*len(p)+trailerBytes)
+	var next store.ShardRevision
+	for _, at := range p {
+		difference := int64(at.Revision - next.Revision)
+		zigzag := uint64(difference<<1 ^ difference>>63)
+		length := (bits.Len64(zigzag) + 7) / 8
+		text = binary.AppendUvarint(text, uint64(at.Shard-next.Shard)<<lengthBits|uint64(length))
+		text = binary.LittleEndian.AppendUint64(text, zigzag)[:len(text)+length]
+		next = store.ShardRevision{Shard: at.Shard + 1, Revision: at.Revision}
 	}
 	return s.encode(eventIDVersion, text)
 }
 
-// parseEventID reads an id into p, except for p.Slots.
-func (s cursorScope) parseEventID(given string, p *store.Position) error {
+// parseEventID reverses formatEventID.
+func (s cursorScope) parseEventID(given string) (p store.Position, err error) {
 	text, of, ok := decodeCursor(eventIDVersion, given)
 	switch {
-	case !ok:
-		return wire.Invalid("Last-Event-ID was cut or changed, or is of another version: send the last id as it came, or leave the header out to begin anew")
+	case !ok || len(text) == 0:
+		return nil, wire.Invalid("Last-Event-ID was cut or changed, or is of another version: send the last id as it came, or leave the header out to begin anew")
 	case !s.cluster.Matches(of.cluster):
-		return wire.Errorf(wire.CodeWatchGap, "Last-Event-ID is of another cluster: leave the header out to begin anew")
+		return nil, wire.Errorf(wire.CodeWatchGap, "Last-Event-ID is of another cluster: leave the header out to begin anew")
 	case s.keys != of.keys:
-		return wire.Invalid("Last-Event-ID is of a watch of other keys: ask for the same ones, or leave the header out to begin anew")
+		return nil, wire.Invalid("Last-Event-ID is of a watch of other keys: ask for the same ones, or leave the header out to begin anew")
 	}
-	slot := -1
-	p.Restored = map[store.Slot]uint64{}
-	for len(text) > 0 {
-		distance, n := binary.Uvarint(text)
-		number, m := binary.Uvarint(text[max(n, 0):])
-		if n <= 0 || m <= 0 || distance == 0 && slot < 0 || distance > uint64(store.SlotCount-1-slot) {
-			return wire.Invalid("Last-Event-ID is malformed")
+	for next := (store.ShardRevision{}); len(text) > 0; next.Shard++ {
+		head, n := binary.Uvarint(text)
+		leftOut, end := head>>lengthBits, n+int(head%(1<<lengthBits))
+		if n <= 0 || end > len(text) || uint64(next.Shard)+leftOut >= store.MaxShards {
+			return nil, wire.Invalid("Last-Event-ID is malformed")
 		}
-		text = text[n+m:]
-		if slot += int(distance); distance > 0 {
-			p.Revisions[slot] = store.Revision(number)
-		} else {
-			p.Restored[store.Slot(slot)] = number
-		}
+		var number [8]byte
+		copy(number[:], text[n:end])
+		zigzag := binary.LittleEndian.Uint64(number[:])
+		next.Shard += store.Shard(leftOut)
+		next.Revision += store.Revision(zigzag>>1 ^ -(zigzag & 1))
+		p, text = append(p, next), text[end:]
 	}
-	return nil
+	return p, nil
 }

@@ -19,7 +19,7 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
-	d := prefixDeletion{shards: r.shards, prefix: string(prefix), left: store.AllSlots(), until: time.Now().Add(r.cfg.RequestTimeout / 2)}
+	d := prefixDeletion{shards: r.shards, prefix: string(prefix), left: store.AllPlaces(), until: time.Now().Add(r.cfg.RequestTimeout / 2)}
 	err = r.shards.FollowMoves(ctx, func() error { return d.run(ctx, r.dir.Routing()) })
 	if slotMoved(err) != nil { // that code is not for clients
 		err = errDeletionTimeout()
@@ -31,19 +31,19 @@ func (r *Router) DeletePrefix(ctx context.Context, prefix []byte) (deleted uint6
 type prefixDeletion struct {
 	shards  *Shards
 	prefix  string
-	left    store.SlotSet // may still have such keys
-	until   time.Time     // no piece begins later, so that there is time for the last one
-	deleted uint64        // keys so far
+	left    store.PlaceSet // may still have such keys
+	until   time.Time      // no piece begins later, so that there is time for the last one
+	deleted uint64         // keys so far
 }
 
-// run goes through the slots that are left. A shard that has split does not delay the others: its
+// run goes through the places that are left. A shard that has split does not delay the others: its
 // refusal is returned at the end.
 func (d *prefixDeletion) run(ctx context.Context, routing *kv.Routing) (moved error) {
-	slots := routing.SlotsByShard(d.left)
-	for _, shard := range slices.Sorted(maps.Keys(slots)) {
-		switch err := d.inShard(ctx, shard, slots[shard]); {
+	places := routing.PlacesByShard(d.left)
+	for _, shard := range slices.Sorted(maps.Keys(places)) {
+		switch err := d.inShard(ctx, shard, places[shard]); {
 		case err == nil:
-			d.left = d.left.Without(slots[shard])
+			d.left = d.left.Without(places[shard])
 		case slotMoved(err) != nil:
 			moved = err
 		default:
@@ -53,10 +53,10 @@ func (d *prefixDeletion) run(ctx context.Context, routing *kv.Routing) (moved er
 	return moved
 }
 
-func (d *prefixDeletion) inShard(ctx context.Context, shard uint32, slots store.SlotSet) error {
+func (d *prefixDeletion) inShard(ctx context.Context, shard uint32, places store.PlaceSet) error {
 	var last kv.Applied
 	for !time.Now().After(d.until) {
-		piece := &store.PrefixDeletion{Prefix: d.prefix, Above: last.Result.LastKey, Slots: slots}
+		piece := &store.PrefixDeletion{Prefix: d.prefix, Above: last.Result.LastKey, Places: places}
 		err := d.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 			last, err = to.Replica.Propose(ctx, store.Command{Kind: store.CommandDeletePrefix, Deletion: piece}, kv.WaitForLocks)
 			return err

@@ -61,11 +61,11 @@ func (d *Directory) SetCluster(id string, shardCount uint32, function store.Slot
 		Cluster: old.Cluster, ID: id, SlotFunction: function.String(), ShardCount: shardCount,
 		Slots: []uint32{}, Shards: map[uint32][]wire.Member{},
 	}
-	for slot := uint32(0); shardCount > 0 && slot < store.SlotCount; slot++ {
-		table.Slots = append(table.Slots, slot%shardCount)
+	if shardCount > 0 {
+		kv.SetPlaces(&table, function.FirstPlaces(shardCount))
 	}
 	d.mu.first = members
-	next := kv.NewRouting(table, function)
+	next := kv.NewRouting(table)
 	next.Members = d.mergeMembers(table)
 	d.current.Store(next)
 }
@@ -78,8 +78,7 @@ func (d *Directory) Routing() *kv.Routing { return d.current.Load() }
 
 // Install takes over a newer table and reports whether it was newer.
 func (d *Directory) Install(table wire.Table) bool {
-	function, err := store.ParseSlotFunction(table.SlotFunction)
-	if err != nil || len(table.Slots) != store.SlotCount {
+	if len(table.Slots) != store.SlotCount {
 		return false
 	}
 	d.mu.Lock()
@@ -93,7 +92,7 @@ func (d *Directory) Install(table wire.Table) bool {
 			delete(d.mu.reported, shard)
 		}
 	}
-	next := kv.NewRouting(table, function)
+	next := kv.NewRouting(table)
 	if found := d.newAddresses.Load(); found != nil {
 		d.keepUnregistered(*found, next)
 	}
@@ -190,21 +189,18 @@ func (d *Directory) noteEpoch(epoch uint64) {
 	}
 }
 
-// learnMove records that a slot went to a new shard, until the slot table says so. The new shard
+// learnMove records that places went to a new shard, until the slot table says so. The new shard
 // begins on the nodes of the old one.
-func (d *Directory) learnMove(from uint32, slot store.Slot, to uint32) {
+func (d *Directory) learnMove(from uint32, move kv.Move) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.Routing()
 	next := *old
-	next.Moved = maps.Clone(old.Moved)
-	if next.Moved == nil {
-		next.Moved = map[store.Slot]uint32{}
-	}
-	next.Moved[slot] = to
-	if _, known := old.Members[to]; !known {
+	others := slices.DeleteFunc(slices.Clone(old.Moved), func(known kv.Move) bool { return known == move })
+	next.Moved = append(others, move)
+	if _, known := old.Members[move.To]; !known {
 		next.Members = maps.Clone(old.Members)
-		next.Members[to] = old.Members[from]
+		next.Members[move.To] = old.Members[from]
 	}
 	d.current.Store(&next)
 	d.Refresh()

@@ -33,7 +33,7 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	scan := kv.ShardScan{Prefix: query.Prefix, After: after, Limit: min(query.Limit, math.MaxInt-1) + 1, Consistency: query.Consistency, MaxStale: query.MaxStale}
 	err = r.shards.WhileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
 		page.rows, err = openMerge(ctx, r.shards, shards, scan, query.Session)
-		if err != nil || page.rows.coversAllSlots() {
+		if err != nil || page.rows.coversAllPlaces() {
 			return true, err
 		}
 		page.Close()
@@ -121,12 +121,12 @@ func openMerge(ctx context.Context, s *Shards, shards []uint32, scan kv.ShardSca
 	return m, nil
 }
 
-func (m *merge) coversAllSlots() bool {
-	var sets []store.SlotSet
+func (m *merge) coversAllPlaces() bool {
+	var sets []store.PlaceSet
 	for _, source := range m.sources {
-		sets = append(sets, source.header.Slots)
+		sets = append(sets, source.header.Places)
 	}
-	return store.CoversAllSlots(sets)
+	return store.CoversAllPlaces(sets)
 }
 
 // pull reads the next row of a source, and adds the source to the heap if it has one.

@@ -4,20 +4,26 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // When a shard splits, the slot table of this node is old for a moment. What was refused by the old
-// owner of a slot is sent to the new one.
+// owner of a key is sent to the new one.
 
-// followMove reports whether err says which shard has the key's slot now, and there is time to go
+// followMove reports whether err says which shard has the key now, and there is time to go
 // there. The key is routed to that shard from now on.
 func (s *Shards) followMove(ctx context.Context, from uint32, key []byte, err error) bool {
 	refusal := slotMoved(err)
 	if refusal == nil || refusal.MovedTo == 0 {
 		return false
 	}
-	s.dir.learnMove(from, s.dir.Routing().Function.Slot(key), refusal.MovedTo)
+	places, err := store.ParsePlaceSet(refusal.Moved)
+	if err != nil || !places.Has(store.PlaceOf(key)) {
+		return false
+	}
+	s.dir.learnMove(from, kv.Move{Places: places, To: refusal.MovedTo})
 	return ctx.Err() == nil
 }
 
@@ -28,7 +34,7 @@ func slotMoved(err error) *wire.Error {
 	return nil
 }
 
-// AtKey calls try with the shard that has a key. If try fails because the key's slot has moved, it
+// AtKey calls try with the shard that has a key. If try fails because the key has moved, it
 // is called again at once, with the shard that the refusal names.
 func (s *Shards) AtKey(ctx context.Context, key []byte, try func(shard uint32) error) error {
 	for {
@@ -42,7 +48,7 @@ func (s *Shards) AtKey(ctx context.Context, key []byte, try func(shard uint32) e
 	}
 }
 
-// FollowMoves is AtKey for a set of keys or slots, which try routes by the present slot table. A
+// FollowMoves is AtKey for a set of keys or places, which try routes by the present slot table. A
 // refusal does not say which of them have moved, so it waits for a newer table in between, as long
 // as a request may wait for a leader. It returns the last error of try.
 func (s *Shards) FollowMoves(ctx context.Context, try func() error) error {
@@ -61,7 +67,7 @@ func (s *Shards) FollowMoves(ctx context.Context, try func() error) error {
 }
 
 // WhileSplitting is FollowMoves for a read of all shards. try reports whether their views fit
-// together: if not, slots have moved between them.
+// together: if not, keys have moved between them.
 func (s *Shards) WhileSplitting(ctx context.Context, try func(shards []uint32) (fits bool, err error)) error {
 	err := s.FollowMoves(ctx, func() error {
 		fits, err := try(s.dir.Routing().Shards())

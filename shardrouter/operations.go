@@ -25,37 +25,60 @@ func (r *Router) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.Op
 	defer cancel()
 	found, err := r.operationsOfAllShards(ctx, q.IdempotencyKey)
 	found = slices.DeleteFunc(found, func(o kv.OperationRecord) bool { return q.Slot != nil && o.Slot != *q.Slot })
-	switch {
+	found = withoutCopies(found)
+	hasOneOwner := q.Slot != nil && r.dir.Routing().Table.DivisionOf(uint8(*q.Slot)) == nil
+	switch slots := slotsOf(found); {
+	case len(slots) > 1:
+		return nil, wire.Errorf(wire.CodeConflict, "this Idempotency-Key was used in slots %s: ask for one of them with ?slot=", strings.Join(slots, ", "))
 	case len(found) > 1:
-		return nil, wire.Errorf(wire.CodeConflict, "this Idempotency-Key was used in slots %s: ask for one of them with ?slot=", slotsOf(found))
-	case len(found) == 0, err != nil && q.Slot == nil:
+		return nil, wire.Errorf(wire.CodeConflict, "this Idempotency-Key was used for keys of several shards in slot %s: repeat the request to learn its result", slots[0])
+	case len(found) == 0, err != nil && !hasOneOwner:
 		return nil, err // a shard that did not answer may know the key, too
 	}
 	return &found[0], nil
 }
 
-func slotsOf(operations []kv.OperationRecord) string {
-	var slots []string
-	for _, o := range operations {
-		slots = append(slots, strconv.Itoa(int(o.Slot)))
+// withoutCopies leaves out what a split has copied to both owners of a slot. Of writes with
+// sequence numbers it keeps the last one. Otherwise it keeps the record of the older shard: the
+// write is in all replicas of the newer one, so only that receipt says something.
+func withoutCopies(byShard []kv.OperationRecord) (kept []kv.OperationRecord) {
+	for _, o := range byShard {
+		at := slices.IndexFunc(kept, func(first kv.OperationRecord) bool {
+			return first.Slot == o.Slot && (first.Number > 0 && o.Number > 0 || first.Result == o.Result && first.Time == o.Time)
+		})
+		if at < 0 {
+			kept = append(kept, o)
+		} else if o.Number > kept[at].Number {
+			kept[at] = o
+		}
 	}
-	return strings.Join(slots, ", ")
+	return kept
+}
+
+// slotsOf lists each slot once.
+func slotsOf(operations []kv.OperationRecord) (slots []string) {
+	for _, o := range operations {
+		if slot := strconv.Itoa(int(o.Slot)); !slices.Contains(slots, slot) {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
 }
 
 // operationsOfAllShards returns what the shards know, and the error of one that did not answer.
 func (r *Router) operationsOfAllShards(ctx context.Context, key string) (found []kv.OperationRecord, err error) {
 	err = r.shards.WhileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
-		records, slots := make([][]kv.OperationRecord, len(shards)), make([]store.SlotSet, len(shards))
+		records, places := make([][]kv.OperationRecord, len(shards)), make([]store.PlaceSet, len(shards))
 		err = await.All(shards, func(i int, shard uint32) error {
 			return r.shards.Read(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 				ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 				defer cancel()
-				records[i], slots[i], err = to.Replica.Operations(ctx, key)
+				records[i], places[i], err = to.Replica.Operations(ctx, key)
 				return err
 			})
 		})
 		found = slices.Concat(records...)
-		return store.CoversAllSlots(slots), err
+		return store.CoversAllPlaces(places), err
 	})
 	return found, err
 }

@@ -24,17 +24,17 @@ type keyWatch struct {
 	timeout time.Duration // for opening the rows, or the subscriptions
 
 	keys     store.Keys
-	slots    store.SlotSet // that may have the keys
-	previous bool          // the client wants the values before, too
-	scope    cursorScope   // of its event ids
+	places   store.PlaceSet // that may have the keys
+	previous bool           // the client wants the values before, too
+	scope    cursorScope    // of its event ids
 
-	rows       *merge         // the present rows; nil: none are left
-	feed       watchFeed      // the changes after them
-	seen       store.Position // what the client has been told; Slots: where that is known
-	catchingUp store.SlotSet  // whose shards have not yet sent what there was
-	ready      bool           // the event ready was sent
-	wrote      time.Time      // when something was sent last
-	requested  time.Time      // when positions were requested last
+	rows       *merge               // the present rows; nil: none are left
+	feed       watchFeed            // the changes after them
+	seen       store.Position       // what the client has been told; nil: everything until now
+	catchingUp map[store.Shard]bool // shards that have not yet sent what there was
+	ready      bool                 // the event ready was sent
+	wrote      time.Time            // when something was sent last
+	requested  time.Time            // when positions were requested last
 }
 
 // Watch implements kv.Service.
@@ -45,11 +45,12 @@ func (r *Router) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, erro
 	}
 	k := &keyWatch{
 		ctx: ctx, shards: r.shards, budget: r.cfg.Budget, timeout: r.cfg.RequestTimeout,
-		keys: keys, slots: store.AllSlots(), previous: query.Previous,
+		keys: keys, places: store.AllPlaces(), previous: query.Previous,
 		scope: cursorScope{routing.Fingerprint, crc32.ChecksumIEEE(keys.Start)},
 	}
 	if !keys.IsPrefix {
-		k.slots, k.scope.keys = store.SlotsOf(routing.Function.Slot(keys.Start)), ^k.scope.keys
+		place := store.PlaceOf(keys.Start)
+		k.places, k.scope.keys = store.PlaceRange(place, place), ^k.scope.keys
 	}
 	if err := k.begin(query); err != nil {
 		k.Close() // those of some shards may be open
@@ -58,12 +59,11 @@ func (r *Router) Watch(ctx context.Context, query kv.WatchQuery) (kv.Watch, erro
 	return k, nil
 }
 
-func (k *keyWatch) begin(query kv.WatchQuery) error {
-	k.catchingUp, k.requested = k.slots, time.Now()
+func (k *keyWatch) begin(query kv.WatchQuery) (err error) {
+	k.requested = time.Now()
 	switch {
 	case query.After != "":
-		k.seen.Slots = k.slots
-		if err := k.scope.parseEventID(query.After, &k.seen); err != nil {
+		if k.seen, err = k.scope.parseEventID(query.After); err != nil {
 			return err
 		}
 	case !query.FromNow:
@@ -76,21 +76,23 @@ func (k *keyWatch) begin(query kv.WatchQuery) error {
 func (k *keyWatch) openRows() error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
-	scan := kv.ShardScan{Prefix: k.keys.Start, Limit: math.MaxInt, Consistency: wire.Linearizable, WithPosition: true}
+	scan := kv.ShardScan{Prefix: k.keys.Start, Limit: math.MaxInt, Consistency: wire.Linearizable}
 	if !k.keys.IsPrefix {
 		scan.Limit = 1 // of all keys with this prefix it is the first one
 	}
 	return k.shards.WhileSplitting(ctx, func([]uint32) (bool, error) {
-		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().SlotsByShard(k.slots)))
+		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().PlacesByShard(k.places)))
 		rows, err := openMerge(ctx, k.shards, shards, scan, nil)
 		if err != nil {
 			return true, err
 		}
-		k.seen = store.Position{}
+		missing := k.places
+		k.seen = nil
 		for _, source := range rows.sources {
-			k.seen.Learn(source.header.Position, k.slots)
+			missing = missing.Without(source.header.Places)
+			k.seen = append(k.seen, store.ShardRevision{Shard: source.shard, Revision: source.header.Revision})
 		}
-		if k.seen.Slots != k.slots {
+		if missing != "" {
 			rows.close()
 			return false, nil
 		}
@@ -100,23 +102,25 @@ func (k *keyWatch) openRows() error {
 }
 
 // subscribe watches all shards anew, after what the client has seen. During a split it waits for
-// the new slot table.
+// the new slot table. Afterwards the position names each of the shards, before it moves on in any:
+// a new shard that it did not name would seem to move on with its parent.
 func (k *keyWatch) subscribe() error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
 	return k.shards.FollowMoves(ctx, func() error {
 		k.Close()
-		k.feed.queue = kv.NewWatchQueue(k.budget)
-		slotsOf := k.shards.dir.Routing().SlotsByShard(k.slots)
-		for _, shard := range slices.Sorted(maps.Keys(slotsOf)) {
-			query := kv.ShardWatch{Keys: k.keys, Slots: slotsOf[shard], Previous: k.previous}
-			if query.Slots.Without(k.seen.Slots) == (store.SlotSet{}) {
-				query.After = &k.seen // it does not change before the shard has replied
-			}
+		k.feed.queue, k.catchingUp = kv.NewWatchQueue(k.budget), map[store.Shard]bool{}
+		placesOf := k.shards.dir.Routing().PlacesByShard(k.places)
+		var start store.Position
+		for i, shard := range slices.Sorted(maps.Keys(placesOf)) {
+			query := kv.ShardWatch{Keys: k.keys, Places: placesOf[shard], After: k.seen, Previous: k.previous}
 			if err := k.feed.add(ctx, k.shards, shard, query); err != nil {
 				return err
 			}
+			start = append(start, store.ShardRevision{Shard: store.Shard(shard), Revision: k.feed.subscriptions[i].Start()})
+			k.catchingUp[store.Shard(shard)] = true
 		}
+		k.seen = start
 		return nil
 	})
 }
@@ -154,7 +158,7 @@ func (k *keyWatch) Receive(send func(kv.Event) error) error {
 		case update.Err != nil: // the last one in its queue
 			err = k.resume(update.Err, send)
 		case update.Position != nil:
-			err = k.sendPosition(update.Position, send)
+			err = k.sendPosition(*update.Position, send)
 		default:
 			err = k.sendChange(update.Change, send)
 		}
@@ -165,7 +169,7 @@ func (k *keyWatch) Receive(send func(kv.Event) error) error {
 	return nil
 }
 
-// resume goes on after a replica has ended, or another shard has got some of the slots.
+// resume goes on after a replica has ended, or another shard has got some of the keys.
 func (k *keyWatch) resume(reason *wire.Error, send func(kv.Event) error) error {
 	if reason.Code == wire.CodeWatchSlow {
 		return k.end(reason, send)
@@ -185,10 +189,10 @@ func (k *keyWatch) end(reason error, send func(kv.Event) error) error {
 	return cmp.Or(context.Cause(k.ctx), reason)
 }
 
-func (k *keyWatch) sendPosition(p *store.Position, send func(kv.Event) error) error {
-	k.seen.Learn(p, k.slots)
-	k.catchingUp = k.catchingUp.Without(p.Slots)
-	if k.catchingUp != (store.SlotSet{}) || k.ready && time.Since(k.wrote) < kv.HeartbeatInterval {
+func (k *keyWatch) sendPosition(at store.ShardRevision, send func(kv.Event) error) error {
+	k.seen.Advance(at)
+	delete(k.catchingUp, at.Shard)
+	if len(k.catchingUp) > 0 || k.ready && time.Since(k.wrote) < kv.HeartbeatInterval {
 		return nil
 	}
 	event := kv.Event{ID: k.eventID()}
@@ -201,7 +205,7 @@ func (k *keyWatch) sendPosition(p *store.Position, send func(kv.Event) error) er
 
 func (k *keyWatch) sendChange(c *kv.KeyChange, send func(kv.Event) error) error {
 	k.wrote = time.Now()
-	k.note(c)
+	k.seen.Advance(c.At)
 	change := wire.KeyEvent{Entry: wire.Entry{Key: c.Key, Value: c.Value, Revision: c.Revision, TTL: c.TTL, ExpiresAt: wire.DeadlineAt(c.Deadline)}, HasValue: c.Kind == wire.EventPut}
 	if c.PreviousRevision > 0 {
 		change.Previous = &wire.Entry{Value: c.PreviousValue, Revision: c.PreviousRevision}
@@ -209,21 +213,7 @@ func (k *keyWatch) sendChange(c *kv.KeyChange, send func(kv.Event) error) error 
 	return send(kv.Event{Kind: c.Kind, ID: k.eventID(), Change: change})
 }
 
-// note moves the client's position behind a change.
-func (k *keyWatch) note(c *kv.KeyChange) {
-	k.seen.Note(c.Slot, store.Revision(c.Revision))
-	if c.RestoredRows != nil {
-		k.seen.SetRestored(c.Slot, *c.RestoredRows)
-	}
-}
-
-// eventID is "" until the position is known in all slots.
-func (k *keyWatch) eventID() string {
-	if k.seen.Slots != k.slots {
-		return ""
-	}
-	return k.scope.formatEventID(&k.seen)
-}
+func (k *keyWatch) eventID() string { return k.scope.formatEventID(k.seen) }
 
 func (k *keyWatch) Close() {
 	if k.rows != nil {

@@ -169,11 +169,10 @@ func (p *featurePeriods) addCalls(calls []*tap.Call) {
 
 // ownsUntil returns 0 if the shard never owned the key.
 func (p *featurePeriods) ownsUntil(key string) timeline.Time {
-	slot := p.log.Final.Slots[p.log.Final.SlotOf(key)]
-	if split := p.log.SplitSnapshots[uint32(slot.MovedTo)]; split != nil {
+	if split := p.log.SplitThatMoved(key); split != nil {
 		return p.log.Entry(split.Index).Committed
 	}
-	if slot.Owned {
+	if p.log.Final.Owned.Has(key) {
 		return p.end
 	}
 	return 0

@@ -26,6 +26,8 @@ func Probes() []Probe {
 		{ID: "journal damaged", Line: "a fault hit a needed part of the journal, so the node had to refuse it", Rare: true},
 		{ID: "splits and moves have ended", Line: "the check unfinished-changes ran, and nothing was left to do"},
 		{ID: "automatic split", Line: "the cluster split a shard by itself"},
+		{ID: "slot divided", Line: "a split handed over only some of the keys with one last byte"},
+		{ID: "slot divided during a transaction", Line: "the same, and the new shard got locks or decisions", Rare: true},
 		{ID: "lost node replaced", Line: "a node died for good, and at the end all shards had their replicas on other nodes", Rare: true},
 		{ID: "a node stays broken for good", Line: "a node was cut off, stopped or had a full disk after the last fault, so the others had to recover without it"},
 		{ID: "recovered from a majority", Line: "kvorum recover said that a shard has all acknowledged writes"},

@@ -13,7 +13,7 @@ func (m *StateMachine) dispatch(c *Command) Result {
 		return Result{Code: m.init(c.Identity), Epoch: m.state.epoch}
 	case m.state.identity == nil:
 		return Result{Code: Uninitialised}
-	case c.Kind.isOfSlot():
+	case c.Kind.isOfKey():
 		return m.write(c)
 	case c.Kind == CommandDeletePrefix:
 		return m.deletePrefix(c.Deletion)
@@ -46,7 +46,7 @@ func (st *state) changeTable(c *Command) Result {
 	return r
 }
 
-// init sets the identity of the state machine and the slots that it owns from the start. Only the
+// init sets the identity of the state machine and the places that it owns from the start. Only the
 // first init has an effect.
 func (m *StateMachine) init(id *Identity) Code {
 	if present := m.state.identity; present != nil {
@@ -59,29 +59,22 @@ func (m *StateMachine) init(id *Identity) Code {
 		return IdentityMismatch
 	}
 	m.state.identity, m.state.epoch = id, 1
-	for s := range SlotCount {
-		m.own(Slot(s))
-	}
+	m.state.ownership = newOwnership(id.SlotFunction.firstPlacesOf(int(id.Shard), int(id.ShardCount)), 1, nil)
 	if id.Shard == 0 {
-		m.state.table = initialTable(id.ShardCount)
+		m.state.table = initialTable(id)
 	}
 	return OK
 }
 
-func (m *StateMachine) own(s Slot) {
-	if m.state.identity.OwnsInitially(s) {
-		m.touch(s).ownership = Ownership{Owned: true, Epoch: m.state.epoch}
-	}
-}
+func (st *state) notOwner(p Place) Result { return st.ownership.notOwner(p, st.epoch) }
 
-// write executes a command for one key. It checks the ownership of the slot in the order of the
-// log: this is why two shards never accept writes for the same slot.
+// write executes a command for one key. It checks the ownership of the key in the order of the
+// log: this is why two shards never accept writes for the same key.
 func (m *StateMachine) write(c *Command) Result {
-	r := Result{Slot: m.state.identity.SlotFunction.Slot(c.Key), Epoch: m.state.epoch}
-	if o := m.state.slots[r.Slot].ownership; !o.Owned {
-		r.Code, r.Shard = NotOwner, o.MovedTo
-		return r
+	if !m.state.ownership.owns(c.Key) {
+		return m.state.notOwner(PlaceOf(c.Key))
 	}
+	r := Result{Slot: SlotOf(c.Key), Epoch: m.state.epoch}
 	switch {
 	case c.Kind == CommandCommit:
 		return m.commit(c, r)
@@ -138,33 +131,32 @@ func (m *StateMachine) execute(c *Command, r *Result) {
 		m.store(c, r, old.value(), m.state.expiryFor(c))
 	default:
 		m.remove(r.Slot, c.Key, Removed)
-		r.Code, r.Revision = Deleted, s.revision
+		r.Code, r.Revision = Deleted, m.state.revision
 	}
 }
 
 // store stores a row for a command, and completes r.
 func (m *StateMachine) store(c *Command, r *Result, value []byte, expires uint64) {
 	r.Code = m.put(r.Slot, c.Key, value, expires)
-	r.Revision = m.state.slots[r.Slot].revision
+	r.Revision = m.state.revision
 	r.Expires, r.Deadline = splitExpiry(expires)
 }
 
 // put stores a row as of now. expires is a result of expiryFor.
 func (m *StateMachine) put(slot Slot, key, value []byte, expires uint64) Code {
-	s := m.touch(slot)
-	s.countWrite()
+	s, revision := m.touch(slot), m.state.countWrite()
 	place := s.rows.locate(key)
-	old, created, code := *place, s.revision, Created
+	old, created, code := *place, revision, Created
 	if old != nil {
 		created, code = old.created(), Replaced
 	}
-	now := newRow(key, value, s.revision, created, m.clock, expires)
+	now := newRow(key, value, revision, created, m.clock, expires)
 	*place = now
 	if old != nil {
 		m.state.subtract(s, old)
 	}
 	m.state.add(s, now)
-	m.recordChange(Change{Kind: Stored, Slot: slot, Revision: s.revision, row: now, before: old})
+	m.recordChange(Change{Kind: Stored, Slot: slot, row: now, before: old})
 	return code
 }
 
@@ -172,14 +164,14 @@ func (m *StateMachine) put(slot Slot, key, value []byte, expires uint64) Code {
 func (m *StateMachine) remove(slot Slot, key []byte, why ChangeKind) {
 	s := m.touch(slot)
 	if why == Expired {
-		s.revision++
+		m.state.countChange()
 	} else {
-		s.countWrite()
+		m.state.countWrite()
 	}
 	old := s.rows.delete(key)
 	m.state.subtract(s, old)
-	s.removals.add(key, s.revision)
-	m.recordChange(Change{Kind: why, Slot: slot, Revision: s.revision, row: old, before: old})
+	s.removals.add(key, m.state.revision)
+	m.recordChange(Change{Kind: why, Slot: slot, row: old, before: old})
 }
 
 // holds reports whether the condition holds for the current row, nil for an absent key.

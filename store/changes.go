@@ -14,28 +14,19 @@ const (
 	Expired
 )
 
-// Change is one change of a row. Each change of a slot has the next revision, except that restored
-// rows keep theirs.
+// Change is one change of a row.
 type Change struct {
-	Kind     ChangeKind
-	Slot     Slot
-	Revision Revision
-
-	row    row // as it is now, or as it was if it was removed
-	before row // nil: it was absent
+	Kind ChangeKind
+	Slot Slot
 	// row, if it was removed, and before have no value: see changeLog.record
 	lacksOldValue bool
-	// see RestoredRows
-	restoring bool
-	slotRows  uint32
+	// Revision is that of the shard. A row that is stored gets it, unless it is from a backup.
+	Revision Revision
+
+	previous Revision // of the change before it in its slot; 0: there was none
+	row      row      // as it is now, or as it was if it was removed
+	before   row      // nil: it was absent
 }
-
-// RestoredRows returns Position.Restored of the slot after this change. It reports false if no
-// restore may store rows in the slot then.
-func (c *Change) RestoredRows() (uint64, bool) { return uint64(c.slotRows), c.restoring }
-
-// isRestoredRow relies on countWrite: any other write of a row ends the restore.
-func (c *Change) isRestoredRow() bool { return c.restoring && c.Kind == Stored }
 
 // Key returns the key. It is read only.
 func (c *Change) Key() []byte { return c.row.key() }
@@ -114,11 +105,11 @@ type changeBlock struct {
 // View.ChangesSince. Call it before the first entry is applied.
 func (m *StateMachine) KeepChanges(bytes uint64) { m.changes.limit = bytes }
 
-// recordChange keeps a change that was just made.
+// recordChange keeps a change that was just counted and made.
 func (m *StateMachine) recordChange(c Change) {
-	if s := &m.state.slots[c.Slot]; s.restoring > 0 {
-		c.restoring, c.slotRows = true, uint32(s.rows.Len())
-	}
+	s := &m.state.slots[c.Slot]
+	c.Revision, c.previous = m.state.revision, s.revision
+	s.revision = c.Revision
 	m.changes.record(c)
 }
 
@@ -188,141 +179,36 @@ func (e changeEnd) backwards(yield func(changeEnd, *Change) bool) {
 	}
 }
 
-// Position says which changes of some slots somebody has seen: those up to these revisions. It is
-// large: pass pointers, or the stacks of thousands of watchers become large, too.
-type Position struct {
-	Slots     SlotSet             `json:"slots"`
-	Revisions [SlotCount]Revision `json:"revisions"`
-	// Restored is for slots into which a restore may still store rows: how many rows they had.
-	// Restored rows have old revisions.
-	Restored map[Slot]uint64 `json:"restored,omitempty"`
-}
-
-// Note takes a change into account that was seen after this position. It counts only the
-// restored rows that were seen: call SetRestored afterwards, if Change.RestoredRows is known.
-func (p *Position) Note(slot Slot, revision Revision) {
-	if revision > p.Revisions[slot] {
-		p.Revisions[slot] = revision
-		delete(p.Restored, slot)
-	} else if _, restoring := p.Restored[slot]; restoring {
-		p.Restored[slot]++
-	}
-}
-
-// SetRestored sets Restored of a slot.
-func (p *Position) SetRestored(slot Slot, rows uint64) {
-	if p.Restored == nil {
-		p.Restored = map[Slot]uint64{}
-	}
-	p.Restored[slot] = rows
-}
-
-// Learn takes over where another position is, in these slots.
-func (p *Position) Learn(from *Position, slots SlotSet) {
-	for s := range from.Slots.All() {
-		if slots.Has(s) {
-			p.Slots.Add(s)
-			p.Revisions[s] = from.Revisions[s]
-			delete(p.Restored, s)
-			if rows, restoring := from.Restored[s]; restoring {
-				p.SetRestored(s, rows)
-			}
+// ChangesSince returns the changes of some keys after a revision of this shard, in their order. It
+// covers these places, which the shard must own. It reports false if the state machine does not
+// keep all of them. If it has dropped changes, this reads all rows among the keys.
+func (v *View) ChangesSince(after Revision, keys Keys, places PlaceSet) (found []*Change, complete bool) {
+	// Revisions have holes, so this does not count: each change names the one before it.
+	var isMissing [SlotCount]bool
+	missing := 0
+	for s := range places.Slots {
+		if isMissing[s] = v.slot(s).revision > after; isMissing[s] {
+			missing++
 		}
 	}
-}
-
-// Position returns the position after the newest change, for the given slots that this shard owns.
-func (v *View) Position(slots SlotSet) *Position {
-	p := new(Position)
-	for s := range slots.All() {
-		if slot := v.slot(s); slot.ownership.Owned {
-			p.Slots.Add(s)
-			p.Revisions[s] = slot.revision
-			if slot.restoring > 0 {
-				p.SetRestored(s, uint64(slot.rows.Len()))
-			}
-		}
-	}
-	return p
-}
-
-// ChangesSince returns all changes after a position in some slots, in their order. It reports false
-// if the state machine does not keep all of them, does not own one of the slots, or has not seen
-// the position.
-func (v *View) ChangesSince(p *Position, slots SlotSet) ([]*Change, bool) {
-	bySlot := map[Slot]*distance{}
-	for s := range slots.All() {
-		d, known := v.slot(s).distanceFrom(p, s)
-		if !known {
-			return nil, false
-		}
-		if !d.isZero() {
-			bySlot[s] = new(d)
-		}
-	}
-	var found []*Change
 	for _, c := range v.changes.backwards {
-		if len(bySlot) == 0 {
+		if missing == 0 || c.Revision <= after {
 			break
 		}
-		d := bySlot[c.Slot]
-		if d == nil {
-			continue
+		if isMissing[c.Slot] && keys.Has(c.Key()) && places.Has(PlaceOf(c.Key())) {
+			found = append(found, c)
 		}
-		if !d.undo(c, p.Revisions[c.Slot]) {
-			return nil, false
-		}
-		if found = append(found, c); d.isZero() {
-			delete(bySlot, c.Slot)
+		if isMissing[c.Slot] && c.previous <= after {
+			isMissing[c.Slot], missing = false, missing-1
 		}
 	}
-	if len(bySlot) > 0 {
-		return nil, false
+	for s := range places.Slots {
+		if isMissing[s] && v.slot(s).mayHaveChanged(keys, after) { // else they were of other keys
+			return nil, false
+		}
 	}
 	slices.Reverse(found)
 	return found, true
-}
-
-// distance is how far a slot is ahead of a position. Restored rows do not raise the revision, so
-// during a restore only revision and number of rows together identify a position.
-type distance struct {
-	writes       uint64 // changes that have raised the revision
-	rows         int64  // more than at the position; counts only if wasRestoring
-	wasRestoring bool
-}
-
-func (d *distance) isZero() bool { return d.writes == 0 && (!d.wasRestoring || d.rows == 0) }
-
-// distanceFrom reports false if the slot cannot have been at the position.
-func (s *slotContent) distanceFrom(p *Position, slot Slot) (d distance, known bool) {
-	rows, wasRestoring := p.Restored[slot]
-	revision := p.Revisions[slot]
-	if !s.ownership.Owned || s.revision < revision || s.restoring > 0 && !wasRestoring {
-		return d, false
-	}
-	d = distance{uint64(s.revision - revision), int64(s.rows.Len()) - int64(rows), wasRestoring}
-	if wasRestoring && s.restoring == 0 {
-		if d.writes < 2 {
-			return d, false
-		}
-		d.writes-- // countWrite has left out a revision
-	}
-	return d, true
-}
-
-// undo goes back by one change. It reports false if the change cannot have come after the position,
-// which has this revision.
-func (d *distance) undo(c *Change, revision Revision) bool {
-	if c.Kind != Stored {
-		d.rows++
-	} else if c.before == nil {
-		d.rows--
-	}
-	if c.isRestoredRow() {
-		return d.wasRestoring
-	}
-	d.writes--
-	return c.Revision > revision
 }
 
 // ChangesAfter returns all changes between an older view of the same state machine and this one. It

@@ -6,17 +6,18 @@ import (
 	"testing"
 )
 
+func allKeys() Keys { return Keys{IsPrefix: true} }
+
 // TestChangesAreKeptWithinTheirBound: what is missing is not given, and a split snapshot goes on
 // with what its parent kept.
 func TestChangesAreKeptWithinTheirBound(t *testing.T) {
 	m := started(t, identity(LastByte))
 	m.KeepChanges(100_000)
 	first := m.View()
-	start := first.Position(SlotsOf('a', 'b'))
 	for i := range 50 {
 		do(t, m, 1, put(fmt.Sprint(i, "a"), "x"), put(fmt.Sprint(i, "b"), "x"), put(fmt.Sprint(i, "c"), "x"))
 	}
-	changes, ok := m.View().ChangesSince(start, start.Slots)
+	changes, ok := m.View().ChangesSince(0, allKeys(), WholeSlots('a', 'b'))
 	if !ok || len(changes) != 100 {
 		t.Fatalf("%d changes, %v", len(changes), ok)
 	}
@@ -29,16 +30,10 @@ func TestChangesAreKeptWithinTheirBound(t *testing.T) {
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0])
 	child.KeepChanges(100_000)
 	do(t, child, 1, put("a", "new"))
-	ofPart := *start
-	ofPart.Slots = SlotsOf('a')
-	if changes, ok := child.View().ChangesSince(&ofPart, ofPart.Slots); !ok || len(changes) != 51 || string(changes[50].Key()) != "a" {
+	if changes, ok := child.View().ChangesSince(0, allKeys(), WholeSlots('a')); !ok || len(changes) != 51 || string(changes[50].Key()) != "a" {
 		t.Errorf("after a split: %d changes, %v", len(changes), ok)
 	}
-	if _, ok := m.View().ChangesSince(&ofPart, ofPart.Slots); ok {
-		t.Error("the parent gives changes of a slot that it does not own")
-	}
 	middle := m.View()
-	recent := middle.Position(SlotsOf('b'))
 	for i := range 1000 {
 		do(t, m, 1, put(fmt.Sprint(i, "b"), "x"))
 	}
@@ -50,7 +45,7 @@ func TestChangesAreKeptWithinTheirBound(t *testing.T) {
 			t.Errorf("%s view: not all changes are there, and they are given", name)
 		}
 	}
-	if _, ok := m.View().ChangesSince(recent, recent.Slots); ok {
+	if _, ok := m.View().ChangesSince(middle.Revision(), allKeys(), WholeSlots('b')); ok {
 		t.Error("position: not all changes are there, and they are given")
 	}
 }
@@ -62,7 +57,6 @@ func TestChangesBeforeASnapshotAreNotKnown(t *testing.T) {
 	do(t, m, 1, put("1a", "x"))
 	leader := restored(t, snapshotOf(t, m.View()))
 	before := m.View()
-	position := before.Position(SlotsOf('a'))
 	do(t, leader, 2, put("2a", "x"))
 	if err := m.Restore(bytes.NewReader(snapshotOf(t, leader.View()))); err != nil {
 		t.Fatal(err)
@@ -71,7 +65,7 @@ func TestChangesBeforeASnapshotAreNotKnown(t *testing.T) {
 	if changes, ok := m.View().ChangesAfter(before); ok {
 		t.Errorf("after a view: %d changes, want none, as one is not known", len(changes))
 	}
-	if changes, ok := m.View().ChangesSince(position, position.Slots); ok {
+	if changes, ok := m.View().ChangesSince(before.Revision(), allKeys(), WholeSlots('a')); ok {
 		t.Errorf("since a position: %d changes, want none, as one is not known", len(changes))
 	}
 }
@@ -108,7 +102,7 @@ func TestLargeDeletionKeepsItsChanges(t *testing.T) {
 		do(t, m, 1, put(fmt.Sprint("large", i), string(make([]byte, 256<<10))))
 	}
 	before := m.View()
-	do(t, m, 1, Command{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "large", Slots: before.Slots()}})
+	do(t, m, 1, Command{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "large", Places: before.Places()}})
 	if changes, ok := m.View().ChangesAfter(before); !ok || len(changes) != 40 {
 		t.Errorf("%d changes, %v", len(changes), ok)
 	} else if changes[0].LacksOldValue() || !changes[39].LacksOldValue() {
@@ -116,5 +110,46 @@ func TestLargeDeletionKeepsItsChanges(t *testing.T) {
 	}
 	if m.changes.kept > recentChangesFactor<<20 {
 		t.Errorf("%d bytes are still kept", m.changes.kept)
+	}
+}
+
+// Revisions count the changes of all slots, so their number says nothing about one slot.
+func TestChangesOfAQuietSlotOutliveThoseOfOthers(t *testing.T) {
+	m := started(t, identity(LastByte))
+	m.KeepChanges(100_000)
+	do(t, m, 1, put("watched:a", "x"))
+	seen := m.View().Revision()
+	for range 2000 {
+		do(t, m, 1, put("other:b", "x"))
+	}
+	do(t, m, 1, del("watched:a"))
+	if changes, ok := m.View().ChangesSince(seen, Keys{Start: []byte("watched:"), IsPrefix: true}, AllPlaces()); !ok || len(changes) != 1 {
+		t.Errorf("%d changes, %v", len(changes), ok)
+	}
+}
+
+func TestPositionCoversNewShards(t *testing.T) {
+	parent := started(t, identity(LastByte))
+	do(t, parent, 1, put("a", ""), put("b", ""), put("c", ""), splitting(1, 2, 'a', 'b'))
+	child := NewFromSplitSnapshot(parent.View().SplitSnapshots()[0])
+	do(t, child, 1, put("a", ""), put("b", ""), splitting(2, 3, 'a'))
+	last := NewFromSplitSnapshot(child.View().SplitSnapshots()[0])
+	do(t, last, 1, put("a", ""), put("a", ""))
+	view := restored(t, snapshotOf(t, last.View())).View() // the splits were at the revisions 3 and 5
+	for name, test := range map[string]struct {
+		position Position
+		want     Revision // 0: refused
+	}{
+		"before the first split":  {Position{{0, 2}}, 2},
+		"after the first split":   {Position{{0, 9}}, 3},
+		"before the second split": {Position{{0, 9}, {1, 4}}, 4},
+		"after the second split":  {Position{{0, 1}, {1, 9}}, 5},
+		"named itself":            {Position{{0, 9}, {1, 9}, {2, 6}}, 6},
+		"in the future":           {Position{{0, 1}, {2, 8}}, 0},
+		"of other shards":         {Position{{3, 1}}, 0},
+	} {
+		if got, ok := view.SeenUpTo(test.position); ok != (test.want > 0) || ok && got != test.want {
+			t.Errorf("%s: %d, %v", name, got, ok)
+		}
 	}
 }

@@ -5,7 +5,7 @@ package store
 type CommandKind uint8
 
 const (
-	CommandInit         CommandKind = 1  // first command of a shard: its identity and slots
+	CommandInit         CommandKind = 1  // first command of a shard: its identity
 	CommandTermStart    CommandKind = 2  // a leader starts its term; changes nothing but the time
 	CommandTick         CommandKind = 3  // changes nothing but the time, by which rows expire
 	CommandPut          CommandKind = 16 // store or replace a row
@@ -30,7 +30,7 @@ const (
 	CommandRegisterShard CommandKind = 32 // shard 0 only: the addresses of a shard's replicas
 	// CommandRegisterReadReplicas is the same for those that do not vote.
 	CommandRegisterReadReplicas CommandKind = 62
-	// CommandPrepareRestore prepares the slots of a shard for the rows of a backup.
+	// CommandPrepareRestore prepares a shard for the rows of a backup.
 	CommandPrepareRestore CommandKind = 33
 
 	// Shard 0 only: the nodes of the cluster; see table_nodes.go.
@@ -51,7 +51,7 @@ const (
 	// The commands of a split; see split.go.
 	CommandPlanSplit    CommandKind = 34 // shard 0 only: gives out the number of a new shard
 	CommandAdvanceSplit CommandKind = 35 // shard 0 only: says how far the split is
-	CommandSplit        CommandKind = 36 // hands slots of this shard to a new one
+	CommandSplit        CommandKind = 36 // hands places of this shard to a new one
 	CommandReleaseSplit CommandKind = 37 // drops what the parent kept for the new shard
 	// CommandPlanSplit for a split that the cluster has decided on by itself
 	CommandPlanAutomaticSplit CommandKind = 70
@@ -77,8 +77,8 @@ func (k CommandKind) writesKey() bool {
 	return false
 }
 
-// isOfSlot reports whether the command is for the shard that owns the slot of Command.Key.
-func (k CommandKind) isOfSlot() bool {
+// isOfKey reports whether the command is for the shard that owns Command.Key.
+func (k CommandKind) isOfKey() bool {
 	return k.writesKey() || k == CommandTransact || k == CommandDecide || k == CommandForget || k == CommandCommit
 }
 
@@ -105,7 +105,7 @@ type Command struct {
 	// alone. After, if not 0, is a lower number that must have been executed before.
 	Number, After uint64
 
-	// Restore: Revision is that of the row. The row is stored only while its slot counts from
+	// Restore: Revision is that of the row. The row is stored only while its shard counts from
 	// SlotRevision, as CommandPrepareRestore with the same SlotRevision has made it.
 	SlotRevision Revision
 

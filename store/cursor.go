@@ -81,8 +81,12 @@ func (c *cursor) bytes() []byte { return c.take(c.uvarint()) }
 
 func (c *cursor) string() string { return string(c.bytes()) }
 
-func (c *cursor) slotSet() (set SlotSet) {
-	copy(set[:], c.take(uint64(len(set))))
+func (c *cursor) places() PlaceSet {
+	set := PlaceSet(c.string())
+	if !set.isValid() {
+		c.fail()
+		return ""
+	}
 	return set
 }
 
@@ -100,7 +104,7 @@ func (c *cursor) count(size int) int {
 // numberBytes is the length of n as an unsigned varint.
 func numberBytes(n uint64) int { return (bits.Len64(n|1) + 6) / 7 }
 
-func appendBytes[T string | []byte](dst []byte, v T) []byte {
+func appendBytes[T ~string | []byte](dst []byte, v T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(v)))
 	return append(dst, v...)
 }

@@ -115,7 +115,7 @@ func (m *StateMachine) removeDueKeys(c *Command) {
 }
 
 func (m *StateMachine) removeIfDue(key []byte) {
-	slot := m.state.identity.SlotFunction.Slot(key)
+	slot := SlotOf(key)
 	if s := &m.state.slots[slot]; s.rows.get(key).isDue(m.clock) && !s.isLocked(key) {
 		m.remove(slot, key, Expired)
 	}
@@ -123,7 +123,7 @@ func (m *StateMachine) removeIfDue(key []byte) {
 
 // hides reports whether a row is absent for readers, but not yet removed (D2).
 func (v *View) hides(r row) bool {
-	return v.hiddenUpTo > 0 && r.isDue(v.hiddenUpTo) && !v.slot(v.Slot(r.key())).isLocked(r.key())
+	return v.hiddenUpTo > 0 && r.isDue(v.hiddenUpTo) && !v.slot(SlotOf(r.key())).isLocked(r.key())
 }
 
 // VisibleKeys returns the number of keys that Scan finds. Keys also counts those that are past
@@ -155,7 +155,7 @@ func (v *View) ShowsDueRow(clock uint64, keys ...[]byte) bool {
 		return false
 	}
 	for _, key := range keys {
-		if r := v.slot(v.Slot(key)).rows.get(key); r.isDue(clock) && !v.hides(r) {
+		if r := v.slot(SlotOf(key)).rows.get(key); r.isDue(clock) && !v.hides(r) {
 			return true
 		}
 	}

@@ -6,8 +6,8 @@ import "strings"
 // order of their keys. If there may be more, Result.LastKey is where the next command goes on.
 type PrefixDeletion struct {
 	Prefix string
-	Above  string  // only keys above this one; "": from the first
-	Slots  SlotSet // only in these; the shard must own them all
+	Above  string   // only keys above this one; "": from the first
+	Places PlaceSet // only in these; the shard must own them all
 }
 
 // MaxPrefixDeletions bounds the rows that one command removes, so that other writes do not wait
@@ -19,22 +19,25 @@ func appendPrefixDeletion(dst []byte, d *PrefixDeletion) []byte {
 		d = new(PrefixDeletion)
 	}
 	dst = appendBytes(appendBytes(dst, d.Prefix), d.Above)
-	return append(dst, d.Slots[:]...)
+	return appendBytes(dst, d.Places)
 }
 
 func decodePrefixDeletion(c *cursor) *PrefixDeletion {
-	return &PrefixDeletion{Prefix: c.string(), Above: c.string(), Slots: c.slotSet()}
+	return &PrefixDeletion{Prefix: c.string(), Above: c.string(), Places: c.places()}
 }
 
-// deletePrefix removes rows by prefix. If the shard does not own one of the slots, it removes none.
+// includes reports whether a key that has the prefix is meant.
+func (d *PrefixDeletion) includes(key []byte) bool {
+	return string(key) > d.Above && d.Places.Has(PlaceOf(key))
+}
+
+// deletePrefix removes rows by prefix. If the shard does not own one of the places, it removes
+// none.
 func (m *StateMachine) deletePrefix(d *PrefixDeletion) Result {
-	r := Result{Code: OK, Epoch: m.state.epoch}
-	for slot := range d.Slots.All() {
-		if o := m.state.slots[slot].ownership; !o.Owned {
-			r.Code, r.Slot, r.Shard = NotOwner, slot, o.MovedTo
-			return r
-		}
+	if foreign := d.Places.Without(m.state.ownership.places); foreign != "" {
+		return m.state.notOwner(foreign.First())
 	}
+	r := Result{Code: OK, Epoch: m.state.epoch}
 	rows := m.state.firstRows(d, MaxPrefixDeletions)
 	last := "" // of this piece; "": no bound
 	if len(rows) == MaxPrefixDeletions {
@@ -50,7 +53,7 @@ func (m *StateMachine) deletePrefix(d *PrefixDeletion) Result {
 			why = Removed
 			r.Count++
 		}
-		m.remove(m.state.identity.SlotFunction.Slot(row.key()), row.key(), why)
+		m.remove(SlotOf(row.key()), row.key(), why)
 	}
 	r.LastKey = last
 	return r
@@ -62,10 +65,10 @@ func (st *state) locksKeyOf(d *PrefixDeletion, last string) (found bool) {
 	if st.locks == 0 {
 		return false
 	}
-	for slot := range d.Slots.All() {
+	for slot := range d.Places.Slots {
 		st.slots[slot].locks.scan(func(r row) bool {
 			key := string(r.key())
-			found = found || strings.HasPrefix(key, d.Prefix) && key > d.Above && (last == "" || key <= last)
+			found = found || strings.HasPrefix(key, d.Prefix) && d.includes(r.key()) && (last == "" || key <= last)
 			return !found
 		})
 	}
@@ -77,14 +80,14 @@ func (st *state) locksKeyOf(d *PrefixDeletion, last string) (found bool) {
 func (st *state) firstRows(d *PrefixDeletion, limit int) (found []row) {
 	prefix := []byte(d.Prefix)
 	h := mergeRows(prefix, []byte(max(d.Prefix, d.Above)), func(yield func(*rowTree) bool) {
-		for slot := range d.Slots.All() {
+		for slot := range d.Places.Slots {
 			if !yield(&st.slots[slot].rows) {
 				return
 			}
 		}
 	})
 	for ; len(h) > 0 && len(found) < limit; h = h.advance(prefix) {
-		if string(h[0].key) > d.Above {
+		if d.includes(h[0].key) {
 			found = append(found, h[0].row)
 		}
 	}

@@ -7,8 +7,8 @@
 // socket, starts a goroutine or depends on the order of a Go map; purity_test.go checks this. Time
 // comes from the entries.
 //
-// A shard can hand slots to a new shard; split.go has the commands, and splitsnapshot.go what the
-// new shard begins with.
+// A shard can hand places to a new shard; split.go has the commands, splitsnapshot.go what the new
+// shard begins with, and division.go how a slot is divided.
 //
 // One goroutine calls Apply, Advance, Configure and Restore. Any goroutine can call View, which
 // returns the state machine as it was after some entry. Reading a View takes no lock, and later

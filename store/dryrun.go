@@ -23,17 +23,16 @@ func (v *View) dryRunWrite(c *Command) (Result, bool) {
 	if v.identity == nil {
 		return Result{Code: Uninitialised}, true
 	}
-	r := Result{Slot: v.Slot(c.Key), Epoch: v.epoch}
-	slot := v.slot(r.Slot)
-	if !slot.ownership.Owned {
-		r.Code, r.Shard = NotOwner, slot.ownership.MovedTo
-		return r, true
+	if !v.Owns(c.Key) {
+		return v.ownership.notOwner(PlaceOf(c.Key), v.epoch), true
 	}
+	r := Result{Slot: SlotOf(c.Key), Epoch: v.epoch}
+	slot := v.slot(r.Slot)
 	if slot.isLocked(c.Key) || v.HasHiddenRows() && v.hides(slot.rows.get(c.Key)) {
 		return Result{}, false
 	}
 	if c.Kind == CommandRestore {
-		return c.dryRunRestore(slot, r)
+		return c.dryRunRestore(v.restore, slot, r)
 	}
 	if c.IdempotencyKey != "" {
 		return slot.dryRunRepetition(c, r, v.inherited)
@@ -84,7 +83,7 @@ func (s *slotContent) dryRunRepetition(c *Command, r Result, inherited uint64) (
 
 // Remembers reports whether there is a row for the idempotency key of a write.
 func (v *View) Remembers(c *Command) bool {
-	return v.slot(v.Slot(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey)) != nil
+	return v.slot(SlotOf(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey)) != nil
 }
 
 // IsRepetition reports whether a write would not be executed, because its idempotency key and its
@@ -93,7 +92,7 @@ func (v *View) IsRepetition(c *Command) bool {
 	if c.IdempotencyKey == "" {
 		return false
 	}
-	first := v.slot(v.Slot(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
+	first := v.slot(SlotOf(c.Key)).idempotencyRows.get(idempotencyHash(c.IdempotencyKey))
 	return first != nil && (c.Number == 0 || c.Number <= first.number())
 }
 
@@ -104,7 +103,7 @@ func (v *View) dryRunRegistration(c *Command) (Result, bool) {
 		return Result{Code: Uninitialised}, true
 	case v.table == nil:
 		r.Code = NotOwner
-	case c.Shard >= v.table.next:
+	case c.Shard >= v.table.next():
 		r.Code = IdentityMismatch
 	default:
 		present, known := v.table.Shards[c.Shard]

@@ -12,12 +12,12 @@ import (
 var ErrEntry = errors.New("log entry cannot be decoded")
 
 // An entry consists of: version (1 byte), time, term and elapsed time of the stopwatch, in version
-// 4 the expiry limit, number of commands, commands, CRC-32C of everything before (4 bytes,
+// 6 the expiry limit, number of commands, commands, CRC-32C of everything before (4 bytes,
 // big-endian). Numbers are unsigned varints; strings have their length in front. The checksum is
 // necessary because neither raft nor bbolt checks what it reads from the disk.
 const (
-	entryVersion   = 3
-	limitedVersion = 4 // of entries with an expiry limit, and only of those
+	entryVersion   = 5
+	limitedVersion = 6 // of entries with an expiry limit, and only of those
 	checksumBytes  = 4
 	minCommandSize = 1 // the kind
 )
@@ -174,10 +174,10 @@ func (c *Command) EncodedSize() int {
 		n += 1 + 4*number + len(c.Identity.Cluster)
 	}
 	if c.Split != nil {
-		n += len(c.Split.Slots)
+		n += len(c.Split.Places)
 	}
 	if d := c.Deletion; d != nil {
-		n += 2*number + len(d.Prefix) + len(d.Above) + len(d.Slots)
+		n += 3*number + len(d.Prefix) + len(d.Above) + len(d.Places)
 	}
 	if c.Transaction != nil {
 		n += c.Transaction.size()

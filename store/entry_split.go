@@ -17,14 +17,14 @@ func appendSplitCommand(dst []byte, c *Command) []byte {
 		fallthrough
 	case CommandPlanSplit:
 		dst = binary.AppendUvarint(dst, uint64(s.Parent))
-		return append(dst, s.Slots[:]...)
+		return appendBytes(dst, s.Places)
 	case CommandAdvanceSplit:
 		dst = binary.AppendUvarint(dst, uint64(s.NewShard))
 		return append(dst, byte(s.State))
 	case CommandSplit:
 		dst = binary.AppendUvarint(dst, uint64(s.NewShard))
 		dst = binary.AppendUvarint(dst, uint64(s.Epoch))
-		return append(dst, s.Slots[:]...)
+		return appendBytes(dst, s.Places)
 	}
 	return binary.AppendUvarint(dst, uint64(s.NewShard))
 }
@@ -37,14 +37,14 @@ func decodeSplitCommand(c *cursor, cmd *Command) {
 		s.Epoch = Epoch(c.uvarint())
 		fallthrough
 	case CommandPlanSplit:
-		s.Parent, s.Slots = Shard(c.uvarint32()), c.slotSet()
+		s.Parent, s.Places = Shard(c.uvarint32()), c.places()
 	case CommandAdvanceSplit:
 		s.NewShard, s.State = Shard(c.uvarint32()), SplitState(c.byte())
 		if c.err == nil && (s.State < SplitPlanned || s.State > SplitDone) {
 			c.err = fmt.Errorf("unknown state %d of a split", s.State)
 		}
 	case CommandSplit:
-		s.NewShard, s.Epoch, s.Slots = Shard(c.uvarint32()), Epoch(c.uvarint()), c.slotSet()
+		s.NewShard, s.Epoch, s.Places = Shard(c.uvarint32()), Epoch(c.uvarint()), c.places()
 	default:
 		s.NewShard = Shard(c.uvarint32())
 	}

@@ -96,7 +96,7 @@ func TestEntryFormat(t *testing.T) {
 			t.Errorf("got  %+v, %v\nwant %+v", again, err, e)
 		}
 	}
-	const head = "03" + "ac02" + "07" + "c801"
+	const head = "05" + "ac02" + "07" + "c801"
 	check(head + "07" +
 		"01" + "0474657374" + "00" + "01" + "02" + "8080808004" +
 		"02" + "016e" +
@@ -113,27 +113,27 @@ func TestEntryFormat(t *testing.T) {
 		{Kind: CommandPut, Key: []byte("k"), Value: []byte("v"), TTL: 200},
 		{Kind: CommandIncrement, Key: []byte("k"), Step: -2},
 		{Kind: CommandSetExpiry, Key: []byte("k"), TTL: 1},
-		{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "p", Above: "q", Slots: SlotsOf(0)}},
+		{Kind: CommandDeletePrefix, Deletion: &PrefixDeletion{Prefix: "p", Above: "q", Places: WholeSlots(0)}},
 	}
 	check(head + "05" + "03" +
 		"10" + "10" + "c801" + "00" + "016b" + "0176" +
 		"13" + "00" + "00" + "016b" + "03" +
 		"14" + "10" + "01" + "00" + "016b" +
-		"15" + "0170" + "0171" + "01" + strings.Repeat("00", 31))
+		"15" + "0170" + "0171" + "04" + "000000ff")
 	e.Commands = []Command{
-		{Kind: CommandPlanSplit, Split: &Split{Parent: 200, Slots: SlotsOf(0, 9, 255)}},
+		{Kind: CommandPlanSplit, Split: &Split{Parent: 200, Places: WholeSlots(0, 9, 255)}},
 		{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 200, State: SplitHandedOver}},
-		{Kind: CommandSplit, Split: &Split{NewShard: 200, Epoch: 201, Slots: SlotsOf(0, 9, 255)}},
+		{Kind: CommandSplit, Split: &Split{NewShard: 200, Epoch: 201, Places: WholeSlots(0, 9, 255)}},
 		{Kind: CommandReleaseSplit, Split: &Split{NewShard: 200}},
 	}
-	slots := "0102" + strings.Repeat("00", 29) + "80"
+	slots := "0c" + "000000ff" + "090009ff" + "ff00ffff"
 	check(head + "04" + "22" + "c801" + slots + "23" + "c801" + "02" + "24" + "c801" + "c901" + slots + "25" + "c801")
 	e.Commands = []Command{{Kind: CommandCommit, Key: []byte("k"), Transaction: &Transaction{
 		ID: TransactionID{1}, Decision: ExecuteElse, Deadline: 200, ReadElsewhere: 201, Keys: [][]byte{[]byte("k")},
 	}}}
 	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" + "00" + "00" + "00" + "01" + "016b")
 	e.Commands, e.ExpiryLimit = []Command{{Kind: CommandTick}}, 200
-	check("04" + head[2:] + "c801" + "01" + "03")
+	check("06" + head[2:] + "c801" + "01" + "03")
 }
 
 func TestDamagedEntries(t *testing.T) {
@@ -152,25 +152,27 @@ func TestDamagedEntries(t *testing.T) {
 			damaged[i] ^= 1 << bit
 		}
 	}
-	const head = "03" + "00" + "00" + "00"
+	const head = "05" + "00" + "00" + "00"
 	bodies := map[string]string{
-		"newer version":          "05" + "00" + "00" + "00" + "01" + "00",
-		"expiry limit of 0":      "04" + "00" + "00" + "00" + "00" + "00",
-		"older version":          "02" + "00" + "00" + "00" + "00",
+		"newer version":          "07" + "00" + "00" + "00" + "01" + "00",
+		"expiry limit of 0":      "06" + "00" + "00" + "00" + "00" + "00",
+		"older version":          "04" + "00" + "00" + "00" + "00",
 		"unknown flag":           head + "01" + "11" + "10" + "00" + "00",
 		"sequenced 0":            head + "01" + "11" + "08" + "00" + "00" + "00" + "00",
 		"unknown command":        head + "01" + "0500",
 		"bytes behind":           head + "00" + "00",
 		"more than there is":     head + "ffffffff0f",
-		"no minimal number":      "03" + "8000" + "00" + "00" + "00",
-		"number too large":       "03" + "ffffffffffffffffff02" + "00" + "00" + "00",
+		"no minimal number":      "05" + "8000" + "00" + "00" + "00",
+		"number too large":       "05" + "ffffffffffffffffff02" + "00" + "00" + "00",
 		"shard too large":        head + "01" + "20" + "8080808010" + "00",
 		"members than there is":  head + "01" + "20" + "00" + "ffff03",
 		"key than there is":      head + "01" + "11" + "00" + "00" + "05" + "61",
 		"length overflows":       head + "01" + "11" + "00" + "00" + "ffffffffffffffffff01",
 		"unknown state of split": head + "01" + "23" + "01" + "04",
 		"no state of split":      head + "01" + "23" + "01" + "00",
-		"half a set of slots":    head + "01" + "22" + "01" + strings.Repeat("00", 31),
+		"half a range of places": head + "01" + "22" + "01" + "02" + "0000",
+		"ranges that touch":      head + "01" + "22" + "01" + "08" + "00000001" + "00020003",
+		"range backwards":        head + "01" + "22" + "01" + "04" + "00020001",
 	}
 	for name, body := range bodies {
 		b, err := hex.DecodeString(body)
@@ -205,7 +207,7 @@ func TestDecodeEntryLimitsMemory(t *testing.T) {
 
 // TestCancelledDrainIsDecoded: data directories have this entry, so its encoding must not change.
 func TestCancelledDrainIsDecoded(t *testing.T) {
-	e, err := DecodeEntry(sealEntry([]byte("\x03\x00\x00\x00\x01\x27\x02n3\x01d\x00\x00\x00\x00")))
+	e, err := DecodeEntry(sealEntry([]byte("\x05\x00\x00\x00\x01\x27\x02n3\x01d\x00\x00\x00\x00")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,11 +36,15 @@ var (
 		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 8 * IdempotencyRowBytes},
 		{Cluster: "c", ShardCount: 1, SlotFunction: LastByte, IdempotencyBytes: 1 << 20},
 		{Cluster: "c", ShardCount: 1, SlotFunction: Hash, IdempotencyBytes: 16 * IdempotencyRowBytes},
+		{Cluster: "c", ShardCount: 2, SlotFunction: Hash, IdempotencyBytes: 1 << 20},
 		{Cluster: "c", ShardCount: 3, SlotFunction: LastByte, IdempotencyBytes: 1 << 20},
 		{Cluster: "c", ShardCount: 3, Shard: 1, SlotFunction: LastByte, IdempotencyBytes: 1000},
 		{Cluster: "c", ShardCount: 3, Shard: 3, SlotFunction: LastByte},
 	})
-	GenSlots = rapid.SampledFrom([]SlotSet{SlotsOf('a'), SlotsOf('b', 0), SlotsOf('a', 'b', 'c'), SlotsOf('c', 'f', 'i'), SlotsOf(1, 4), {}, AllSlots()})
+	GenPlaces = rapid.SampledFrom([]PlaceSet{
+		WholeSlots('a'), WholeSlots('b', 0), WholeSlots('a', 'b', 'c'), WholeSlots('c', 'f', 'i'), WholeSlots(1, 4), "", AllPlaces(),
+		buckets('a', 0, 127), buckets('a', 128, 191).Union(buckets('b', 64, 255)), buckets('a', 192, 255).Union(WholeSlots('c')), buckets('a', 0, 60).Union(buckets(0xff, 0, 127)),
+	})
 )
 
 // DrawCommands returns a generator for a few topics and keys, so that its commands often meet.
@@ -65,7 +69,7 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 			c.Key, c.Transaction = keys.Draw(t, "primary"), drawTransaction(t, c.Kind, keys)
 			c.IdempotencyKey = drawIdempotencyKey(t)
 		case CommandDeletePrefix:
-			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Slots: GenSlots.Draw(t, "slots")}
+			c.Deletion = &PrefixDeletion{Prefix: pick(t, "prefix", "", "k", "k1"), Above: pick(t, "above", "", string(keys.Draw(t, "key"))), Places: GenPlaces.Draw(t, "slots")}
 		default:
 			drawAdministration(t, &c)
 		}
@@ -144,11 +148,11 @@ func drawAdministration(t *rapid.T, c *Command) {
 	case CommandRegisterShard, CommandRegisterReadReplicas:
 		c.Shard, c.Members = shard, pick(t, "members", []Member{{name, "peer:1", "api:1"}, {"n4", "peer:2", "api:2"}}, nil)
 	case CommandPlanSplit:
-		c.Split = &Split{Parent: shard, Slots: GenSlots.Draw(t, "slots")}
+		c.Split = &Split{Parent: shard, Places: GenPlaces.Draw(t, "slots")}
 	case CommandPlanAutomaticSplit:
-		c.Split = &Split{Parent: shard, Slots: GenSlots.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2)}
+		c.Split = &Split{Parent: shard, Places: GenPlaces.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2)}
 	case CommandSplit:
-		c.Split = &Split{NewShard: shard, Slots: GenSlots.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2, 3)}
+		c.Split = &Split{NewShard: shard, Places: GenPlaces.Draw(t, "slots"), Epoch: pick[Epoch](t, "epoch", 1, 2, 3)}
 	case CommandAdvanceSplit:
 		c.Split = &Split{NewShard: shard, State: pick(t, "state", SplitHandedOver, SplitDone, SplitPlanned)}
 	case CommandReleaseSplit:

@@ -56,7 +56,14 @@ func del(key string) Command { return Command{Kind: CommandDelete, Key: []byte(k
 
 // splitting hands slots to a new shard.
 func splitting(newShard Shard, epoch Epoch, slots ...Slot) Command {
-	return Command{Kind: CommandSplit, Split: &Split{NewShard: newShard, Epoch: epoch, Slots: SlotsOf(slots...)}}
+	return dividing(newShard, epoch, WholeSlots(slots...))
+}
+
+func buckets(s Slot, first, last uint8) PlaceSet { return PlaceRange(s.Place(first), s.Place(last)) }
+
+// dividing hands any places to a new shard.
+func dividing(newShard Shard, epoch Epoch, places PlaceSet) Command {
+	return Command{Kind: CommandSplit, Split: &Split{NewShard: newShard, Epoch: epoch, Places: places}}
 }
 
 func (c Command) when(condition Condition, revision Revision) Command {

@@ -2,7 +2,7 @@ package store
 
 // executeOnce executes a write with an idempotency key, unless it was executed before. The scope of
 // the key is the slot. The result is stored with the key, also if a condition refused the write. It
-// is not stored if the shard does not own the slot, or has no space for the row.
+// is not stored if the shard does not own the key, or has no space for the row.
 func (m *StateMachine) executeOnce(c *Command, r Result) Result {
 	key, check := idempotencyHash(c.IdempotencyKey), m.hasher.fingerprint(c)
 	if c.Number > 0 {

@@ -66,13 +66,20 @@ type slotUsage struct {
 
 type periodCount struct{ period, rows uint32 }
 
-// move moves the counts of a slot to another shard.
-func (r *idempotencyUsage) move(s Slot, to *idempotencyUsage) {
-	for of := range r.slots[s] {
-		r.rows[of] -= r.slots[s][of].rows
-		to.rows[of] += r.slots[s][of].rows
+// copy takes over the counts of a slot from another shard.
+func (r *idempotencyUsage) copy(s Slot, from *idempotencyUsage) {
+	for of, counts := range from.slots[s] {
+		r.rows[of] += counts.rows
+		r.slots[s][of] = slotUsage{counts.rows, slices.Clone(counts.ages)}
 	}
-	to.slots[s], r.slots[s] = r.slots[s], [Shares]slotUsage{}
+}
+
+// clear drops the counts of a slot.
+func (r *idempotencyUsage) clear(s Slot) {
+	for of, counts := range r.slots[s] {
+		r.rows[of] -= counts.rows
+	}
+	r.slots[s] = [Shares]slotUsage{}
 }
 
 func (r *idempotencyUsage) clone() idempotencyUsage {

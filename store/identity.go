@@ -13,17 +13,11 @@ type Member struct{ ID, PeerAddress, APIAddress string }
 type Identity struct {
 	Cluster      string
 	Shard        Shard  // at or above ShardCount: made by a split
-	ShardCount   uint32 // when the cluster was created, 1..SlotCount
+	ShardCount   uint32 // when the cluster was created, 1..MaxShards
 	SlotFunction SlotFunction
 	// IdempotencyBytes limits the memory of the idempotency rows, in bytes as View.IdempotencyBytes
 	// counts them. With 0 every write with an idempotency key gets IdempotencyFull.
 	IdempotencyBytes uint64
-}
-
-// OwnsInitially reports whether the shard owns slot s when the cluster is created: s % ShardCount
-// == Shard.
-func (id Identity) OwnsInitially(s Slot) bool {
-	return id.ShardCount != 0 && uint32(s)%id.ShardCount == uint32(id.Shard)
 }
 
 // Check returns an error for an identity that no new cluster can have. A state machine answers
@@ -43,8 +37,8 @@ func (id Identity) check() error {
 	switch {
 	case id.Cluster == "":
 		return errors.New("cluster name is empty")
-	case id.ShardCount < 1 || id.ShardCount > SlotCount:
-		return fmt.Errorf("shard count %d is not in 1..%d", id.ShardCount, SlotCount)
+	case id.ShardCount < 1 || id.ShardCount > MaxShards:
+		return fmt.Errorf("shard count %d is not in 1..%d", id.ShardCount, MaxShards)
 	case id.SlotFunction != LastByte && id.SlotFunction != Hash:
 		return fmt.Errorf("slot function %d is unknown", id.SlotFunction)
 	}

@@ -175,7 +175,7 @@ func (v *View) LockedBy(key []byte) (id TransactionID, locked bool) {
 	if v.locks == 0 {
 		return id, false
 	}
-	l, locked := v.slot(v.Slot(key)).lockOf(key)
+	l, locked := v.slot(SlotOf(key)).lockOf(key)
 	return l.id, locked
 }
 
@@ -185,7 +185,7 @@ func (v *View) Blocks(c *Command) (blocks bool) {
 	if v.locks == 0 {
 		return false
 	}
-	isLocked := func(key []byte) bool { return v.slot(v.Slot(key)).isLocked(key) }
+	isLocked := func(key []byte) bool { return v.slot(SlotOf(key)).isLocked(key) }
 	switch {
 	case c.Kind == CommandDeletePrefix:
 		for _, l := range v.Locks() {

@@ -25,7 +25,7 @@ func TestMachineAgainstModel(t *testing.T) {
 		r.applyCommands(t, r.commands.Draw(t, "before init"), store.Command{Kind: store.CommandInit, Identity: new(store.GenIdentity.Draw(t, "identity"))})
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": r.apply, "apply more": r.apply, "retry": r.retry, "old entries": r.oldEntries, "entry of Raft": r.entryOfRaft,
-			"restart": r.restart, "hold": r.hold, "split": r.split, "": r.check,
+			"restart": r.restart, "hold": r.hold, "split": r.split, "prepare a split": r.prepareSplit, "": r.check,
 		})
 	})
 }
@@ -37,6 +37,7 @@ type modelTest struct {
 	commands *rapid.Generator[store.Command]
 	log      []commitlog.Step
 	held     *held
+	prepared store.PlaceSet
 }
 
 // held is an older view, with the content that it must keep.
@@ -143,10 +144,23 @@ func (r *modelTest) hold(t *rapid.T) {
 	r.held = &held{of: r.machine, view: v, model: r.model.Clone(), snapshot: snapshotOf(t, v)}
 }
 
-// split tries to hand over some slots. The test goes on with either shard.
+// prepareSplit must have no effect that anybody can see.
+func (r *modelTest) prepareSplit(t *rapid.T) {
+	r.prepared = r.drawPlaces(t)
+	r.machine.PrepareSplit(r.prepared)
+}
+
+func (r *modelTest) drawPlaces(t *rapid.T) store.PlaceSet {
+	if r.prepared != "" && rapid.Bool().Draw(t, "as prepared") {
+		return r.prepared
+	}
+	return store.GenPlaces.Draw(t, "places")
+}
+
+// split tries to hand over some places. The test goes on with either shard.
 func (r *modelTest) split(t *rapid.T) {
 	shard := store.Shard(10 + len(r.log))
-	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Slots: store.GenSlots.Draw(t, "slots")}})
+	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Places: r.drawPlaces(t)}})
 	if child, isMade := r.model.SplitSnapshots[shard]; isMade && rapid.Bool().Draw(t, "new shard") {
 		splitSnapshots := r.machine.View().SplitSnapshots()
 		r.use(t, store.NewFromSplitSnapshot(splitSnapshots[len(splitSnapshots)-1]))
@@ -166,26 +180,22 @@ func (r *modelTest) check(t *rapid.T) {
 	}
 	must(t, "S1: an older view", commitlog.CompareState(h.view, h.model))
 	if changes, areKept := now.ChangesAfter(h.view); areKept && h.of == r.machine {
-		h.checkChanges(t, changes, store.AllSlots())
+		h.checkChanges(t, changes, store.AllPlaces())
 	}
-	position := h.view.Position(now.Slots())
-	if changes, areKept := now.ChangesSince(position, position.Slots); areKept {
-		h.checkChanges(t, changes, position.Slots)
+	if changes, areKept := now.ChangesSince(h.view.Revision(), store.Keys{IsPrefix: true}, now.Places()); areKept {
+		h.checkChanges(t, changes, now.Places())
 	}
 	for _, c := range h.changes {
-		slot := h.model.SlotOf(c.Key)
-		position := h.view.Position(store.SlotsOf(slot))
-		for _, keys := range []store.Keys{{Start: []byte(c.Key)}, {IsPrefix: true}} {
-			if now.SkipUnchanged(position, keys).Revisions[slot] != position.Revisions[slot] {
-				t.Fatalf("the change %+v is skipped", c)
-			}
+		changes, areKept := now.ChangesSince(h.view.Revision(), store.Keys{Start: []byte(c.Key)}, now.Places())
+		if areKept && len(changes) == 0 && now.Owns([]byte(c.Key)) {
+			t.Fatalf("the change %+v is skipped", c)
 		}
 	}
 }
 
-// checkChanges compares what a watcher of some slots gets with the changes of the model.
-func (h *held) checkChanges(t *rapid.T, got []*store.Change, slots store.SlotSet) {
-	want := slices.DeleteFunc(slices.Clone(h.changes), func(c model.Change) bool { return !slots.Has(h.model.SlotOf(c.Key)) })
+// checkChanges compares what a watcher of some places gets with the changes of the model.
+func (h *held) checkChanges(t *rapid.T, got []*store.Change, places store.PlaceSet) {
+	want := slices.DeleteFunc(slices.Clone(h.changes), func(c model.Change) bool { return !places.Has(store.PlaceOf([]byte(c.Key))) })
 	if len(got) != len(want) {
 		t.Fatalf("%d changes, want %+v", len(got), want)
 	}

@@ -18,25 +18,13 @@ func (k Keys) Has(key []byte) bool {
 	return bytes.HasPrefix(key, k.Start) && (k.IsPrefix || len(key) == len(k.Start))
 }
 
-// SkipUnchanged returns a copy of p that is at this view in each slot where certainly none of the
-// keys has changed since p. It does not need the changes that the state machine keeps: a row that
-// was stored has a later revision, and one that was removed is in the slot's removals. It takes
-// time in proportion to the number of rows that are among the keys.
-func (v *View) SkipUnchanged(p *Position, keys Keys) *Position {
-	var unchanged SlotSet
-	for s := range p.Slots.All() {
-		slot, revision := v.slot(s), p.Revisions[s]
-		if slot.ownership.Owned && revision < slot.revision && slot.removals.covers(p, s) && !slot.mayHaveChanged(keys, revision) {
-			unchanged.Add(s)
-		}
-	}
-	later := new(Position)
-	later.Learn(p, p.Slots)
-	later.Learn(v.Position(unchanged), unchanged)
-	return later
-}
-
+// mayHaveChanged reports false only if none of the keys has changed after a revision. It does not
+// need the changes that the state machine keeps: a row that was stored has a later revision, and
+// one that was removed is in the removals.
 func (s *slotContent) mayHaveChanged(keys Keys, after Revision) bool {
+	if after < s.removals.since {
+		return true
+	}
 	rows := s.rows.iter()
 	for more := rows.seek(keys.Start); more && keys.Has(rows.row().key()); more = rows.next() {
 		if rows.row().revision() > after {
@@ -52,9 +40,9 @@ func (s *slotContent) mayHaveChanged(keys Keys, after Revision) bool {
 // removals says in bounded memory which keys of a slot were removed, and when. It may name too many
 // keys, but never too few. It is in snapshots, but not in digests: no write depends on it.
 type removals struct {
-	// It begins where the slot had this revision and so many rows.
-	sinceRevision Revision
-	sinceRows     uint64
+	// since is the last change that stored a row of a backup. Such a row has an old revision, so
+	// nothing can be said about an earlier time.
+	since Revision
 	// Views share the array, so its elements never change.
 	ranges []removedRange
 }
@@ -72,20 +60,6 @@ const (
 )
 
 func cutKey(key []byte) string { return string(key[:min(len(key), removedKeyBytes)]) }
-
-// forgetRemovals makes SkipUnchanged refuse all earlier positions. A restore needs this because
-// its rows have old revisions.
-func (s *slotContent) forgetRemovals() {
-	s.removals = removals{sinceRevision: s.revision, sinceRows: uint64(s.rows.Len())}
-}
-
-// covers reports whether all removals since a position are known.
-func (r *removals) covers(p *Position, s Slot) bool {
-	if rows, restoring := p.Restored[s]; restoring && p.Revisions[s] == r.sinceRevision {
-		return rows == r.sinceRows
-	}
-	return p.Revisions[s] >= r.sinceRevision
-}
 
 func (r *removals) add(key []byte, revision Revision) {
 	if len(r.ranges) == maxRemovedRanges {

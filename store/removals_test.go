@@ -7,24 +7,24 @@ import (
 	"testing"
 )
 
-func isSkipped(v *View, p *Position, slot Slot, keys Keys) bool {
-	return v.SkipUnchanged(p, keys).Revisions[slot] != p.Revisions[slot]
+// isSkipped reports whether a watch of slot a could go on although no change was kept.
+func isSkipped(v *View, after Revision, keys Keys) bool {
+	without := *v
+	without.changes = changeEnd{}
+	_, complete := without.ChangesSince(after, keys, WholeSlots('a'))
+	return complete
 }
 
 func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 	m := started(t, identity(LastByte))
 	do(t, m, 1, put("quiet:1a", "x"), put("quiet:2a", "x"), del("quiet:2a"), put("stored:a", "x"), put("removed:a", "x"), put("session:5-a", "x"))
-	position := m.View().Position(SlotsOf('a'))
+	position := m.View().Revision()
 	do(t, m, 1, put("stored:a", "y"), del("removed:a"), put("brief:a", "x"), del("brief:a"))
 	for i := range 2000 {
 		key := fmt.Sprint("session:", i, "a")
 		do(t, m, 1, put(key, "x"), del(key))
 	}
 	whole, fromSnapshot := m.View(), restored(t, snapshotOf(t, m.View())).View()
-	old := restored(t, snapshotOf(t, whole))
-	old.touch('a').forgetRemovals() // its snapshot then has no removals
-	old.publish()
-	fromOldSnapshot := restored(t, snapshotOf(t, old.View())).View()
 	do(t, m, 1, splitting(7, 2, 'a'))
 	child := NewFromSplitSnapshot(m.View().SplitSnapshots()[0]).View()
 	for start, want := range map[string]bool{
@@ -33,12 +33,9 @@ func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 	} {
 		keys := Keys{Start: []byte(start), IsPrefix: strings.HasSuffix(start, ":")}
 		for name, v := range map[string]*View{"at first": whole, "after a split": child, "after a snapshot": fromSnapshot} {
-			if isSkipped(v, position, 'a', keys) != want {
+			if isSkipped(v, position, keys) != want {
 				t.Errorf("%s %s: want skipped %t", start, name, want)
 			}
-		}
-		if isSkipped(fromOldSnapshot, position, 'a', keys) {
-			t.Errorf("%s is skipped after a snapshot without removals", start)
 		}
 	}
 }
@@ -46,17 +43,17 @@ func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 func TestRestoredRowsAreNotSkipped(t *testing.T) {
 	m := started(t, identity(LastByte))
 	do(t, m, 1, put("a", "x"), del("a"))
-	var positions []*Position
+	var positions []Revision
 	for _, c := range []Command{
 		{Kind: CommandPrepareRestore, SlotRevision: 100},
 		{Kind: CommandRestore, Key: []byte("watched:a"), Revision: 1, SlotRevision: 100},
 		put("other:a", "x"),
 	} {
-		positions = append(positions, m.View().Position(SlotsOf('a')))
+		positions = append(positions, m.View().Revision())
 		do(t, m, 1, c)
 	}
 	for i, want := range []bool{false, false, true} {
-		if isSkipped(m.View(), positions[i], 'a', Keys{Start: []byte("watched:a")}) != want {
+		if isSkipped(m.View(), positions[i], Keys{Start: []byte("watched:a")}) != want {
 			t.Errorf("position %d: want skipped %t", i, want)
 		}
 	}

@@ -31,10 +31,12 @@ func TestRestoreKeepsRevisions(t *testing.T) {
 		{row("c", "old", 8), RestoreConflict, 0},
 		{prepare, OK, 0}, // after an interruption
 		{row("f", "old", 5), Created, 5},
-		{remove("c"), Deleted, at + 2},           // one revision is left out: see countWrite
+		{remove("c"), Deleted, at + 3},           // the restored rows have counted as changes
 		{row("c", "old", 7), RestoreConflict, 0}, // a copy that comes late
-		{put("f"), Replaced, at + 2},
-		{prepare, RestoreConflict, 0},
+		{put("f"), Replaced, at + 4},
+		{row("g", "old", 6), RestoreConflict, 0},
+		{remove("f"), Deleted, at + 5},
+		{Command{Kind: CommandPrepareRestore, SlotRevision: at + RestoreStep}, RestoreConflict, 0}, // also if it is empty again
 	} {
 		got := mustApply(t, m, Entry{Commands: []Command{step.command}})[0]
 		if got.Code != step.code || got.Revision != step.revision {

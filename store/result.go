@@ -13,7 +13,7 @@ const (
 	Deleted            Code = 4 // delete of a present key
 	NotFound           Code = 5 // delete of an absent key
 	PreconditionFailed Code = 6 // the condition did not hold
-	NotOwner           Code = 7 // this shard does not own the slot, or does not have the slot table
+	NotOwner           Code = 7 // this shard does not own the key, or does not have the slot table
 	Uninitialised      Code = 9 // a command before the first init; 8 is no longer used
 	// IdentityMismatch: init with another or an invalid identity, or register of a shard that does
 	// not exist
@@ -22,7 +22,7 @@ const (
 	IdempotencyFull     Code = 12 // no space for an idempotency row: all rows are too young to be removed
 	IdempotencyPassed   Code = 13 // with a sequence number: a higher number was executed before
 	IdempotencyGap      Code = 14 // with a sequence number: the number in After was not executed
-	// RestoreConflict: the slot has other data, or was written to since it was prepared for the
+	// RestoreConflict: the shard has other data, or was written to since it was prepared for the
 	// restore.
 	RestoreConflict Code = 15
 	// SplitRefused: a command of a split contradicts what the state machine knows, and changed
@@ -127,9 +127,9 @@ type Result struct {
 	// first result.
 	Replayed bool
 	// Shard is the new shard after CommandPlanSplit. With NotOwner, it is the shard to which this
-	// one handed the slot, 0 if it never did.
+	// one handed the key, 0 if it never did.
 	Shard Shard
-	// Revision of the key after a put; of the slot after a delete of a present key; with
+	// Revision of the key after a put; of the shard after a delete of a present key; with
 	// PreconditionFailed the current revision of the key, 0 if it is absent. Otherwise 0.
 	Revision Revision
 	Epoch    Epoch // of the slot table at that time; after CommandPlanSplit that of the split

@@ -127,12 +127,10 @@ func rowBytes(r row) uint64 {
 	return n
 }
 
-// slotContent is the data of one slot. The state machine changes it; a View has immutable copies,
-// made in O(1).
+// slotContent is the data of one slot, as far as the shard owns it. The state machine changes it; a
+// View has immutable copies, made in O(1).
 type slotContent struct {
-	ownership       Ownership
-	revision        Revision
-	restoring       Revision // what a restore counts from that may still store rows here; 0: none
+	revision        Revision // of the shard at the last change in this slot
 	dataBytes       uint64   // of the rows
 	digest          sum      // S3: of rows and idempotency rows
 	rows            rowTree
@@ -143,8 +141,10 @@ type slotContent struct {
 	removals        removals
 }
 
-// unused reports whether the shard never owned the slot. Snapshots leave such slots out.
-func (s *slotContent) unused() bool { return s.ownership == Ownership{} }
+// unused reports whether nothing has happened in the slot. Snapshots leave such slots out.
+func (s *slotContent) unused() bool {
+	return s.revision == 0 && s.idempotencyRows.Len()+s.locks.Len()+s.decisions.Len() == 0
+}
 
 func (s *slotContent) totals() totals {
 	return totals{keys: uint64(s.rows.Len()), dataBytes: s.dataBytes, idempotencyRows: uint64(s.idempotencyRows.Len()), locks: uint64(s.locks.Len())}

@@ -3,7 +3,7 @@ package store
 import "bytes"
 
 // Scan calls fn for each row whose key starts with prefix and is greater than after, in ascending
-// order of the keys, until fn returns false. It covers all slots that this shard owns. With
+// order of the keys, until fn returns false. It covers all keys that this shard owns. With
 // after nil it starts at the first key. fn can keep the key; the value is read only.
 func (v *View) Scan(prefix, after []byte, fn func(key []byte, row Row) bool) {
 	start := prefix

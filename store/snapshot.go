@@ -10,11 +10,11 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // the payload (4 bytes, big-endian), the payload, and the CRC-32C of these three (4 bytes,
 // big-endian). The frames are, in this order:
 //
-//	header      once: version, position, stopwatch, identity, epoch, inherited, configuration, totals, sum of all digests,
-//	            number of slots and of split snapshots that follow; hiddenUpTo unless it is 0
+//	header      once: version, position, stopwatch, identity, epoch, inherited, revisions, ownership, configuration, totals,
+//	            sum of all digests, number of slots and of split snapshots that follow; hiddenUpTo unless it is 0
 //	table       once, at shard 0 only
-//	slot        once for each slot in use, ascending: ownership, revision, restoring, digest, numbers of rows, idempotency rows, locks and decisions;
-//	            its removals unless they say nothing
+//	slot        once for each slot in use, ascending: revision, numbers of rows, idempotency rows, locks and decisions,
+//	            digest, removals
 //	  rows        its rows in key order
 //	  idempotency its idempotency rows in key order
 //	  locks       those of its keys, in key order
@@ -27,7 +27,7 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // as in entries. So each state has exactly one encoding (S4), and the reader refuses all others.
 const (
 	snapshotMagic   = "kvorum snapshot\n"
-	snapshotVersion = 4
+	snapshotVersion = 5
 	frameBytes      = 64 << 10
 	frameHead       = 5 // kind and length
 )

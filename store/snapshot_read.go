@@ -80,7 +80,7 @@ func (b *builder) readState() error {
 		}
 		last = int(number)
 		if s := &b.state.slots[number]; b.dropRows {
-			*s = slotContent{ownership: s.ownership, digest: s.digest}
+			*s = slotContent{digest: s.digest}
 		}
 	}
 	for range b.header.splitSnapshots {
@@ -108,7 +108,8 @@ func (b *builder) readHeader() error {
 	if c.flag() {
 		st.identity = decodeIdentity(&c)
 	}
-	st.epoch, st.inherited, st.configuration.Index = Epoch(c.uvarint()), c.uvarint(), c.uvarint()
+	st.epoch, st.inherited = Epoch(c.uvarint()), c.uvarint()
+	st.revisions, st.ownership, st.configuration.Index = readRevisions(&c), readOwnership(&c), c.uvarint()
 	for _, members := range []*[]string{&st.configuration.Voters, &st.configuration.Learners} {
 		for range c.count(1) {
 			*members = append(*members, c.string())
@@ -125,7 +126,7 @@ func (b *builder) readHeader() error {
 		return err
 	}
 	if st.identity == nil {
-		if b.header.slots > 0 || b.header.splitSnapshots > 0 {
+		if st.ownership.places != "" || b.header.slots > 0 || b.header.splitSnapshots > 0 {
 			return fmt.Errorf("%w: it has slots, but no identity", ErrSnapshot)
 		}
 		return nil
@@ -142,22 +143,20 @@ func (b *builder) table() error {
 		return err
 	}
 	t := &Table{Epoch: Epoch(c.uvarint()), Version: c.uvarint(), Shards: map[Shard][]Member{}}
-	for s := range t.Slots {
-		t.Slots[s] = Shard(c.uvarint32())
-	}
-	if t.next = Shard(c.uvarint32()); t.next > SlotCount { // impossible, as each shard has a slot
-		t.next = 0
-		c.fail()
-	}
-	for s := range t.next {
-		if c.flag() {
+	for s := range Shard(c.count(2)) {
+		if t.Places = append(t.Places, c.places()); c.flag() {
 			t.Shards[s] = decodeMembers(&c)
 		}
 	}
-	for range c.count(len(SlotSet{})) {
+	for range c.count(5 + rangeBytes) {
 		s := Split{Parent: Shard(c.uvarint32()), NewShard: Shard(c.uvarint32()), Epoch: Epoch(c.uvarint())}
-		s.State, s.Slots = SplitState(c.byte()), c.slotSet()
-		t.Splits = append(t.Splits, s)
+		s.State, s.Places = SplitState(c.byte()), c.places()
+		if t.Splits = append(t.Splits, s); max(s.Parent, s.NewShard) >= t.next() {
+			c.fail()
+		}
+	}
+	if t.next() > MaxShards || !CoversAllPlaces(t.Places) {
+		c.fail()
 	}
 	decodeNodes(&c, t)
 	decodeTokens(&c, t)
@@ -173,19 +172,19 @@ func (b *builder) slot(last int) (Slot, error) {
 	if err != nil {
 		return 0, err
 	}
-	number, o := Slot(c.byte()), Ownership{Owned: c.flag(), Epoch: Epoch(c.uvarint()), MovedTo: Shard(c.uvarint32())}
-	s, revision, restoring := &b.state.slots[number], Revision(c.uvarint()), Revision(c.uvarint())
+	number := Slot(c.byte())
+	s, revision := &b.state.slots[number], Revision(c.uvarint())
 	rows, idempotencyRows, locks, decisions := c.uvarint(), c.uvarint(), c.uvarint(), c.uvarint()
 	digest := c.sum()
-	s.removals = readRemovals(&c, revision, rows)
+	s.removals = readRemovals(&c, revision)
 	if err := c.finish("slot"); err != nil {
 		return 0, err
 	}
 	empty := revision == 0 && rows == 0 && idempotencyRows == 0 && locks == 0 && decisions == 0
-	if int(number) <= last || o.Epoch == 0 || o.Owned == (o.MovedTo != 0) || (!o.Owned && !empty) || restoring > revision {
+	if int(number) <= last || empty || b.state.ownership.places.InSlot(number) == "" || revision > b.state.revision {
 		return 0, fmt.Errorf("%w: slot %d is malformed or in the wrong order", ErrSnapshot, number)
 	}
-	s.ownership, s.revision, s.restoring = o, revision, restoring
+	s.revision = revision
 	if err := b.fill(frameRows, rows, func(c *cursor) bool { return b.row(c, number, s) }); err != nil {
 		return 0, err
 	}
@@ -232,7 +231,7 @@ func (b *builder) row(c *cursor, number Slot, s *slotContent) bool {
 	revision, created, modified := Revision(c.uvarint()), Revision(c.uvarint()), c.uvarint()
 	expires := c.uvarint()
 	last := s.rows.last()
-	if (last != nil && bytes.Compare(key, last.key()) <= 0) || b.state.identity.SlotFunction.Slot(key) != number {
+	if (last != nil && bytes.Compare(key, last.key()) <= 0) || !b.belongsTo(number, key) {
 		return false
 	}
 	if created < 1 || created > revision || revision > s.revision {
@@ -242,6 +241,10 @@ func (b *builder) row(c *cursor, number Slot, s *slotContent) bool {
 	*s.rows.locate(key) = r
 	b.state.add(s, r)
 	return true
+}
+
+func (b *builder) belongsTo(slot Slot, key []byte) bool {
+	return SlotOf(key) == slot && b.state.ownership.owns(key)
 }
 
 // transactionRow reads the fields of a lock or decision.
@@ -257,7 +260,7 @@ func (b *builder) transactionRow(c *cursor, kind byte, tree *rowTree) row {
 
 func (b *builder) lock(c *cursor, number Slot, s *slotContent) bool {
 	r := b.transactionRow(c, hashLock, &s.locks)
-	if r == nil || b.state.identity.SlotFunction.Slot(r.key()) != number {
+	if r == nil || !b.belongsTo(number, r.key()) {
 		return false
 	}
 	if l, err := decodeLock(r.value()); err != nil || !bytes.Equal(l.encode(), r.value()) {

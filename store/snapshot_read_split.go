@@ -29,8 +29,8 @@ func (b *builder) child() error {
 		return err
 	}
 	p := newSplitSnapshot(index, term, first.state)
-	if p.Slots != b.state.handedTo(p.NewShard) || uint64(p.Slots.Len()) != first.header.slots {
-		return fmt.Errorf("%w: the split snapshot of shard %d has the wrong slots", ErrSnapshot, p.NewShard)
+	if p.Places != b.state.ownership.HandedTo(p.NewShard) {
+		return fmt.Errorf("%w: the split snapshot of shard %d has the wrong places", ErrSnapshot, p.NewShard)
 	}
 	b.before += p.Bytes()
 	b.total = b.total.plus(p.digest())
@@ -41,7 +41,7 @@ func (b *builder) child() error {
 // fits checks the header of a split snapshot.
 func (b *builder) fits(child *builder) bool {
 	st := child.state
-	if st.identity == nil || child.header.splitSnapshots > 0 || child.header.slots == 0 {
+	if st.identity == nil || child.header.splitSnapshots > 0 || st.ownership.places == "" {
 		return false
 	}
 	identity := *b.state.identity

@@ -9,7 +9,7 @@ func appendTableOptions(dst []byte, t *Table) []byte {
 		return dst
 	}
 	dst = appendSettings(dst, t.Settings.AsChange())
-	for s := range t.next {
+	for s := range t.next() {
 		dst = appendMembers(dst, t.ReadReplicas[s])
 	}
 	return dst
@@ -21,7 +21,7 @@ func decodeTableOptions(c *cursor, t *Table) {
 		return
 	}
 	t.Settings = t.Settings.with(decodeSettings(c))
-	for s := range t.next {
+	for s := range t.next() {
 		t.addReadReplicas(s, decodeMembers(c))
 	}
 	if !bytes.Equal(encoded, appendTableOptions(nil, t)) { // each state has one encoding (S4)

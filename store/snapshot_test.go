@@ -29,16 +29,14 @@ func variedIdentity() Identity {
 // both kinds of rows, empty and large values, full frames.
 func varied(tb testingT, large bool) *StateMachine {
 	m := started(tb, variedIdentity())
-	for _, s := range []Slot{'b', 'c', 'd', 'e', 'f', 'z'} {
-		m.touch(s).ownership = Ownership{Owned: true, Epoch: 1}
-	}
+	m.state.ownership = newOwnership(m.View().Places().Union(WholeSlots('b', 'c', 'd', 'e', 'f', 'z')), 1, nil)
 	configure(m, "n1", "n2", "n3")
 	do(tb, m, 1000, Command{Kind: CommandRegisterShard, Shard: 1, Members: []Member{{"n", "p:1", "a:1"}, {"o", "p:2", "a:2"}}},
 		put("b", "").under("i1"), put("xb", "value"), put("b", "two").under("i2"), del("absent b").under("i3"), put("\x00", "\x00"))
 	do(tb, m, 1001, del("xb"), put("f", strings.Repeat("f", 200)), put("c", "moves").under("i1"), put("xc", "").under("i2"), del("xc"))
-	do(tb, m, 1002, splitting(65, 2, 'c', 'd'), splitting(64, 3, 64),
-		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 0, Slots: SlotsOf(0, 64)}},
-		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 1, Slots: SlotsOf(1)}},
+	do(tb, m, 1002, splitting(65, 2, 'c', 'd'), dividing(64, 3, WholeSlots(64).Union(buckets('f', 0, 9))),
+		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 0, Places: WholeSlots(0, 64)}},
+		Command{Kind: CommandPlanSplit, Split: &Split{Parent: 1, Places: WholeSlots(1)}},
 		Command{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 64, State: SplitHandedOver}})
 	if large {
 		var commands []Command
@@ -72,7 +70,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 				t.Errorf("restored %+v, was %+v", w.totals, v.totals)
 			}
 			for s := range SlotCount {
-				if v.Ownership(Slot(s)) != w.Ownership(Slot(s)) || v.SlotRevision(Slot(s)) != w.SlotRevision(Slot(s)) {
+				if v.Places() != w.Places() || v.SlotRevision(Slot(s)) != w.SlotRevision(Slot(s)) {
 					t.Errorf("slot %d differs", s)
 				}
 			}
@@ -124,8 +122,12 @@ func TestDamagedSnapshots(t *testing.T) {
 // Their checksums are right, but their contents contradict each other.
 func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 	forge := map[string]func(m *StateMachine){
-		"row in the wrong slot":           func(m *StateMachine) { forgeRow(m, "xa", 1, 1) },
-		"row newer than slot":             func(m *StateMachine) { forgeRow(m, "xb", 9, 1) },
+		"row in the wrong slot": func(m *StateMachine) { forgeRow(m, "xa", 1, 1) },
+		"row newer than slot":   func(m *StateMachine) { forgeRow(m, "xb", 9, 1) },
+		"slot newer than shard": func(m *StateMachine) { m.state.revision = 1 },
+		"row of a bucket that is gone": func(m *StateMachine) {
+			m.state.ownership = m.state.ownership.after(handover{70, PlaceRange(PlaceOf([]byte("b")), PlaceOf([]byte("b")))})
+		},
 		"row with no revision":            func(m *StateMachine) { forgeRow(m, "xb", 0, 0) },
 		"created after written":           func(m *StateMachine) { forgeRow(m, "xb", 1, 2) },
 		"row not in the digest":           func(m *StateMachine) { addRow(m, "xb", 1, 1) },
@@ -133,9 +135,9 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 		"keys":                            func(m *StateMachine) { m.state.keys++ },
 		"data bytes":                      func(m *StateMachine) { m.state.dataBytes++ },
 		"idempotency rows":                func(m *StateMachine) { m.state.idempotencyRows-- },
-		"owned by two":                    func(m *StateMachine) { m.state.slots['b'].ownership.MovedTo = 70 },
-		"handed to nobody":                func(m *StateMachine) { m.state.slots['c'].ownership.MovedTo = 0 },
-		"split snapshot of another shard": func(m *StateMachine) { m.state.slots['c'].ownership.MovedTo = 66 },
+		"owned by two":                    func(m *StateMachine) { m.state.ownership.handovers[1].Places = WholeSlots('b') },
+		"handed to nobody":                func(m *StateMachine) { m.state.ownership.handovers[0].NewShard = 0 },
+		"split snapshot of another shard": func(m *StateMachine) { m.state.ownership.handovers[0].NewShard = 66 },
 		"split snapshots out of order":    func(m *StateMachine) { slices.Reverse(m.state.splitSnapshots) },
 		"split snapshot twice":            func(m *StateMachine) { m.state.splitSnapshots[0] = m.state.splitSnapshots[1] },
 		"rows in a moved slot":            func(m *StateMachine) { m.state.slots['c'].revision = 1 },
@@ -193,7 +195,7 @@ func TestOlderSnapshotIsNotInstalled(t *testing.T) {
 	if err := m.Restore(bytes.NewReader(old)); err != nil {
 		t.Errorf("an older snapshot: %v", err)
 	}
-	if m.View() != before || do(t, m, 2000, put("f", "x"))[0].Revision != 3 {
+	if m.View() != before || do(t, m, 2000, put("f", "x"))[0].Revision != before.Revision()+1 {
 		t.Error("an older snapshot was installed")
 	}
 	if err := m.Restore(bytes.NewReader(old[:len(old)-1])); !errors.Is(err, ErrSnapshot) {
@@ -259,34 +261,22 @@ func (w *limitedWriter) Write(b []byte) (int, error) {
 // This is S3: the way in which the rows were written must not matter.
 func TestSameRowsSameDigest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		// Per slot the order of writes is history that rows remember (revisions). So: the same
-		// writes per slot, but slots interleaved differently, cut into entries differently, at the
-		// same log time, with noise that leaves no row; one of the state machines goes through a
-		// snapshot.
-		lanes := map[byte][]Command{}
-		for _, last := range []byte{'a', 'b', 'c', 'd'} {
-			for range rapid.IntRange(1, 20).Draw(t, "writes") {
-				key := fmt.Sprintf("%d%c", rapid.IntRange(0, 5).Draw(t, "key"), last)
-				c := put(key, rapid.SampledFrom([]string{"x", "y"}).Draw(t, "value"))
-				if rapid.IntRange(0, 3).Draw(t, "delete") == 0 {
-					c = del(key)
-				}
-				lanes[last] = append(lanes[last], c)
-			}
+		// Rows remember the order of writes by their revisions. So: the same writes, cut into
+		// entries differently, at the same log time, with noise that leaves no row; one of the
+		// state machines goes through a snapshot.
+		var writes []Command
+		for range rapid.IntRange(1, 80).Draw(t, "writes") {
+			key := fmt.Sprintf("%d%c", rapid.IntRange(0, 5).Draw(t, "key"), pick(t, "last", 'a', 'b', 'c', 'd'))
+			writes = append(writes, pick(t, "write", put(key, "x"), put(key, "y"), del(key)))
 		}
-		one := interleaved(t, lanes, rapid.Uint64().Draw(t, "order 1"))
-		two := interleaved(t, lanes, rapid.Uint64().Draw(t, "order 2"))
+		one := inRandomEntries(t, writes, rapid.Uint64().Draw(t, "entries 1"))
+		two := inRandomEntries(t, writes, rapid.Uint64().Draw(t, "entries 2"))
 		two = restored(t, snapshotOf(t, two.View()))
 		if one.View().Digest() != two.View().Digest() {
 			t.Fatalf("%v and %v", one.View().Digest(), two.View().Digest())
 		}
-		for s := range SlotCount {
-			if one.View().SlotDigest(Slot(s)) != two.View().SlotDigest(Slot(s)) {
-				t.Fatalf("slot %d differs", s)
-			}
-		}
 		do(t, two, 5, put("extra a", ""))
-		if one.View().Digest() == two.View().Digest() || one.View().SlotDigest('a') == two.View().SlotDigest('a') {
+		if one.View().Digest() == two.View().Digest() {
 			t.Fatal("different rows, equal digests")
 		}
 		do(t, two, 5, del("extra a"))
@@ -296,27 +286,15 @@ func TestSameRowsSameDigest(t *testing.T) {
 	})
 }
 
-func interleaved(tb testingT, lanes map[byte][]Command, seed uint64) *StateMachine {
+func inRandomEntries(tb testingT, writes []Command, seed uint64) *StateMachine {
 	random := rand.New(rand.NewPCG(seed, 0))
 	m := started(tb, identity(LastByte))
-	at := map[byte]int{}
 	var entry []Command
-	for {
-		var open []byte
-		for _, last := range []byte{'a', 'b', 'c', 'd'} {
-			if at[last] < len(lanes[last]) {
-				open = append(open, last)
-			}
-		}
-		if len(open) == 0 {
-			break
-		}
-		last := open[random.IntN(len(open))]
-		entry = append(entry, lanes[last][at[last]])
-		at[last]++
+	for _, c := range writes {
+		entry = append(entry, c)
 		switch random.IntN(5) {
 		case 0:
-			entry = append(entry, del("nothing "+string(last)), put("never", "").when(IfPresent, 0))
+			entry = append(entry, del("nothing "+string(c.Key)), put("never", "").when(IfPresent, 0))
 		case 1:
 			do(tb, m, 5, entry...)
 			entry = nil

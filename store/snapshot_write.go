@@ -55,6 +55,14 @@ func (f *frameWriter) numbers(numbers ...uint64) {
 	}
 }
 
+func (f *frameWriter) flag(is bool) {
+	if f.b = append(f.b, 0); is {
+		f.b[len(f.b)-1] = 1
+	}
+}
+
+func (f *frameWriter) places(set PlaceSet) { f.b = appendBytes(f.b, set) }
+
 // state writes everything between the magic and the end.
 func (f *frameWriter) state(v *View) {
 	f.header(v)
@@ -82,7 +90,10 @@ func (f *frameWriter) header(v *View) {
 	} else {
 		f.b = appendIdentity(append(f.b, 1), v.identity)
 	}
-	f.numbers(uint64(v.epoch), v.inherited, v.configuration.Index)
+	f.numbers(uint64(v.epoch), v.inherited)
+	f.revisions(&v.revisions)
+	f.ownership(v.ownership)
+	f.numbers(v.configuration.Index)
 	for _, members := range [][]string{v.configuration.Voters, v.configuration.Learners} {
 		f.numbers(uint64(len(members)))
 		for _, m := range members {
@@ -111,11 +122,9 @@ func (v *View) slotsInUse() (n uint64) {
 func (f *frameWriter) table(t *Table) {
 	f.begin(frameTable)
 	f.numbers(uint64(t.Epoch), t.Version)
-	for _, shard := range t.Slots {
-		f.numbers(uint64(shard))
-	}
-	f.numbers(uint64(t.next))
-	for s := range t.next {
+	f.numbers(uint64(t.next()))
+	for s := range t.next() {
+		f.places(t.Places[s])
 		members, registered := t.Shards[s]
 		if !registered {
 			f.b = append(f.b, 0)
@@ -126,7 +135,8 @@ func (f *frameWriter) table(t *Table) {
 	f.numbers(uint64(len(t.Splits)))
 	for _, s := range t.Splits {
 		f.numbers(uint64(s.Parent), uint64(s.NewShard), uint64(s.Epoch))
-		f.b = append(append(f.b, byte(s.State)), s.Slots[:]...)
+		f.b = append(f.b, byte(s.State))
+		f.places(s.Places)
 	}
 	f.b = appendTableOptions(appendTokens(appendNodes(f.b, t), t), t)
 	f.end()
@@ -134,15 +144,11 @@ func (f *frameWriter) table(t *Table) {
 
 func (f *frameWriter) slot(s Slot, c *slotContent) {
 	f.begin(frameSlot)
-	owned := byte(0)
-	if c.ownership.Owned {
-		owned = 1
-	}
-	f.b = append(f.b, byte(s), owned)
-	f.numbers(uint64(c.ownership.Epoch), uint64(c.ownership.MovedTo), uint64(c.revision), uint64(c.restoring), uint64(c.rows.Len()), uint64(c.idempotencyRows.Len()), uint64(c.locks.Len()), uint64(c.decisions.Len()))
+	f.b = append(f.b, byte(s))
+	f.numbers(uint64(c.revision), uint64(c.rows.Len()), uint64(c.idempotencyRows.Len()), uint64(c.locks.Len()), uint64(c.decisions.Len()))
 	d := c.digest.digest()
 	f.b = append(f.b, d[:]...)
-	f.removals(c)
+	f.removals(&c.removals)
 	f.end()
 	f.rows(frameRows, &c.rows)
 	f.idempotencyRows(c)

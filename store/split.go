@@ -5,26 +5,26 @@ import (
 	"slices"
 )
 
-// A shard hands some of its slots to a new shard by one entry in its log:
+// A shard hands some of its places to a new shard by one entry in its log:
 //   - CommandPlanSplit at shard 0 gives out the number of the new shard and the epoch of the split.
-//   - CommandSplit at the parent takes the slots away from it and makes the SplitSnapshot, the
-//     first state of the new shard. No two shards ever own a slot.
+//   - CommandSplit at the parent takes the places away from it and makes the SplitSnapshot, the
+//     first state of the new shard. No two shards ever own a place.
 //   - CommandAdvanceSplit at shard 0 changes the slot table.
 //   - CommandReleaseSplit at the parent drops the split snapshot when the new shard no longer needs
 //     it.
 
-// Split is the handing over of slots from a shard to a new one. The split commands use these
+// Split is the handing over of places from a shard to a new one. The split commands use these
 // fields:
 //
-//	CommandPlanSplit     Parent, Slots
-//	CommandPlanAutomaticSplit  the same, and the Epoch of the table on which it was decided
-//	CommandSplit         NewShard, Slots, Epoch
+//	CommandPlanSplit Parent, Places
+//	CommandPlanAutomaticSplit the same, and the Epoch of the table on which it was decided
+//	CommandSplit NewShard, Places, Epoch
 //	CommandAdvanceSplit  NewShard, State
 //	CommandReleaseSplit   NewShard
 type Split struct {
 	Parent, NewShard Shard
-	Slots            SlotSet
-	Epoch            Epoch // since which the new shard owns the slots
+	Places           PlaceSet
+	Epoch            Epoch // since which the new shard owns the places
 	State            SplitState
 }
 
@@ -32,49 +32,27 @@ type Split struct {
 type SplitState uint8
 
 const (
-	SplitPlanned    SplitState = 1 // the new shard has a number; the slots are the parent's in the table
-	SplitHandedOver SplitState = 2 // the slots are the new shard's in the table
+	SplitPlanned    SplitState = 1 // the new shard has a number; the places are the parent's in the table
+	SplitHandedOver SplitState = 2 // the places are the new shard's in the table
 	SplitDone       SplitState = 3 // nothing is left to do; the table no longer lists the split
 )
 
-// owned returns the slots that this shard owns.
-func (st *state) owned() (set SlotSet) {
-	for s := range st.slots {
-		if st.slots[s].ownership.Owned {
-			set.Add(Slot(s))
-		}
-	}
-	return set
-}
-
-// handedTo returns the slots that this shard handed to another one. It stays known for ever, so
-// that a split is executed only once.
-func (st *state) handedTo(shard Shard) (set SlotSet) {
-	for s := range st.slots {
-		if o := st.slots[s].ownership; !o.Owned && o.Epoch > 0 && o.MovedTo == shard {
-			set.Add(Slot(s))
-		}
-	}
-	return set
-}
-
-// maySplit reports whether the slots can be handed over.
+// maySplit reports whether the places can be handed over.
 func (st *state) maySplit(s *Split) bool {
-	if uint32(s.NewShard) < st.identity.ShardCount || s.NewShard == st.identity.Shard {
-		return false
-	}
-	for slot := range s.Slots.All() {
-		if o := st.slots[slot].ownership; !o.Owned || o.Epoch >= s.Epoch {
-			return false
-		}
-	}
-	return s.Slots != SlotSet{} && s.Slots != st.owned()
+	isNew := uint32(s.NewShard) >= st.identity.ShardCount && s.NewShard < MaxShards && s.NewShard != st.identity.Shard
+	return isNew && st.ownership.since < s.Epoch && mayLeave(s.Places, st.ownership.places)
 }
 
-// split executes CommandSplit. Its time does not depend on the number of rows.
+// mayLeave reports whether these are some of the places of a shard, but not all.
+func mayLeave(leaving, owned PlaceSet) bool {
+	return leaving != "" && leaving != owned && leaving.Without(owned) == ""
+}
+
+// split executes CommandSplit. Its time does not depend on the number of rows, unless it divides
+// a slot without PrepareSplit.
 func (m *StateMachine) split(s *Split) Code {
-	if done := m.state.handedTo(s.NewShard); done != (SlotSet{}) {
-		if done == s.Slots {
+	if done := m.state.ownership.HandedTo(s.NewShard); done != "" {
+		if done == s.Places {
 			return OK
 		}
 		return SplitRefused
@@ -96,7 +74,7 @@ func (st *state) releaseSplit(newShard Shard) Code {
 	case kept:
 		st.replaced += st.splitSnapshots[at].view.dataBytes
 		st.splitSnapshots = slices.Delete(slices.Clone(st.splitSnapshots), at, at+1)
-	case st.handedTo(newShard) == SlotSet{}:
+	case st.ownership.HandedTo(newShard) == "":
 		return SplitRefused
 	}
 	return OK

@@ -17,11 +17,11 @@ type logged struct {
 
 // Shards split at random while clients write and repeat their writes, and while replicas lag,
 // restart, catch up from the log or from a snapshot, and get old entries again. Commands of splits
-// are repeated at any time. After each step each slot has exactly one owner, each key is there with
+// are repeated at any time. After each step each key has exactly one owner, each key is there with
 // its value and revision, and replicas at the same index have the same snapshot.
 func TestShardsThatSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := &splitCluster{groups: map[Shard]*group{}, rows: map[string]Row{}}
+		c := &splitCluster{groups: map[Shard]*group{}, rows: map[string]Row{}, revision: map[string]Revision{}}
 		for s := range Shard(2) {
 			id := Identity{Cluster: "c", Shard: s, ShardCount: 2, SlotFunction: LastByte, IdempotencyBytes: 1 << 20}
 			g := c.add(s, 0)
@@ -44,7 +44,7 @@ type splitCluster struct {
 	groups   map[Shard]*group
 	shards   []Shard // keys of groups, ascending
 	rows     map[string]Row
-	revision [SlotCount]Revision
+	revision map[string]Revision // of the last change, by key
 	writes   int
 	asked    []askedWrite
 	commands []sentCommand
@@ -95,21 +95,21 @@ func (c *splitCluster) live(t *rapid.T) Shard {
 	return rapid.SampledFrom(slices.DeleteFunc(slices.Clone(c.shards), func(s Shard) bool { return c.groups[s].replicas[0] == nil })).Draw(t, "shard")
 }
 
-// owner returns the shard that owns a slot. It reports false if no replica of this shard was made
+// owner returns the shard that owns a key. It reports false if no replica of this shard was made
 // yet, so that only its parent has the content.
-func (c *splitCluster) owner(t *rapid.T, slot Slot) (owner Shard, live bool) {
+func (c *splitCluster) owner(t *rapid.T, key []byte) (owner Shard, live bool) {
 	owners := 0
 	for _, s := range c.shards {
-		if g := c.groups[s]; g.replicas[0] != nil && g.replicas[0].View().Ownership(slot).Owned {
+		if g := c.groups[s]; g.replicas[0] != nil && g.replicas[0].View().Owns(key) {
 			owner, live = s, true
 			owners++
-		} else if g.replicas[0] == nil && c.child(s, 0) != nil && c.child(s, 0).Slots.Has(slot) {
+		} else if g.replicas[0] == nil && c.child(s, 0) != nil && c.child(s, 0).Places.Has(PlaceOf(key)) {
 			owner = s
 			owners++
 		}
 	}
 	if owners != 1 {
-		t.Fatalf("slot %d has %d owners", slot, owners)
+		t.Fatalf("key %q has %d owners", key, owners)
 	}
 	return owner, live
 }
@@ -151,7 +151,7 @@ func (c *splitCluster) write(t *rapid.T) {
 	}
 	to := c.live(t)
 	for i, r := range c.propose(t, to, commands...) {
-		if owner, _ := c.owner(t, r.Slot); (r.Code == NotOwner) != (owner != to) {
+		if owner, _ := c.owner(t, commands[i].Key); (r.Code == NotOwner) != (owner != to) {
 			t.Fatalf("shard %d says %v for slot %d of shard %d", to, r.Code, r.Slot, owner)
 		}
 		c.note(t, commands[i], r)
@@ -163,11 +163,10 @@ func (c *splitCluster) note(t *rapid.T, w Command, r Result) {
 	if r.Code == NotOwner {
 		return
 	}
-	if r.Code == NotFound {
-		r.Revision = c.revision[r.Slot]
-	} else if c.revision[r.Slot]++; r.Revision != c.revision[r.Slot] || !r.Code.Applied() {
-		t.Fatalf("%+v: %+v, want revision %d", w, r, c.revision[r.Slot])
+	if r.Code != NotFound && (r.Revision <= c.revision[string(w.Key)] || !r.Code.Applied()) {
+		t.Fatalf("%+v: %+v, want a revision above %d", w, r, c.revision[string(w.Key)])
 	}
+	c.revision[string(w.Key)] = max(c.revision[string(w.Key)], r.Revision)
 	before, _ := strconv.ParseInt(string(c.rows[string(w.Key)].Value), 10, 64)
 	delete(c.rows, string(w.Key))
 	if w.Kind == CommandIncrement {
@@ -193,14 +192,11 @@ func (c *splitCluster) repeatWrite(t *rapid.T) {
 		t.Skip("nothing was written")
 	}
 	a := rapid.SampledFrom(c.asked).Draw(t, "write")
-	owner, live := c.owner(t, a.first.Slot)
+	owner, live := c.owner(t, a.command.Key)
 	if !live {
 		t.Skip("the new shard does not run yet")
 	}
 	r := c.propose(t, owner, a.command)[0]
-	if a.first.Code == NotFound {
-		r.Revision = a.first.Revision
-	}
 	if !r.Replayed || r.Code != a.first.Code || r.Revision != a.first.Revision || r.Number != a.first.Number || r.ReplayIndex >= uint64(len(c.groups[owner].log)+1) {
 		t.Fatalf("%+v again at shard %d: %+v, first %+v", a.command, owner, r, a.first)
 	}
@@ -224,13 +220,12 @@ func (c *splitCluster) table() Table {
 
 func (c *splitCluster) plan(t *rapid.T) {
 	s := Split{Parent: c.live(t)}
-	for slot, owner := range c.table().Slots {
-		if owner == s.Parent && slot >= 'a' && slot <= 'f' && rapid.Bool().Draw(t, "leaves") {
-			s.Slots.Add(Slot(slot))
-		}
+	for slot := Slot('a'); slot <= 'f'; slot++ {
+		s.Places = s.Places.Union(pick(t, "leaves", "", WholeSlots(slot), buckets(slot, 0, 127), buckets(slot, 64, 191)))
 	}
+	s.Places = s.Places.Intersection(c.table().Places[s.Parent])
 	busy := slices.ContainsFunc(c.table().Splits, func(other Split) bool { return other.Parent == s.Parent || other.NewShard == s.Parent })
-	if busy || s.Slots == (SlotSet{}) || s.Slots == c.groups[s.Parent].replicas[0].state.owned() {
+	if busy || s.Places == "" || s.Places == c.table().Places[s.Parent] {
 		t.Skip("cannot split")
 	}
 	r := c.manage(t, 0, CommandPlanSplit, s)
@@ -316,8 +311,8 @@ func (c *splitCluster) catchUp(t *rapid.T) {
 
 func (c *splitCluster) check(t *rapid.T) {
 	keys := 0
-	for s := range SlotCount {
-		c.owner(t, Slot(s))
+	for key := range c.revision {
+		c.owner(t, []byte(key))
 	}
 	for _, s := range c.shards {
 		g := c.groups[s]

@@ -8,45 +8,43 @@ import (
 )
 
 // slotsOfShard returns the slots that a shard owns when a cluster of so many shards is created.
-func slotsOfShard(shard Shard, shards int) (set SlotSet) {
+func slotsOfShard(shard Shard, shards int) PlaceSet {
+	var slots []Slot
 	for s := int(shard); s < SlotCount; s += shards {
-		set.Add(Slot(s))
+		slots = append(slots, Slot(s))
 	}
-	return set
+	return WholeSlots(slots...)
 }
 
 func TestSplitIsRefused(t *testing.T) {
 	// Shard 1 of 3 owns the slots 1, 4, 7 and so on since epoch 1, and has handed 7 to shard 5 at
-	// epoch 4. Slot 10 came to it at epoch 6.
+	// epoch 4.
 	tests := map[string]struct {
 		split Split
 		want  Code
 	}{
-		"good":                      {Split{NewShard: 6, Epoch: 5, Slots: SlotsOf(1, 4)}, OK},
-		"later slot, later epoch":   {Split{NewShard: 6, Epoch: 7, Slots: SlotsOf(1, 10)}, OK},
-		"repeated":                  {Split{NewShard: 5, Epoch: 4, Slots: SlotsOf(7)}, OK},
+		"good":                      {Split{NewShard: 6, Epoch: 5, Places: WholeSlots(1, 4)}, OK},
+		"part of a slot":            {Split{NewShard: 6, Epoch: 5, Places: buckets(4, 9, 9)}, OK},
+		"a bucket that is gone":     {Split{NewShard: 6, Epoch: 5, Places: buckets(7, 9, 9)}, SplitRefused},
+		"too many shards":           {Split{NewShard: MaxShards, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
+		"repeated":                  {Split{NewShard: 5, Epoch: 4, Places: WholeSlots(7)}, OK},
 		"no slot":                   {Split{NewShard: 6, Epoch: 5}, SplitRefused},
-		"slot of another shard":     {Split{NewShard: 6, Epoch: 5, Slots: SlotsOf(1, 2)}, SplitRefused},
-		"slot that is gone":         {Split{NewShard: 6, Epoch: 5, Slots: SlotsOf(1, 7)}, SplitRefused},
-		"all slots":                 {Split{NewShard: 6, Epoch: 9, Slots: slotsOfShard(1, 3)}, SplitRefused},
-		"epoch of the slot":         {Split{NewShard: 6, Epoch: 1, Slots: SlotsOf(1)}, SplitRefused},
-		"epoch of one of the slots": {Split{NewShard: 6, Epoch: 6, Slots: SlotsOf(1, 10)}, SplitRefused},
-		"to itself":                 {Split{NewShard: 1, Epoch: 5, Slots: SlotsOf(1)}, SplitRefused},
-		"to shard 0":                {Split{NewShard: 0, Epoch: 5, Slots: SlotsOf(1)}, SplitRefused},
-		"to a first shard":          {Split{NewShard: 2, Epoch: 5, Slots: SlotsOf(1)}, SplitRefused},
-		"repeated with more slots":  {Split{NewShard: 5, Epoch: 5, Slots: SlotsOf(1, 7)}, SplitRefused},
-		"repeated with other slots": {Split{NewShard: 5, Epoch: 5, Slots: SlotsOf(1)}, SplitRefused},
+		"slot of another shard":     {Split{NewShard: 6, Epoch: 5, Places: WholeSlots(1, 2)}, SplitRefused},
+		"slot that is gone":         {Split{NewShard: 6, Epoch: 5, Places: WholeSlots(1, 7)}, SplitRefused},
+		"all slots":                 {Split{NewShard: 6, Epoch: 9, Places: slotsOfShard(1, 3).Without(WholeSlots(7))}, SplitRefused},
+		"epoch of the slot":         {Split{NewShard: 6, Epoch: 1, Places: WholeSlots(1)}, SplitRefused},
+		"to itself":                 {Split{NewShard: 1, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
+		"to shard 0":                {Split{NewShard: 0, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
+		"to a first shard":          {Split{NewShard: 2, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
+		"repeated with more slots":  {Split{NewShard: 5, Epoch: 5, Places: WholeSlots(1, 7)}, SplitRefused},
+		"repeated with other slots": {Split{NewShard: 5, Epoch: 5, Places: WholeSlots(1)}, SplitRefused},
 		"repeated without slots":    {Split{NewShard: 5, Epoch: 5}, SplitRefused},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			m := started(t, Identity{Cluster: "c", Shard: 1, ShardCount: 3, SlotFunction: LastByte})
-			m.touch(10).ownership.Epoch = 6
 			if r := do(t, m, 1, put("\x07", "moves"), put("\x04", "stays"), splitting(5, 4, 7))[2]; r != (Result{Code: OK, Epoch: 4}) {
 				t.Fatalf("first split: %+v", r)
-			}
-			if name == "all slots" {
-				test.split.Slots[0] &^= 1 << 7
 			}
 			idle := restored(t, snapshotOf(t, m.View()))
 			do(t, idle, 1)
@@ -102,8 +100,8 @@ func TestNewShardGoesOn(t *testing.T) {
 	do(t, m, 9000, put("b", "2"))
 
 	child := m.View().SplitSnapshots()[0]
-	if child.NewShard != 4 || child.Slots != SlotsOf('a') || child.Epoch() != 9 || child.Index != 4 || child.Term != 1 || fmt.Sprint(child.Members) != "[n1 n2]" {
-		t.Errorf("split snapshot of shard %d, slots %v, epoch %d, index %d, term %d, members %v", child.NewShard, child.Slots, child.Epoch(), child.Index, child.Term, child.Members)
+	if child.NewShard != 4 || child.Places != WholeSlots('a') || child.Epoch() != 9 || child.Index != 4 || child.Term != 1 || fmt.Sprint(child.Members) != "[n1 n2]" {
+		t.Errorf("split snapshot of shard %d, slots %v, epoch %d, index %d, term %d, members %v", child.NewShard, child.Places, child.Epoch(), child.Index, child.Term, child.Members)
 	}
 	b := NewFromSplitSnapshot(child)
 	v := b.View()
@@ -111,15 +109,15 @@ func TestNewShardGoesOn(t *testing.T) {
 	if got, _ := v.Identity(); got != id || v.Index() != 1 || v.Term() != 1 || v.Epoch() != 9 || v.Elapsed() != 7000 || fmt.Sprint(v.Configuration().Voters) != "[n1 n2]" {
 		t.Errorf("identity %+v, index %d, term %d, epoch %d, %d ms, members %v", got, v.Index(), v.Term(), v.Epoch(), v.Elapsed(), v.Configuration().Voters)
 	}
-	if row, _ := v.Get([]byte("a")); string(row.Value) != "2" || row.Revision != 2 || row.Created != 1 || v.SlotRevision('a') != 4 || v.Ownership('a') != (Ownership{Owned: true, Epoch: 9}) {
+	if row, _ := v.Get([]byte("a")); string(row.Value) != "2" || row.Revision != 3 || row.Created != 1 || v.SlotRevision('a') != 5 || v.Ownership().Since() != 9 {
 		t.Errorf("row %+v, slot at revision %d", row, v.SlotRevision('a'))
 	}
 	// The first leader of the new shard has a term that the parent had, too. Its stopwatch begins
 	// at 0, and all that it measures must count.
 	results := do(t, b, 1000, put("a", "2").under("i"), put("a", "3"), put("b", "3"))
 	want := []Result{
-		{Code: Replaced, Slot: 'a', Revision: 2, Epoch: 9, Replayed: true, ReplayIndex: 1, ReplayTerm: 1},
-		{Code: Replaced, Slot: 'a', Revision: 5, Epoch: 9}, {Code: NotOwner, Slot: 'b', Epoch: 9},
+		{Code: Replaced, Slot: 'a', Revision: 3, Epoch: 9, Replayed: true, ReplayIndex: 1, ReplayTerm: 1},
+		{Code: Replaced, Slot: 'a', Revision: 6, Epoch: 9}, {Code: NotOwner, Slot: 'b', Epoch: 9},
 	}
 	if !slices.Equal(results, want) || b.View().Elapsed() != 8000 {
 		t.Errorf("results %+v, %d ms", results, b.View().Elapsed())
@@ -180,24 +178,11 @@ func TestDigestCoversParts(t *testing.T) {
 	whole := digest(func(*SplitSnapshot) {})
 	for name, change := range map[string]func(p *SplitSnapshot){
 		"lost": func(p *SplitSnapshot) { p.NewShard = 0 }, "other index": func(p *SplitSnapshot) { p.Index++ },
-		"other slots": func(p *SplitSnapshot) { p.Slots.Add('b') },
+		"other slots": func(p *SplitSnapshot) { p.Places = WholeSlots('a', 'b') },
 	} {
 		if digest(change) == whole {
 			t.Errorf("%s: the digest is the same", name)
 		}
-	}
-}
-
-func TestSlotSet(t *testing.T) {
-	set := SlotsOf(255, 0, 9, 9)
-	if got := slices.Collect(set.All()); !slices.Equal(got, []Slot{0, 9, 255}) || set.Len() != 3 || !set.Has(9) || set.Has(8) {
-		t.Errorf("%v, %d slots", got, set.Len())
-	}
-	for s := range set.All() { // a caller may stop
-		if s != 0 {
-			t.Fatal(s)
-		}
-		break
 	}
 }
 

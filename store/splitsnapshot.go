@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// SplitSnapshot is the content of slots that a shard handed to a new one: the first state of the
+// SplitSnapshot is the content of places that a shard handed to a new one: the first state of the
 // new shard. The parent keeps it until CommandReleaseSplit. It never changes, and all its fields
 // are read only.
 type SplitSnapshot struct {
 	NewShard    Shard
-	Slots       SlotSet
+	Places      PlaceSet
 	Index, Term uint64   // of the split in the log of the parent
 	Members     []string // the voters of the parent at that index
 
@@ -18,7 +18,7 @@ type SplitSnapshot struct {
 	usage *idempotencyUsage
 }
 
-// Epoch returns the epoch since which the new shard owns the slots.
+// Epoch returns the epoch since which the new shard owns the places.
 func (p *SplitSnapshot) Epoch() Epoch { return p.view.epoch }
 
 // Bytes returns the size of the split snapshot as View.Bytes counts it. It shares this memory with
@@ -34,34 +34,54 @@ func splitSnapshotBytes(splitSnapshots []*SplitSnapshot) (n uint64) {
 
 // newSplitSnapshot makes a split snapshot from the first state of a new shard.
 func newSplitSnapshot(index, term uint64, st *state) *SplitSnapshot {
-	slots := st.owned()
-	view, usage := emptyView().next(st, slices.Collect(slots.All())), st.usage
-	return &SplitSnapshot{NewShard: st.identity.Shard, Slots: slots, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
+	places := st.ownership.places
+	view, usage := emptyView().next(st, slices.Collect(places.Slots)), st.usage
+	return &SplitSnapshot{NewShard: st.identity.Shard, Places: places, Index: index, Term: term, Members: st.configuration.Voters, view: view, usage: &usage}
 }
 
-// cut takes the slots of a split out of the state machine. Nothing is copied but the roots of the
-// trees.
+// cut takes the places of a split out of the state machine.
 func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 	identity := *m.state.identity
 	identity.Shard = s.NewShard
 	// The terms of the new shard begin anew, so no stopwatch has been read yet. The elapsed time
 	// goes on, as the idempotency rows refer to it.
 	first := &state{
-		position: position{index: 1, term: 1, time: m.state.time},
+		position: position{index: 1, term: 1, time: m.state.time}, revisions: m.state.forChild(m.state.identity.Shard),
 		identity: &identity, epoch: s.Epoch, configuration: Configuration{Index: 1, Voters: m.state.configuration.Voters}, inherited: m.state.inherited + m.state.index,
 	}
-	for slot := range s.Slots.All() {
-		from, to := m.touch(slot), &first.slots[slot]
-		*to, *from = *from, slotContent{ownership: Ownership{Epoch: s.Epoch, MovedTo: s.NewShard}}
-		to.ownership = Ownership{Owned: true, Epoch: s.Epoch}
-		first.totals = first.totals.plus(to.totals())
-		m.state.totals = m.state.totals.minus(to.totals())
-		m.state.usage.move(slot, &first.usage)
+	first.ownership = newOwnership(s.Places, s.Epoch, nil)
+	staying := m.state.ownership.places.Without(s.Places)
+	for slot := range s.Places.Slots {
+		if staying.InSlot(slot) == "" {
+			m.moveSlot(slot, first)
+		} else {
+			m.divideSlot(slot, s.Places.InSlot(slot), first)
+		}
 	}
+	m.state.ownership = m.state.ownership.after(handover{s.NewShard, s.Places})
 	first.hiddenUpTo = m.state.hiddenUpTo
 	child := newSplitSnapshot(m.state.index, m.state.term, first)
 	child.view.changes = m.changes.end()
 	return child
+}
+
+// moveSlot hands all that the shard has of a slot to a new one. It copies only the roots of trees.
+func (m *StateMachine) moveSlot(slot Slot, to *state) {
+	from := m.touch(slot)
+	m.state.totals, to.totals = m.state.totals.minus(from.totals()), to.totals.plus(from.totals())
+	to.slots[slot], *from = *from, slotContent{}
+	to.usage.copy(slot, &m.state.usage)
+	m.state.usage.clear(slot)
+}
+
+// divideSlot hands some buckets of a slot to a new shard.
+func (m *StateMachine) divideSlot(slot Slot, leaving PlaceSet, to *state) {
+	from := m.touch(slot)
+	d := m.prepared.Load().divide(slot, freeze(from), leaving)
+	*from, to.slots[slot] = d.complete(d.stays), d.complete(d.leaves)
+	m.state.totals = m.state.totals.minus(d.source.totals()).plus(from.totals())
+	to.totals = to.totals.plus(to.slots[slot].totals())
+	to.usage.copy(slot, &m.state.usage)
 }
 
 // NewFromSplitSnapshot returns a state machine of the new shard as of index 1 and term 1: the log
@@ -72,10 +92,10 @@ func (m *StateMachine) cut(s *Split) *SplitSnapshot {
 func NewFromSplitSnapshot(p *SplitSnapshot) *StateMachine {
 	m, v := New(), p.view
 	m.state = &state{
-		position: v.position, totals: v.totals, identity: v.identity, epoch: v.epoch, hiddenUpTo: v.hiddenUpTo,
+		position: v.position, totals: v.totals, revisions: v.revisions, identity: v.identity, epoch: v.epoch, ownership: v.ownership, hiddenUpTo: v.hiddenUpTo,
 		inherited: v.inherited, configuration: v.configuration, usage: p.usage.clone(), // nextExpiry 0: look at once
 	}
-	for s := range p.Slots.All() {
+	for s := range p.Places.Slots {
 		*m.touch(s) = v.slot(s).fork()
 	}
 	m.changes.before = v.changes
@@ -100,5 +120,5 @@ func (p *SplitSnapshot) digest() sum {
 	for _, n := range []uint64{uint64(p.NewShard), p.Index, p.Term, uint64(p.view.epoch), p.view.time} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	return rowSum(append(b, p.Slots[:]...)).plus(p.view.total())
+	return rowSum(append(b, p.Places...)).plus(p.view.total())
 }

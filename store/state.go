@@ -7,7 +7,7 @@ type position struct {
 	stopwatch   Reading // the last one that was counted
 }
 
-// totals are sums over the slots that this shard owns.
+// totals are sums over the slots.
 type totals struct {
 	keys            uint64
 	dataBytes       uint64
@@ -34,8 +34,10 @@ type Configuration struct {
 type state struct {
 	position
 	totals
-	identity *Identity // nil before the first init; never changes afterwards
-	epoch    Epoch
+	revisions
+	identity  *Identity // nil before the first init; never changes afterwards
+	epoch     Epoch
+	ownership *Ownership
 	// hiddenUpTo is the time of the last entry if that has hidden rows, else 0; see deadline.go
 	hiddenUpTo uint64
 	// nextDeadline is not later than the first deadline of an unlocked row, hidden or not

@@ -6,12 +6,13 @@ import (
 )
 
 // StateMachine is the state machine of one shard. One goroutine may call Apply, Step, Advance,
-// Configure, Publish and Restore; any goroutine may call View and Restoring.
+// Configure, Publish and Restore; any goroutine may call View, Restoring and PrepareSplit.
 type StateMachine struct {
 	state *state
 	view  atomic.Pointer[View]
 
-	restoring atomic.Uint64 // see Restoring
+	restoring atomic.Uint64             // see Restoring
+	prepared  atomic.Pointer[divisions] // see PrepareSplit
 
 	// Memory that the applying goroutine uses again for each entry.
 	hasher   *hasher
@@ -28,7 +29,7 @@ type StateMachine struct {
 
 // New returns an empty state machine. Its first command must be an init, unless Restore is called.
 func New() *StateMachine {
-	m := &StateMachine{state: new(state), hasher: newHasher(), dirty: make([]Slot, 0, SlotCount)}
+	m := &StateMachine{state: &state{ownership: new(Ownership)}, hasher: newHasher(), dirty: make([]Slot, 0, SlotCount)}
 	m.view.Store(emptyView())
 	return m
 }
@@ -121,7 +122,8 @@ func (m *StateMachine) touch(s Slot) *slotContent {
 }
 
 func (m *StateMachine) publish() {
-	v := m.view.Load().next(m.state, m.dirty)
+	before := m.view.Load()
+	v := before.next(m.state, m.dirty)
 	v.changes, v.restores = m.changes.end(), m.restores
 	m.changes.views++
 	for _, s := range m.dirty {
@@ -129,4 +131,7 @@ func (m *StateMachine) publish() {
 	}
 	m.dirty = m.dirty[:0]
 	m.view.Store(v)
+	if v.ownership != before.ownership {
+		m.prepared.Store(nil)
+	}
 }

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 )
 
 func TestWriteIsAppliedOnlyIfItsConditionHolds(t *testing.T) {
-	// The key is absent, or present with revision 2 while its slot's revision is 3.
+	// The key is absent, or present with revision 2 while the shard's revision is 3.
 	tests := []struct {
 		command  Command
 		present  bool
@@ -95,14 +96,8 @@ func TestShardIsInitialisedOnce(t *testing.T) {
 	if r := do(t, m, 5, Command{Kind: CommandInit, Identity: &other})[0]; r.Code != IdentityMismatch {
 		t.Errorf("another init: %v", r.Code)
 	}
-	for s := range SlotCount {
-		want := Ownership{}
-		if s%3 == 1 {
-			want = Ownership{Owned: true, Epoch: 1}
-		}
-		if got := m.View().Ownership(Slot(s)); got != want {
-			t.Errorf("slot %d: %+v", s, got)
-		}
+	if v := m.View(); v.Places() != slotsOfShard(1, 3) || v.Ownership().Since() != 1 {
+		t.Errorf("it owns %v since epoch %d", v.Places(), v.Ownership().Since())
 	}
 	// 97 % 3 = 1, 98 % 3 = 2
 	if a, b := do(t, m, 5, put("user:a", ""))[0], do(t, m, 5, put("user:b", ""))[0]; a.Code != Created || b.Code != NotOwner {
@@ -118,8 +113,8 @@ func TestOwnershipDecidesReadsAndWrites(t *testing.T) {
 		v, rows := m.View(), 0
 		_, found := v.Get([]byte("ka"))
 		v.Scan(nil, nil, func([]byte, Row) bool { rows++; return true })
-		if found || rows != 1 || v.Ownership('a') != (Ownership{Epoch: 2, MovedTo: 7}) || v.Ownership('b') != (Ownership{Owned: true, Epoch: 1}) {
-			t.Errorf("found %v, %d rows, %+v, %+v", found, rows, v.Ownership('a'), v.Ownership('b'))
+		if found || rows != 1 || v.Owns([]byte("ka")) || v.Ownership().MovedTo(PlaceOf([]byte("ka"))) != 7 || !v.Owns([]byte("kb")) {
+			t.Errorf("found %v, %d rows, it owns %v", found, rows, v.Places())
 		}
 		want := Result{Code: NotOwner, Slot: 'a', Shard: 7, Epoch: 2}
 		if r := do(t, m, 1, put("ka", "2").under("i"))[0]; r != want || m.View().IdempotencyRows("i") != nil {
@@ -136,10 +131,8 @@ func TestSlotTableListsRegisteredShards(t *testing.T) {
 	if !ok || table.Epoch != 1 || table.Version != 1 || len(table.Shards) != 0 {
 		t.Fatalf("table after init: %v %+v", ok, table)
 	}
-	for s, shard := range table.Slots {
-		if int(shard) != s%3 {
-			t.Errorf("slot %d is of shard %d", s, shard)
-		}
+	if got := fmt.Sprint(table.Places); got != "[0-255:0-85 0-255:86-170 0-255:171-255]" {
+		t.Errorf("the shards have %s", got)
 	}
 	register := func(shard Shard, version uint64, code Code, members ...Member) {
 		t.Helper()
@@ -175,19 +168,15 @@ func TestSlotTableListsRegisteredShards(t *testing.T) {
 }
 
 func TestSlotFunctions(t *testing.T) {
-	tests := []struct {
-		name string
-		key  string
-		slot Slot
-	}{
-		{"last-byte", "user:a", 97}, {"last-byte", "\x00", 0}, {"last-byte", "a\xff", 255}, {"last-byte", "", 0},
-		// the first bytes of the well-known SHA-256 test vectors
-		{"hash", "abc", 0xba}, {"hash", "", 0xe3},
-	}
-	for _, test := range tests {
-		f, err := ParseSlotFunction(test.name)
-		if err != nil || f.String() != test.name || f.Slot([]byte(test.key)) != test.slot {
-			t.Errorf("%s of %q: %d, %v", test.name, test.key, f.Slot([]byte(test.key)), err)
+	for _, name := range []string{"last-byte", "hash"} {
+		f, err := ParseSlotFunction(name)
+		if err != nil || f.String() != name {
+			t.Errorf("%s is read as %v, %v", name, f, err)
+		}
+		for _, count := range []uint32{1, 2, 3, 100, 255, MaxShards} {
+			if places := f.FirstPlaces(count); !CoversAllPlaces(places) || slices.Contains(places, "") {
+				t.Errorf("%s gives %d shards %v", name, count, places)
+			}
 		}
 	}
 	if _, err := ParseSlotFunction("lastbyte"); err == nil {

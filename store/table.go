@@ -2,14 +2,15 @@ package store
 
 import "slices"
 
-// Table is the slot table: the shard of each slot, and the addresses of the shards' replicas. Only
-// shard 0 has it; other shards use copies that can be out of date. It is read only: each change
-// makes a new table.
+// Table is the slot table: the places of each shard, and the addresses of the shards' replicas.
+// Only shard 0 has it; other shards use copies that can be out of date. It is read only: each
+// change makes a new table.
 type Table struct {
 	Epoch   Epoch  // the newest of a split that the table shows, from 1
 	Version uint64 // counts all changes, also of members, from 1
-	Slots   [SlotCount]Shard
-	Shards  map[Shard][]Member // shards that have registered; read only
+	// Places are by shard, for each number that was given out; a planned shard has none. Read only.
+	Places []PlaceSet
+	Shards map[Shard][]Member // shards that have registered; read only
 	// ReadReplicas are those that have caught up, of shards that have any. Read only.
 	ReadReplicas map[Shard][]Member
 	Splits       []Split // unfinished ones, ascending by NewShard; read only
@@ -18,16 +19,14 @@ type Table struct {
 	Removed  []string
 	Tokens   []Token // ascending by name; read only
 	Settings Settings
-	next     Shard // the number of the next new shard; all lower ones were given out
 }
 
-func initialTable(shardCount uint32) *Table {
-	t := &Table{Epoch: 1, Version: 1, Shards: map[Shard][]Member{}, Settings: DefaultSettings(), next: Shard(shardCount)}
-	for s := range t.Slots {
-		t.Slots[s] = Shard(uint32(s) % shardCount)
-	}
-	return t
+func initialTable(id *Identity) *Table {
+	return &Table{Epoch: 1, Version: 1, Shards: map[Shard][]Member{}, Settings: DefaultSettings(), Places: id.SlotFunction.FirstPlaces(id.ShardCount)}
 }
+
+// next is the number of the next new shard.
+func (t *Table) next() Shard { return Shard(len(t.Places)) }
 
 // changesTable reports whether the command is for the table of shard 0.
 func (k CommandKind) changesTable() bool {
@@ -68,7 +67,7 @@ func (t *Table) with(shard Shard, members []Member) *Table {
 	changed := *t
 	changed.Version++
 	changed.Shards = make(map[Shard][]Member, len(t.Shards)+1)
-	for s := range t.next { // in order, not by ranging over the map
+	for s := range t.next() { // in order, not by ranging over the map
 		if present, ok := t.Shards[s]; ok {
 			changed.Shards[s] = present
 		}
@@ -80,7 +79,7 @@ func (t *Table) with(shard Shard, members []Member) *Table {
 // register replaces the member list of a shard. If the list is the same, nothing changes, not even
 // the version.
 func (t *Table) register(shard Shard, members []Member) (*Table, Code) {
-	if shard >= t.next {
+	if shard >= t.next() {
 		return t, IdentityMismatch
 	}
 	if present, ok := t.Shards[shard]; ok && slices.Equal(present, members) {
@@ -91,7 +90,7 @@ func (t *Table) register(shard Shard, members []Member) (*Table, Code) {
 
 // registerReadReplicas is register for the read replicas of a shard.
 func (t *Table) registerReadReplicas(shard Shard, members []Member) (*Table, Code) {
-	if shard >= t.next {
+	if shard >= t.next() {
 		return t, IdentityMismatch
 	}
 	if slices.Equal(t.ReadReplicas[shard], members) {
@@ -100,7 +99,7 @@ func (t *Table) registerReadReplicas(shard Shard, members []Member) (*Table, Cod
 	changed := *t
 	changed.Version++
 	changed.ReadReplicas = nil
-	for s := range t.next { // in order, not by ranging over the map
+	for s := range t.next() { // in order, not by ranging over the map
 		if s != shard {
 			changed.addReadReplicas(s, t.ReadReplicas[s])
 		}

@@ -2,38 +2,27 @@ package store
 
 import "slices"
 
-// mayPlan reports whether a shard can hand over these slots. It must keep one, and may take part in
-// one unfinished split only.
-func (t *Table) mayPlan(parent Shard, slots SlotSet) bool {
-	var owned SlotSet
-	for s, shard := range t.Slots {
-		if shard == parent {
-			owned.Add(Slot(s))
-		}
-	}
-	for s := range slots.All() {
-		if !owned.Has(s) {
-			return false
-		}
-	}
+// mayPlan reports whether a shard can hand over these places. It must keep one, and may take part
+// in one unfinished split only.
+func (t *Table) mayPlan(parent Shard, places PlaceSet) bool {
 	busy := slices.ContainsFunc(t.Splits, func(s Split) bool { return s.Parent == parent || s.NewShard == parent })
-	return !busy && slots != SlotSet{} && slots != owned
+	return !busy && parent < t.next() && t.next() < MaxShards && mayLeave(places, t.Places[parent])
 }
 
 // planSplit executes CommandPlanSplit. The result has the number of the new shard and the epoch of
 // the split. Neither is ever given out again.
 func (t *Table) planSplit(s *Split) (*Table, Result) {
-	if !t.mayPlan(s.Parent, s.Slots) {
+	if !t.mayPlan(s.Parent, s.Places) {
 		return t, Result{Code: SplitRefused}
 	}
-	planned := Split{Parent: s.Parent, NewShard: t.next, Slots: s.Slots, Epoch: t.Epoch, State: SplitPlanned}
+	planned := Split{Parent: s.Parent, NewShard: t.next(), Places: s.Places, Epoch: t.Epoch, State: SplitPlanned}
 	for _, other := range t.Splits {
 		planned.Epoch = max(planned.Epoch, other.Epoch)
 	}
 	planned.Epoch++
 	changed := *t
 	changed.Version++
-	changed.next++
+	changed.Places = append(slices.Clone(t.Places), "")
 	changed.Splits = append(slices.Clone(t.Splits), planned)
 	return &changed, Result{Code: OK, Shard: planned.NewShard, Epoch: planned.Epoch}
 }
@@ -52,7 +41,7 @@ func (t *Table) planAutomaticSplit(s *Split) (*Table, Result) {
 func (t *Table) advanceSplit(s *Split, shardCount uint32) (*Table, Code) {
 	at := slices.IndexFunc(t.Splits, func(u Split) bool { return u.NewShard == s.NewShard })
 	switch {
-	case at < 0 && (uint32(s.NewShard) < shardCount || s.NewShard >= t.next):
+	case at < 0 && (uint32(s.NewShard) < shardCount || s.NewShard >= t.next()):
 		return t, SplitRefused // no split has made this shard
 	case at < 0 || s.State <= t.Splits[at].State:
 		return t, OK
@@ -67,8 +56,8 @@ func (t *Table) advanceSplit(s *Split, shardCount uint32) (*Table, Code) {
 	return &changed, OK
 }
 
-// handedOver returns a copy of the table in which the slots of a split are the new shard's. The new
-// shard begins with the members of its parent, unless it has registered already.
+// handedOver returns a copy of the table in which the places of a split are the new shard's. The
+// new shard begins with the members of its parent, unless it has registered already.
 func (t *Table) handedOver(at int) *Table {
 	split := t.Splits[at]
 	changed := *t
@@ -76,9 +65,8 @@ func (t *Table) handedOver(at int) *Table {
 	if _, registered := t.Shards[split.NewShard]; known && !registered {
 		changed = *t.with(split.NewShard, members)
 	}
-	for s := range split.Slots.All() {
-		changed.Slots[s] = split.NewShard
-	}
+	changed.Places = slices.Clone(t.Places)
+	changed.Places[split.Parent], changed.Places[split.NewShard] = t.Places[split.Parent].Without(split.Places), split.Places
 	changed.Version = t.Version + 1
 	changed.Epoch = max(t.Epoch, split.Epoch)
 	changed.Splits = slices.Clone(t.Splits)

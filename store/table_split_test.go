@@ -9,9 +9,9 @@ import (
 func TestSplitInTheTable(t *testing.T) {
 	m := started(t, Identity{Cluster: "c", ShardCount: 3, SlotFunction: LastByte})
 	plan := func(parent Shard, slots ...Slot) Command {
-		return Command{Kind: CommandPlanSplit, Split: &Split{Parent: parent, Slots: SlotsOf(slots...)}}
+		return Command{Kind: CommandPlanSplit, Split: &Split{Parent: parent, Places: WholeSlots(slots...)}}
 	}
-	all := Command{Kind: CommandPlanSplit, Split: &Split{Parent: 2, Slots: slotsOfShard(2, 3)}}
+	all := Command{Kind: CommandPlanSplit, Split: &Split{Parent: 2, Places: slotsOfShard(2, 3)}}
 	advance := func(s Shard, state SplitState) Command {
 		return Command{Kind: CommandAdvanceSplit, Split: &Split{NewShard: s, State: state}}
 	}
@@ -59,10 +59,10 @@ func TestSplitInTheTable(t *testing.T) {
 	}
 	table, _ := m.View().Table()
 	want := []Split{
-		{Parent: 2, NewShard: 4, Slots: SlotsOf(2), Epoch: 3, State: SplitHandedOver}, {Parent: 3, NewShard: 5, Slots: SlotsOf(1), Epoch: 4, State: SplitPlanned},
+		{Parent: 2, NewShard: 4, Places: WholeSlots(2), Epoch: 3, State: SplitHandedOver}, {Parent: 3, NewShard: 5, Places: WholeSlots(1), Epoch: 4, State: SplitPlanned},
 	}
-	if !slices.Equal(table.Splits, want) || table.Slots[1] != 3 || table.Slots[7] != 3 || table.Slots[10] != 1 || table.Slots[2] != 4 {
-		t.Errorf("splits %+v, slots %v", table.Splits, table.Slots[:12])
+	if !slices.Equal(table.Splits, want) || table.Places[3] != WholeSlots(1, 4, 7) || table.Places[4] != WholeSlots(2) || !CoversAllPlaces(table.Places) {
+		t.Errorf("splits %+v, slots %v", table.Splits, table.Places)
 	}
 	if got := fmt.Sprint(table.Shards); got != "map[1:[{n1  }] 3:[{n1  }] 4:[{n4  }]]" {
 		t.Errorf("members: %s", got)
@@ -77,9 +77,9 @@ func TestSplitInTheTable(t *testing.T) {
 
 // TestAutomaticSplitNeedsTheTableThatItWasDecidedOn: its command may arrive late, or twice.
 func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
-	table := initialTable(3)
+	table := initialTable(&Identity{ShardCount: 3, SlotFunction: LastByte})
 	automatic := func(parent Shard, epoch Epoch) Command {
-		return Command{Kind: CommandPlanAutomaticSplit, Split: &Split{Parent: parent, Slots: SlotsOf(Slot(parent)), Epoch: epoch}}
+		return Command{Kind: CommandPlanAutomaticSplit, Split: &Split{Parent: parent, Places: WholeSlots(Slot(parent)), Epoch: epoch}}
 	}
 	turn := func(on bool) Command {
 		return Command{Kind: CommandChangeSettings, Settings: &SettingsChange{AutoSplit: &on}}
@@ -102,6 +102,16 @@ func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
 		var r Result
 		if table = table.apply(&step.command, 3, &r); r.Code != step.want {
 			t.Errorf("%s: %v, want %v", step.what, r.Code, step.want)
+		}
+	}
+}
+
+func TestNumberOfShardsIsLimited(t *testing.T) {
+	m := started(t, Identity{Cluster: "c", ShardCount: MaxShards - 1, SlotFunction: LastByte})
+	for parent, want := range []Code{OK, SplitRefused} {
+		split := &Split{Parent: Shard(parent), Places: buckets(Slot(parent), 0, 9)}
+		if r := do(t, m, 1, Command{Kind: CommandPlanSplit, Split: split})[0]; r.Code != want {
+			t.Errorf("split of shard %d: %v", parent, r.Code)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (m *StateMachine) operate(c *Command, o *OperationResult) {
 // It can be repeated.
 func (m *StateMachine) prepare(c *Command) Result {
 	t, r := c.Transaction, Result{Epoch: m.state.epoch}
-	primary := m.state.identity.SlotFunction.Slot(c.Key)
+	primary := SlotOf(c.Key)
 	if len(t.Keys) > 0 {
 		// this is the shard of the primary key
 		if m.state.slots[primary].decisions.get(t.ID[:]) != nil {
@@ -43,7 +43,7 @@ func (m *StateMachine) prepare(c *Command) Result {
 	}
 	r.Transaction = found
 	t.keys(func(key []byte) {
-		slot := m.state.identity.SlotFunction.Slot(key)
+		slot := SlotOf(key)
 		if m.state.slots[slot].isLocked(key) {
 			return // by this transaction
 		}
@@ -112,13 +112,12 @@ func (d Decision) code() Code {
 func (m *StateMachine) finish(t *Transaction) Result {
 	r := Result{Code: OK, Epoch: m.state.epoch, Transaction: &TransactionResult{Decision: t.Decision}}
 	for _, key := range t.Keys {
-		slot := m.state.identity.SlotFunction.Slot(key)
-		if o := m.state.slots[slot].ownership; !o.Owned {
-			return Result{Code: NotOwner, Slot: slot, Shard: o.MovedTo, Epoch: m.state.epoch}
+		if !m.state.ownership.owns(key) {
+			return m.state.notOwner(PlaceOf(key))
 		}
 	}
 	for _, key := range t.Keys {
-		o := OperationResult{Result: Result{Code: OK, Slot: m.state.identity.SlotFunction.Slot(key)}}
+		o := OperationResult{Result: Result{Code: OK, Slot: SlotOf(key)}}
 		if l, locked := m.state.slots[o.Slot].lockOf(key); locked && l.id == t.ID {
 			m.unlock(o.Slot, key)
 			if write := l.write(t.Decision); write != nil {

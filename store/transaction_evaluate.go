@@ -7,15 +7,12 @@ package store
 func (st *state) mayLock(c *Command, r *Result) bool {
 	may := true
 	c.Transaction.keys(func(key []byte) {
-		slot := st.identity.SlotFunction.Slot(key)
-		s := &st.slots[slot]
 		if !may {
 			return
 		}
-		if !s.ownership.Owned {
-			r.Code, r.Slot, r.Shard = NotOwner, slot, s.ownership.MovedTo
-			may = false
-		} else if l, locked := s.lockOf(key); locked && !c.owns(l.id) {
+		if !st.ownership.owns(key) {
+			*r, may = st.notOwner(PlaceOf(key)), false
+		} else if l, locked := st.slots[SlotOf(key)].lockOf(key); locked && !c.owns(l.id) {
 			r.Code, may = Locked, false
 		}
 	})
@@ -29,7 +26,7 @@ func (c *Command) owns(lock TransactionID) bool {
 
 // expected returns what an operation would give now, without executing it.
 func (st *state) expected(c *Command) OperationResult {
-	o := OperationResult{Result: Result{Code: OK, Slot: st.identity.SlotFunction.Slot(c.Key)}}
+	o := OperationResult{Result: Result{Code: OK, Slot: SlotOf(c.Key)}}
 	present := st.slots[o.Slot].rows.get(c.Key)
 	switch {
 	case c.Kind == CommandIncrement:
@@ -70,7 +67,7 @@ func ReadBytes(results []OperationResult) (n int) {
 func (st *state) allHold(t *Transaction) bool {
 	for i := range t.Compare {
 		c := &t.Compare[i]
-		if !c.holds(st.slots[st.identity.SlotFunction.Slot(c.Key)].rows.get(c.Key)) {
+		if !c.holds(st.slots[SlotOf(c.Key)].rows.get(c.Key)) {
 			return false
 		}
 	}

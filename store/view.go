@@ -5,8 +5,10 @@ package store
 type View struct {
 	position
 	totals
+	revisions
 	identity       *Identity
 	epoch          Epoch
+	ownership      *Ownership
 	replaced       uint64
 	inherited      uint64
 	nextExpiry     uint64 // see state
@@ -34,7 +36,7 @@ func emptyView() *View {
 	for i := range group {
 		group[i] = empty
 	}
-	v := new(View)
+	v := &View{ownership: new(Ownership)}
 	for i := range v.groups {
 		v.groups[i] = &group
 	}
@@ -44,7 +46,7 @@ func emptyView() *View {
 // next returns the view of st. Only the slots in dirty have changed since v.
 func (v *View) next(st *state, dirty []Slot) *View {
 	n := &View{
-		position: st.position, totals: st.totals, identity: st.identity, epoch: st.epoch, nextDeadline: st.nextDeadline, hiddenUpTo: st.hiddenUpTo,
+		position: st.position, totals: st.totals, revisions: st.revisions, identity: st.identity, epoch: st.epoch, ownership: st.ownership, nextDeadline: st.nextDeadline, hiddenUpTo: st.hiddenUpTo,
 		replaced: st.replaced, inherited: st.inherited, nextExpiry: st.nextExpiry, configuration: st.configuration, splitSnapshots: st.splitSnapshots, table: st.table, groups: v.groups,
 	}
 	for _, s := range dirty {
@@ -61,7 +63,7 @@ func (v *View) next(st *state, dirty []Slot) *View {
 // freeze returns an immutable copy of a slot, in O(1).
 func freeze(s *slotContent) *slotContent {
 	return &slotContent{
-		ownership: s.ownership, revision: s.revision, restoring: s.restoring, dataBytes: s.dataBytes, digest: s.digest,
+		revision: s.revision, dataBytes: s.dataBytes, digest: s.digest,
 		rows: s.rows.freeze(), expiries: s.expiries.freeze(), idempotencyRows: s.idempotencyRows.freeze(),
 		locks: s.locks.freeze(), decisions: s.decisions.freeze(), removals: s.removals,
 	}
@@ -95,7 +97,7 @@ func (v *View) KeptBy(older *View) uint64 {
 	return min(v.replaced-older.replaced, older.dataBytes+older.SplitSnapshotBytes())
 }
 
-// DataBytes returns the size of the rows in the slots that this shard owns: the bytes of keys and
+// DataBytes returns the size of the rows in this shard: the bytes of keys and
 // values, and RowOverhead for each row.
 func (v *View) DataBytes() uint64 { return v.dataBytes }
 
@@ -120,47 +122,28 @@ func (v *View) Identity() (Identity, bool) {
 	return *v.identity, true
 }
 
-// Slot returns the slot of a key, by the slot function of the cluster; 0 before the first init.
-func (v *View) Slot(key []byte) Slot {
-	if v.identity == nil {
-		return 0
-	}
-	return v.identity.SlotFunction.Slot(key)
-}
-
-// LargestSlot returns the slot with most keys, and how many it has.
-func (v *View) LargestSlot() (largest Slot, keys int) {
-	for s := range SlotCount {
-		if n := v.slot(Slot(s)).rows.Len(); n > keys {
-			largest, keys = Slot(s), n
-		}
-	}
-	return largest, keys
-}
-
 // SlotSize returns the number of keys in a slot, and their size as in DataBytes.
 func (v *View) SlotSize(s Slot) (keys, bytes uint64) {
 	return uint64(v.slot(s).rows.Len()), v.slot(s).dataBytes
 }
 
-// Ownership returns the ownership of a slot. Check it in the view from which you read: a slot that
-// this shard does not own looks empty.
-func (v *View) Ownership(s Slot) Ownership { return v.slot(s).ownership }
-
-// Slots returns the slots that the shard owns.
-func (v *View) Slots() (owned SlotSet) {
-	for s := range SlotCount {
-		if v.slot(Slot(s)).ownership.Owned {
-			owned.Add(Slot(s))
-		}
+// BucketSizes returns the size of the rows in each bucket of a slot, as in DataBytes; nil if it has
+// no rows. It reads all of them.
+func (v *View) BucketSizes(s Slot) (sizes []uint64) {
+	if rows := &v.slot(s).rows; rows.Len() > 0 {
+		sizes = make([]uint64, BucketCount)
+		rows.scan(func(r row) bool {
+			sizes[PlaceOf(r.key()).Bucket()] += rowBytes(r)
+			return true
+		})
 	}
-	return owned
+	return sizes
 }
 
 // Get returns the row of a key. It reports false if the key is absent or this shard does not own
-// its slot.
+// it.
 func (v *View) Get(key []byte) (Row, bool) {
-	r := v.slot(v.Slot(key)).rows.get(key)
+	r := v.slot(SlotOf(key)).rows.get(key)
 	if r == nil || v.hides(r) {
 		return Row{}, false
 	}
@@ -181,11 +164,8 @@ func (v *View) IdempotencyRows(idempotencyKey string) []IdempotencyRow {
 	return found
 }
 
-// SlotRevision returns the number of writes that changed a slot.
+// SlotRevision returns the revision of the last change in a slot; 0 if there was none.
 func (v *View) SlotRevision(s Slot) Revision { return v.slot(s).revision }
-
-// SlotDigest returns the digest of a slot, with its idempotency rows (S3).
-func (v *View) SlotDigest(s Slot) Digest { return v.slot(s).digest.digest() }
 
 // Digest returns the sum of the digests of all slots and split snapshots.
 func (v *View) Digest() Digest { return v.total().digest() }

@@ -120,10 +120,11 @@ type Table struct {
 	ID           string              `json:"id,omitempty"`
 	Epoch        uint64              `json:"epoch"`
 	Version      uint64              `json:"version"`
-	SlotFunction string              `json:"slot_function"` // last-byte or hash
-	ShardCount   uint32              `json:"shard_count"`   // at creation
-	Slots        []uint32            `json:"slots"`         // 256 shard ids, by slot
-	Shards       map[uint32][]Member `json:"shards"`        // the voters
+	SlotFunction string              `json:"slot_function"`       // at creation: last-byte or hash
+	ShardCount   uint32              `json:"shard_count"`         // at creation
+	Slots        []uint32            `json:"slots"`               // 256 shard ids, by slot; for a divided one, of bucket 0
+	Divisions    []Division          `json:"divisions,omitempty"` // of the slots that have several owners
+	Shards       map[uint32][]Member `json:"shards"`              // the voters
 	// ReadReplicas are those that have caught up, by shard. They do not vote.
 	ReadReplicas map[uint32][]Member `json:"read_replicas,omitempty"`
 	Nodes        []Node              `json:"nodes,omitempty"`
@@ -213,7 +214,7 @@ type ShardMembers struct {
 type Split struct {
 	Shard    uint32 `json:"shard"`
 	NewShard uint32 `json:"new_shard"`
-	Slots    int    `json:"slots"` // how many of them the new shard gets
+	Slots    Slots  `json:"slots"` // how many of them the new shard gets
 	// planned: the slots are still the old shard's; handed-over: the new shard has them, and the
 	// old one keeps a copy until each replica of the new one has a snapshot
 	State string `json:"state"`
@@ -223,7 +224,7 @@ type Split struct {
 type SplitReply struct {
 	Shard    uint32 `json:"shard"`
 	NewShard uint32 `json:"new_shard"`
-	Slots    int    `json:"slots"`
+	Slots    Slots  `json:"slots"`
 }
 
 // NodeStatus is what one replica says of itself.
@@ -255,9 +256,6 @@ type NodeStatus struct {
 	Keys       uint64 `json:"keys"`
 	Bytes      uint64 `json:"bytes"`
 	Quota      uint64 `json:"quota_bytes"`
-	// the slot with most keys, and how many it has
-	LargestSlot     int    `json:"largest_slot"`
-	LargestSlotKeys uint64 `json:"largest_slot_keys"`
 	// of the whole machine, hex; equal at equal applied index
 	Digest     string    `json:"digest"`
 	Ready      bool      `json:"ready"`
@@ -297,7 +295,7 @@ type NodeState struct {
 // ShardStatus is one shard as the answering node sees it.
 type ShardStatus struct {
 	Shard        uint32          `json:"shard"`
-	Slots        int             `json:"slots"`
+	Slots        Slots           `json:"slots"`
 	Leader       string          `json:"leader,omitempty"`
 	Replicas     []ReplicaStatus `json:"replicas"` // the voters
 	ReadReplicas []ReplicaStatus `json:"read_replicas,omitempty"`

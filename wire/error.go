@@ -11,8 +11,10 @@ type Error struct {
 	Code   Code
 	Detail string // what happened and what to do
 	Leader string // on CodeMisdirected: the node taken for the leader, "" if none is known
-	// MovedTo, on CodeSlotMoved, is the shard that has the key's slot now.
+	// MovedTo, on CodeSlotMoved, is the shard that has the key now. Moved lists all that it got of
+	// the key's slot, as in "101:128-255".
 	MovedTo uint32
+	Moved   string
 	// RetryAfter is how many seconds the client should wait, if more than its code says.
 	RetryAfter int
 }
@@ -50,6 +52,6 @@ func (e *Error) Outcome() Outcome { return Codes[e.Code].Outcome }
 // Problem is the body of the reply that carries the error.
 func (e *Error) Problem() *Problem {
 	problem := NewProblem(e.Code, e.Detail)
-	problem.MovedTo, problem.RetryAfter = e.MovedTo, e.RetryAfter
+	problem.MovedTo, problem.Moved, problem.RetryAfter = e.MovedTo, e.Moved, e.RetryAfter
 	return &problem
 }

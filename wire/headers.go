@@ -32,8 +32,6 @@ const (
 	// taken over when given, made otherwise, echoed in the reply and the logs
 	HeaderRequestID = "X-Request-Id"
 
-	// HeaderMovedTo, on a reply slot-moved between nodes, is the shard that has the key now.
-	HeaderMovedTo = "Kvorum-Moved-To"
 	// HeaderLeader names, on a reply 421 between nodes, the node that the sender takes for the
 	// leader. May be absent.
 	HeaderLeader = "Kvorum-Leader"

@@ -657,7 +657,7 @@ paths:
       summary: Make an empty cluster ready for the keys of a backup
       description: |
         Afterwards `POST /v1/batch` takes operations `restore` with the same `slot_revision`, until the first other write to the
-        slot of the key. Later writes get revisions above `slot_revision`. It can be repeated, also with a number that is higher
+        shard of the key. Later writes get revisions above `slot_revision`. It can be repeated, also with a number that is higher
         by a multiple of 2^20. Restore the access tokens last, with `POST /v1/tokens`.
       parameters:
         - $ref: '#/components/parameters/RequestID'
@@ -816,10 +816,17 @@ paths:
       tags: [cluster]
       summary: Split a shard in two
       parameters:
+        - name: by
+          in: query
+          description: |
+            The new shard gets about half of the data, or half of the reads and writes, which are counted for about a second.
+            Without it the shard of a slot stays `slot % number of shards` as long as the cluster follows this rule;
+            otherwise the new shard gets half of the buckets of each slot.
+          schema: {type: string, enum: [size, load]}
         - name: slots
           in: query
           description: |
-            Split only if exactly these slots would go to the new shard: ascending numbers, separated by commas.
+            Split only if exactly these slots would go to the new shard. `3,9-11,101:0-127` is four slots and 128 buckets of slot 101.
             Then a repeated request does not split the shard again.
           schema: {type: string}
         - $ref: '#/components/parameters/Shard'
@@ -839,7 +846,7 @@ paths:
           headers: *plain
           content: *problem
         '409':
-          description: The shard has one slot only, another split of it is not finished, or other slots would leave it
+          description: The split would not help, another split of the shard is not finished, there are 256 shards, or other slots would leave it
           headers: *plain
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -1221,7 +1228,7 @@ components:
       in: header
       description: |
         1 to 255 visible ASCII characters without double quotes, sent with quotes around them or without.
-        A repeat of the same request to the same slot gets the first reply again, and
+        A repeat of the same request gets the first reply again, and
         is not executed again; another request under the same key gets 422. Remembered for at least 10 minutes while a shard gets
         fewer than some 750,000 single and 300,000 batched writes under new keys in that time (with 64 MiB for them, the default
         of nodes with 1 GiB of memory or more; smaller nodes have less), and for at least 2 minutes whatever it gets. A write that finds no capacity gets 429, and was not executed. The capacity is
@@ -1608,9 +1615,28 @@ components:
         shard_count: {type: integer, minimum: 0}
         slots:
           type: array
-          description: Shard by slot. Empty while a router knows nothing
+          description: Shard by slot, which is the last byte of a key; for a divided slot, of bucket 0. Empty while a router knows nothing
           maxItems: 256
           items: {type: integer, minimum: 0}
+        divisions:
+          type: array
+          description: The slots that have several owners. The bucket of a key is the lowest byte of its CRC-32C
+          items:
+            type: object
+            additionalProperties: false
+            required: [slots, parts]
+            properties:
+              slots: {type: array, items: {type: integer}, description: Those that are divided in this way}
+              parts:
+                type: array
+                description: Ascending. Each has the buckets up to the next one
+                items:
+                  type: object
+                  additionalProperties: false
+                  required: [first_bucket, shard]
+                  properties:
+                    first_bucket: {type: integer, minimum: 0, maximum: 255}
+                    shard: {type: integer, minimum: 0}
         shards:
           type: object
           description: Voters by shard
@@ -1637,7 +1663,7 @@ components:
             properties:
               shard: {type: integer}
               new_shard: {type: integer}
-              slots: {type: integer, description: How many slots the new shard gets}
+              slots: {type: number, description: How many slots the new shard gets. A bucket counts as 1/256}
               state: {type: string, enum: [planned, handed-over]}
     Node:
       type: object
@@ -1758,7 +1784,7 @@ components:
       properties:
         shard: {type: integer}
         new_shard: {type: integer}
-        slots: {type: integer, description: How many slots the new shard gets}
+        slots: {type: number, description: How many slots the new shard gets. A bucket counts as 1/256}
     InitReply:
       type: object
       required: [cluster, id, created]
@@ -1781,7 +1807,7 @@ components:
     NodeStatus:
       type: object
       additionalProperties: false
-      required: [node, cluster, shard, role, term, commit_index, applied_index, last_log_index, snapshot_index, epoch, keys, bytes, quota_bytes, largest_slot, largest_slot_keys, digest, ready, disk, version, started, members, api_address]
+      required: [node, cluster, shard, role, term, commit_index, applied_index, last_log_index, snapshot_index, epoch, keys, bytes, quota_bytes, digest, ready, disk, version, started, members, api_address]
       properties:
         node: {type: string}
         cluster: {type: string}
@@ -1797,8 +1823,6 @@ components:
         keys: {type: integer}
         bytes: {type: integer, description: 'Memory that the data takes'}
         quota_bytes: {type: integer, description: 'Memory for data and writes under way. Puts that would need more get 507. Idempotency keys have their own'}
-        largest_slot: {type: integer, description: The slot with most keys}
-        largest_slot_keys: {type: integer}
         digest: {type: string}
         ready: {type: boolean}
         not_ready:
@@ -1822,7 +1846,7 @@ components:
             voters: {type: array, nullable: true, items: {type: string}}
             learners: {type: array, items: {type: string}}
         needs_part: {type: boolean, description: 'The shard was made by a split, and this replica has no snapshot of its own yet'}
-        handover_seconds: {type: number, description: 'How long the slots of a shard that was made by a split took no writes. Only its first leader knows that'}
+        handover_seconds: {type: number, description: 'How long the keys of a shard that was made by a split took no writes. Only its first leader knows that'}
         slow_links: {type: array, items: {type: string}, description: 'The nodes that this replica avoids as leaders, as their links were very slow'}
         snapshot_transfers:
           type: array
@@ -1850,7 +1874,7 @@ components:
       required: [shard, slots, replicas]
       properties:
         shard: {type: integer}
-        slots: {type: integer}
+        slots: {type: number, description: A bucket counts as 1/256}
         leader: {type: string}
         replicas:
           type: array
@@ -1970,7 +1994,7 @@ components:
               index: {type: integer, minimum: 1, description: Of the last log entry in the backup}
               term: {type: integer, description: 'From kvorum recover: of that entry'}
               commit_index: {type: integer, description: 'From kvorum recover: as far as the log shows it'}
-              slots: {type: string, description: 'From kvorum recover: those taken from this state, a bit for each, in hexadecimal'}
+              slots: {type: string, description: 'From kvorum recover: those taken from this state, as in 3,9-11,101:0-127'}
         keys: {type: integer, minimum: 0}
         highest_revision: {type: integer, minimum: 0, description: The highest that the cluster had given out}
         tokens:

@@ -142,8 +142,9 @@ type Problem struct {
 	// on precondition-failed: the key's present revision, 0 = absent
 	Revision uint64 `json:"revision,omitempty"`
 	Request  string `json:"request_id,omitempty"`
-	// between nodes, on slot-moved: the shard that has the key now
+	// between nodes, on slot-moved: see Error
 	MovedTo uint32 `json:"moved_to,omitempty"`
+	Moved   string `json:"moved,omitempty"`
 	// RetryAfter is Error.RetryAfter. It is sent as a header only.
 	RetryAfter int `json:"-"`
 }

@@ -103,22 +103,21 @@ func TestRestoreTellsOfOtherWrites(t *testing.T) {
 	file, withExpiring := backUp("lasting", restored), backUp("expiring", restored, expiring)
 	for _, c := range []struct {
 		file    string
-		above   uint64 // the cluster's highest revision afterwards, above the one that the restore set
+		writes  uint64 // of clients during the restore
 		entries []wire.Entry
 		refuse  wire.Code // answer to the key of the backup
 		code    int
 		want    string
 	}{
-		{withExpiring, 1, []wire.Entry{restored}, "", exitOK, "2 keys restored"},
-		{withExpiring, 1, nil, "", exitFailed, "(keys were deleted); it has 0 keys"},
+		{withExpiring, 0, []wire.Entry{restored}, "", exitOK, "2 keys restored"},
 		{withExpiring, 2, []wire.Entry{restored, {Key: []byte("b"), Revision: 2, TTL: 1}}, "", exitFailed, "(written: b)"},
 		{file, 1, nil, wire.CodeConflict, exitFailed, "restore stopped"},
-		{file, 0, []wire.Entry{restored}, "", exitOK, "1 key restored"},
-		{file, 1, []wire.Entry{restored, {Key: []byte("other"), Revision: 1}}, "", exitFailed, "(written: other); it has 2 keys, and the backup 1"},
+		{file, 1, []wire.Entry{restored, {Key: []byte("other"), Revision: 1}}, "", exitFailed, "(written: other)"},
 		{file, 1, []wire.Entry{{Key: []byte("a"), Revision: 1}}, "", exitFailed, "(written: a)"},
-		{file, 1, nil, "", exitFailed, "(keys were deleted); it has 0 keys"},
+		{file, 1, nil, "", exitFailed, "(keys were deleted)"},
 	} {
 		s.refuse = func(wire.BatchOperation) wire.Code { return c.refuse }
+		isPrepared := false
 		s.before = func(s *fakeStore, w http.ResponseWriter, r *http.Request) bool {
 			if r.URL.Path != "/v1/restore" {
 				return false
@@ -127,15 +126,20 @@ func TestRestoreTellsOfOtherWrites(t *testing.T) {
 			if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
 				t.Error(err)
 			}
+			if !isPrepared || c.writes == 0 {
+				isPrepared = true
+				if err := json.NewEncoder(w).Encode(request); err != nil {
+					t.Error(err)
+				}
+				return true
+			}
 			for i := range c.entries {
 				if c.entries[i].Revision < 7 { // of a client
 					c.entries[i].Revision += request.SlotRevision
 				}
 			}
-			serveBackup(t, s, request.SlotRevision+c.above, c.entries...)
-			if err := json.NewEncoder(w).Encode(request); err != nil {
-				t.Error(err)
-			}
+			serveBackup(t, s, request.SlotRevision+c.writes, c.entries...)
+			wire.NewProblem(wire.CodeConflict, "not empty").Write(w)
 			return true
 		}
 		stdout, stderr, code := kvorum(t, "", "restore", c.file, "--endpoint", url)

@@ -16,8 +16,8 @@ import (
 type splitCmd struct {
 	Shard      *uint32 `arg:"" optional:"" help:"The shard to split."`
 	All        bool    `help:"Split each shard once, which doubles their number."`
-	Largest    bool    `help:"Split the shard with the most data."`
-	Busiest    bool    `help:"Split the shard with the most reads and writes in the last minutes."`
+	Largest    bool    `help:"Split the shard with the most data, so that each part has half of it."`
+	Busiest    bool    `help:"Split the shard with the most reads and writes in the last minutes, so that each part has half of them."`
 	connection `embed:""`
 }
 
@@ -43,16 +43,11 @@ func (c *splitCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	if c.All {
-		if shards, err = divisible(p, kv, shards); err != nil {
-			return err
-		}
-	}
 	if after := len(plan.Shards) + len(shards); after > shardsForANode*len(plan.Nodes) {
 		fmt.Fprintf(p.stderr, "Note: %d shards on %s cost more than they bring. Up to %d for each node can make the cluster faster.\n", after, counted(len(plan.Nodes), "node"), shardsForANode)
 	}
 	for i, shard := range shards {
-		if err := splitShard(p, kv, shard); err != nil {
+		if err := splitShard(p, kv, shard, c.by()); err != nil {
 			if left := shards[i+1:]; len(left) > 0 {
 				err = fmt.Errorf("%w; not split: shards %v", err, left)
 			}
@@ -93,37 +88,24 @@ func (c *splitCmd) choose(shards []wire.PlacementShard) (chosen []uint32, err er
 	return chosen, nil
 }
 
-// divisible leaves out the shards that have only one slot, and says so.
-func divisible(p *program, kv *client.Client, shards []uint32) (left []uint32, err error) {
-	table, err := kv.Table(p.ctx)
-	if err != nil {
-		return nil, err
+func (c *splitCmd) by() wire.SplitBy {
+	switch {
+	case c.Largest:
+		return wire.BySize
+	case c.Busiest:
+		return wire.ByLoad
 	}
-	slots := map[uint32]int{}
-	for _, owner := range table.Slots {
-		slots[owner]++
-	}
-	for _, shard := range shards {
-		if slots[shard] == 1 {
-			fmt.Fprintf(p.stderr, "Note: shard %d has only one slot, and cannot be split.\n", shard)
-		} else {
-			left = append(left, shard)
-		}
-	}
-	if len(left) == 0 {
-		return nil, errors.New("no shard can be split")
-	}
-	return left, nil
+	return ""
 }
 
 // splitShard splits one shard and says how far it is.
-func splitShard(p *program, kv *client.Client, shard uint32) error {
+func splitShard(p *program, kv *client.Client, shard uint32, by wire.SplitBy) error {
 	begun := time.Now()
-	split, err := kv.SplitShard(p.ctx, shard)
+	split, err := kv.SplitShardBy(p.ctx, shard, by)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "shard %d splits: %s for the new shard %d\n", shard, counted(split.Slots, "slot"), split.NewShard)
+	fmt.Fprintf(p.stdout, "shard %d splits: %s for the new shard %d\n", shard, split.Slots, split.NewShard)
 	handedOver, saidWhy, answered := false, false, time.Now()
 	for {
 		table, err := kv.Table(p.ctx)
@@ -135,7 +117,7 @@ func splitShard(p *program, kv *client.Client, shard uint32) error {
 		case time.Since(answered) > blockedFor:
 			return fmt.Errorf("nobody says how far the split of shard %d is; it goes on by itself: %w", shard, err)
 		}
-		owns := err == nil && slices.Contains(table.Slots, split.NewShard)
+		owns := err == nil && table.HasKeys(split.NewShard)
 		if owns && !handedOver {
 			handedOver = true
 			fmt.Fprintf(p.stdout, "  shard %d has taken them over\n", split.NewShard)
@@ -177,7 +159,7 @@ func handoverTime(p *program, kv *client.Client, shard uint32) string {
 	for _, s := range status.Shards {
 		for _, replica := range s.Replicas {
 			if s.Shard == shard && replica.Status != nil && replica.Status.HandoverSeconds > 0 {
-				return "; writes to these slots waited " + seconds(replica.Status.HandoverSeconds)
+				return "; writes to these keys waited " + seconds(replica.Status.HandoverSeconds)
 			}
 		}
 	}

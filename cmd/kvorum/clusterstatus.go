@@ -158,8 +158,5 @@ func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 		}
 	}
 	slices.Sort(names) // not the order in which they became members
-	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%d %%\n", shard.Shard, cmp.Or(shard.Leader, "none"), strings.Join(names, " "), up, len(names), behind, keys, percent(shard.Slots, allSlots))
+	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%.0f %%\n", shard.Shard, cmp.Or(shard.Leader, "none"), strings.Join(names, " "), up, len(names), behind, keys, 100*float64(shard.Slots)/float64(max(allSlots, 1)))
 }
-
-// percent is part of all in percent, rounded; 0 if all is 0.
-func percent(part, all int) int { return (100*part + all/2) / max(all, 1) }

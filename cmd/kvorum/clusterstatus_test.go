@@ -18,7 +18,7 @@ func statusOfNodes(nodes, shards int) wire.ClusterStatus {
 		status.Nodes = append(status.Nodes, wire.NodeState{Name: name, Joined: true})
 	}
 	for shard := range shards {
-		s := wire.ShardStatus{Shard: uint32(shard), Slots: 256 / shards}
+		s := wire.ShardStatus{Shard: uint32(shard), Slots: wire.Slots(256 / shards)}
 		for i := range min(3, nodes) {
 			name, role := fmt.Sprintf("n%d", (shard+i)%nodes+1), "follower"
 			if i == 0 {
@@ -92,10 +92,7 @@ func TestClusterStatusSaysWhatToDo(t *testing.T) {
 		"lost disk":   {func(s *wire.ClusterStatus) { s.Nodes[1].LostData = true }, "node n2 runs without its data: it gets new replicas", false},
 		"lost disks":  {func(s *wire.ClusterStatus) { s.Nodes[1].LostData, s.Shards[0].Leader = true, "" }, "bring its old data directory back, or restore a backup", false},
 		"new shard":   {func(s *wire.ClusterStatus) { s.Shards[2] = wire.ShardStatus{Shard: 2} }, "no leader of shard 2: start the nodes with its replicas", false},
-		"keys alike": {func(s *wire.ClusterStatus) {
-			s.Shards[1].Replicas[0].Status.Keys, s.Shards[1].Replicas[0].Status.LargestSlot, s.Shards[1].Replicas[0].Status.LargestSlotKeys = 9200, 'n', 9000
-		}, `90 % of all keys end with "n"`, true},
-		"spread keys": {func(s *wire.ClusterStatus) { s.Shards[1].Replicas[0].Status.LargestSlotKeys = 300 }, "", true},
+		"keys alike":  {func(s *wire.ClusterStatus) { s.Shards[1].Replicas[0].Status.Keys = 9200 }, "shard 1 has 92 % of all keys", true},
 		"a split waits": {func(s *wire.ClusterStatus) {
 			s.Table.Splits, s.Shards[1].Replicas[0].Status.NeedsSplitSnapshot = []wire.Split{{Shard: 0, NewShard: 1, Slots: 42}}, true
 		}, "gets 42 slots, and waits for its first snapshot on ", true},

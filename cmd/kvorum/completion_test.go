@@ -21,7 +21,7 @@ func TestBashCompletesCommandsAndFlags(t *testing.T) {
 	all.WriteString(script)
 	tests := [][2]string{ // the typed line, and what bash inserts in place of the last word
 		{"kvorum pu", "put"},
-		{"kvorum cluster s", "snapshot split status"},
+		{"kvorum cluster s", "settings snapshot split status"},
 		{"kvorum completion ", "bash fish zsh"},
 		{"kvorum put k v --if", "--if-absent --if-present --if-revision"},
 		{"kvorum get k --consistency=s", "stale"},

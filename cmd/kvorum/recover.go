@@ -93,7 +93,7 @@ func (r recoveryProgress) Damaged(err error) { fmt.Fprintln(r.out, "kvorum: dama
 func describeLoss(out io.Writer, header *archive.Header) {
 	loss := &header.Loss
 	if loss.IsPartial() {
-		fmt.Fprintf(out, "Missing: the keys of %s (%d of 256 slots), with their parts of transactions.\n", diagnosis.ShardList(loss.MissingShards), len(loss.MissingSlots))
+		fmt.Fprintf(out, "Missing: the keys of %s (in %d of 256 slots), with their parts of transactions.\n", diagnosis.ShardList(loss.MissingShards), len(loss.MissingSlots))
 	}
 	if len(loss.StaleShards) > 0 {
 		fmt.Fprintf(out, "Stale: %s. The latest acknowledged writes, and parts of transactions, may be lost there.\n", diagnosis.ShardList(loss.StaleShards))

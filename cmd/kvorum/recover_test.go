@@ -72,7 +72,7 @@ func TestRecoverReadsOnlyWhatItShould(t *testing.T) {
 		t.Fatal(err)
 	}
 	do(exitFailed, "raft.db is truncated", "recover", "--output", file, "--force", data)
-	do(exitFailed, "Missing: the keys of shard 1 (128 of 256 slots)", "backup", "verify", file)
+	do(exitFailed, "Missing: the keys of shard 1 (in 128 of 256 slots)", "backup", "verify", file)
 	do(exitFailed, "give --partial", "restore", file, "--endpoint", next.url)
 	do(exitOK, "1 key restored", "restore", "--partial", "--revisions-above=4000000000000000", file, "--endpoint", next.url)
 	do(exitOK, `"ttl_ms":3`, "list", "--json", "--endpoint", next.url)

@@ -53,7 +53,7 @@ func (c *restoreCmd) Run(p *program) error {
 	job := &restoreJob{cmd: c, kv: kv}
 	checked, err := archive.NewReader(file)
 	if err == nil {
-		err = readEntries(p, checked, "checking", "keys checked", size, func(entry wire.Entry) { job.keys.count(entry) })
+		err = readEntries(p, checked, "checking", "keys checked", size, func(wire.Entry) {})
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w; nothing was restored", c.File, err)
@@ -121,7 +121,6 @@ type restoreJob struct {
 	cmd          *restoreCmd
 	kv           *client.Client
 	slotRevision uint64
-	keys         keyCount // of the backup
 	stored       atomic.Int64
 }
 

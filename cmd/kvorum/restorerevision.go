@@ -14,7 +14,7 @@ import (
 )
 
 // A restored cluster counts its revisions from the time of the restore, in microseconds since 1970.
-// No slot takes a million writes a second, so the revisions of all earlier clusters are behind the
+// No shard takes a million writes a second, so the revisions of all earlier clusters are behind the
 // clock, whatever they did after the backup. The time reaches wire.MaxSlotRevision in 2112.
 
 // toleratedClockSkew is how far the time of a backup may be ahead of this machine's clock.

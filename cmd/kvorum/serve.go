@@ -44,7 +44,7 @@ type serveCmd struct {
 type newCluster struct {
 	Shards       uint32 `default:"3" group:"cluster" placeholder:"N" help:"Number of shards of a new cluster (default ${default})."`
 	Replicas     uint32 `default:"3" group:"cluster" placeholder:"N" help:"Voting replicas of each shard of a new cluster: 1, 3, 5 or 7 (default ${default})."`
-	SlotFunction string `default:"last-byte" enum:"last-byte,hash" group:"cluster" help:"How a new cluster spreads keys over slots: last-byte or hash."`
+	SlotFunction string `default:"last-byte" enum:"last-byte,hash" group:"cluster" help:"How a new cluster spreads keys over its shards: last-byte or hash."`
 }
 
 // validate returns the slot function, or what is wrong with the flags.

@@ -21,7 +21,7 @@ type Header struct {
 	SlotFunction string    `json:"slot_function"` // of the cluster; a restore does not need it
 	Shards       []Shard   `json:"shards"`
 	Keys         uint64    `json:"keys"` // in all shards
-	// HighestRevision is the highest that any slot had given out.
+	// HighestRevision is the highest that any shard had given out.
 	HighestRevision uint64 `json:"highest_revision"`
 	// Tokens are the access tokens, with their hashes. TokensOmitted: the cluster had some, but the
 	// backup was taken without one.
@@ -38,7 +38,7 @@ type Shard struct {
 	// that has split.
 	Term        uint64 `json:"term,omitempty"`         // of that entry
 	CommitIndex uint64 `json:"commit_index,omitempty"` // as far as the log shows it
-	Slots       string `json:"slots,omitempty"`        // taken from this state: 32 bytes in hexadecimal, a bit for each slot
+	Slots       string `json:"slots,omitempty"`        // taken from this state: a list such as 3,9-11,101:0-127
 }
 
 // End is the last line of a backup.

@@ -4,8 +4,8 @@ import "slices"
 
 // Loss says what a backup lacks or may lack. It is zero for a backup of a whole, running cluster.
 type Loss struct {
-	// The backup has no keys of MissingSlots, whose last known owners are MissingShards. Both are
-	// ascending.
+	// The backup lacks the keys of MissingShards, their last known owners. These keys are in
+	// MissingSlots. Both are ascending.
 	MissingShards []uint32 `json:"missing_shards,omitempty"`
 	MissingSlots  []int    `json:"missing_slots,omitempty"`
 	// StaleShards were recovered from a minority of their replicas. They may lack their latest
@@ -20,10 +20,14 @@ type Loss struct {
 // IsPartial reports whether a part of the key space is missing.
 func (l *Loss) IsPartial() bool { return len(l.MissingSlots) > 0 }
 
-// AddMissing adds a missing slot, which must be higher than all that were added before.
+// AddMissing notes that the keys of a shard in a slot are missing.
 func (l *Loss) AddMissing(slot int, owner uint32) {
-	l.MissingSlots = append(l.MissingSlots, slot)
-	if at, known := slices.BinarySearch(l.MissingShards, owner); !known {
-		l.MissingShards = slices.Insert(l.MissingShards, at, owner)
+	l.MissingSlots, l.MissingShards = with(l.MissingSlots, slot), with(l.MissingShards, owner)
+}
+
+func with[N int | uint32](ascending []N, n N) []N {
+	if at, known := slices.BinarySearch(ascending, n); !known {
+		return slices.Insert(ascending, at, n)
 	}
+	return ascending
 }

@@ -93,7 +93,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/testcert":    {none, none},
 		"internal/testkit/memdir":      {none, none},
 		"internal/testkit/memnet":      {none, none},
-		"replica/recovery":             {[]string{"internal/archive", "internal/membership", "replica", "replica/raftstore", "store", "wire"}, []string{"github.com/hashicorp/raft"}},
+		"replica/recovery":             {[]string{"internal/archive", "internal/kv", "internal/membership", "replica", "replica/raftstore", "store", "wire"}, []string{"github.com/hashicorp/raft"}},
 		"internal/memlimit":            {none, none},
 	}
 }

@@ -25,7 +25,7 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, slotRevision store.Rev
 	changed := false
 	err := c.Shards.WhileSplitting(ctx, func(shards []uint32) (bool, error) {
 		before, err := c.surveyShards(ctx, shards, slotRevision)
-		if err != nil || !before.hasAllSlots {
+		if err != nil || !before.hasAllKeys {
 			return false, err
 		}
 		// Shards that are likely to refuse come first: then a cluster in use stays as it is.
@@ -39,7 +39,7 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, slotRevision store.Rev
 			}
 		}
 		after, err := c.surveyShards(ctx, shards, slotRevision) // a shard may have split meanwhile
-		return after.hasAllSlots, err
+		return after.hasAllKeys, err
 	})
 	if err != nil && changed {
 		return wire.Errorf(wire.CodeUnknownOutcome, "only some shards may be prepared, which raises their revisions: %s", wire.AsError(err).Detail)
@@ -49,11 +49,11 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, slotRevision store.Rev
 
 // shardSurvey is what a restore needs to know about shards.
 type shardSurvey struct {
-	raised      []uint32 // with a revision as high as that of the restore: they refuse
-	used        []uint32 // others with keys or locks: they refuse, unless those go meanwhile
-	empty       []uint32 // they refuse if clients have deleted the rows of this backup
-	resumed     []uint32 // prepared for this backup, and not written to since
-	hasAllSlots bool     // no other shard has slots
+	raised     []uint32 // with a revision as high as that of the restore: they refuse
+	used       []uint32 // others with keys or locks: they refuse, unless those go meanwhile
+	empty      []uint32 // they refuse if clients have deleted the rows of this backup
+	resumed    []uint32 // prepared for this backup, and not written to since
+	hasAllKeys bool     // no other shard has keys
 }
 
 // surveyShards asks shards for their state after all acknowledged writes.
@@ -63,7 +63,7 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, slotRev
 		summaries[i], err = c.summary(ctx, shard)
 		return err
 	})
-	var slots []store.SlotSet
+	var places []store.PlaceSet
 	for i, summary := range summaries {
 		switch {
 		case slotRevision.Continues(summary.Restoring):
@@ -75,9 +75,9 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, slotRev
 		default:
 			survey.empty = append(survey.empty, shards[i])
 		}
-		slots = append(slots, summary.Slots)
+		places = append(places, summary.Places)
 	}
-	survey.hasAllSlots = store.CoversAllSlots(slots)
+	survey.hasAllKeys = store.CoversAllPlaces(places)
 	return survey, err
 }
 

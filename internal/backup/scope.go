@@ -53,16 +53,16 @@ func (s backupScope) shards() []uint32 {
 func (s backupScope) check(dumps []dump) error {
 	mayLack := func(shard uint32) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
 	loss := lossOf(s.routing.Table, dumps)
-	slots := len(loss.MissingSlots)
+	places := []store.PlaceSet{missingIn(dumps)}
 	for _, d := range dumps {
-		slots += d.header.Slots.Len()
+		places = append(places, d.header.Places)
 		for _, lock := range d.header.Locks {
 			if primary, err := s.routing.ShardOf(lock.Primary); err != nil || !mayLack(primary) {
 				return errWritten()
 			}
 		}
 	}
-	if slots != store.SlotCount || slices.ContainsFunc(loss.MissingShards, func(shard uint32) bool { return !mayLack(shard) }) {
+	if !store.CoversAllPlaces(places) || slices.ContainsFunc(loss.MissingShards, func(shard uint32) bool { return !mayLack(shard) }) {
 		return wire.Errorf(wire.CodeBackupDisturbed, "a shard was splitting at each attempt to read all shards at one moment: try again")
 	}
 	return nil
@@ -70,10 +70,8 @@ func (s backupScope) check(dumps []dump) error {
 
 // lossOf says what these views lack.
 func lossOf(table wire.Table, dumps []dump) (loss archive.Loss) {
-	missing := store.AllSlots()
 	positions := map[store.TransactionID]int{}
 	for _, d := range dumps {
-		missing = missing.Without(d.header.Slots)
 		for _, lock := range d.header.Locks {
 			at, known := positions[lock.ID]
 			if !known {
@@ -86,8 +84,19 @@ func lossOf(table wire.Table, dumps []dump) (loss archive.Loss) {
 			}
 		}
 	}
-	for slot := range missing.All() {
-		loss.AddMissing(int(slot), table.Slots[slot])
+	missing := missingIn(dumps)
+	for shard, places := range kv.PlacesIn(&table) {
+		for slot := range places.Intersection(missing).Slots {
+			loss.AddMissing(int(slot), shard)
+		}
 	}
 	return loss
+}
+
+func missingIn(dumps []dump) store.PlaceSet {
+	missing := store.AllPlaces()
+	for _, d := range dumps {
+		missing = missing.Without(d.header.Places)
+	}
+	return missing
 }

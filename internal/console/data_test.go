@@ -3,6 +3,7 @@
 package console_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -77,23 +78,26 @@ func worksByKeyboard(t *testing.T, b *browsertest.Browser, c *cluster) {
 	b.WaitText("No keys found")
 	b.Press(tab, tab, enter, "7", tab, tab, tab, tab, "online", tab, "5.5h", enter)
 	b.WaitTextIn(".keys", "in 5 h")
-	b.WaitText("Saved as revision 1")
-	c.expect(t, "session:7", "online")
+	b.WaitText("Saved as revision")
+	first, err := c.kv.Get(t.Context(), "session:7")
+	if err != nil || string(first.Value) != "online" {
+		t.Fatalf("the key is %q (%v)", first.Value, err)
+	}
 	b.Type("textarea", "away")
 	b.Press(tab, enter)
 	b.WaitTextIn(".keys", "away")
 	b.WaitTextIn(".keys", "in 5 h")
-	b.WaitText("Saved as revision 2")
+	b.WaitText(fmt.Sprint("Saved as revision ", first.Revision+1))
 	b.Press("2100-01-31T19:00:00+01:00", enter)
-	b.WaitText("Saved as revision 3")
+	b.WaitText(fmt.Sprint("Saved as revision ", first.Revision+2))
 	b.Type("textarea", "back")
 	b.Press(tab, enter)
 	b.WaitTextIn(".keys", "back")
 	b.WaitTextIn(".keys", "at 2100-01-31T18:00:00Z")
-	b.WaitText("Saved as revision 4")
+	b.WaitText(fmt.Sprint("Saved as revision ", first.Revision+3))
 	b.Press("never", enter)
 	b.WaitTextIn(".keys", "never")
-	b.WaitText("Saved as revision 5")
+	b.WaitText(fmt.Sprint("Saved as revision ", first.Revision+4))
 	b.Press(tab, tab, enter)
 	b.WaitText("Delete this key")
 	b.Press(tab, enter)

@@ -188,27 +188,26 @@ func ofMemory(nodes []*Node) []Finding {
 // fewKeys are too few to say how keys are spread.
 const fewKeys = 1000
 
-// ofKeys finds a slot with most of the keys, which no split can divide.
+// ofKeys finds a shard with most of the keys, and far more than its share.
 func ofKeys(status wire.ClusterStatus) []Finding {
-	var keys, most uint64
-	slot := 0
+	var all, most uint64
+	var fullest uint32
 	for _, shard := range status.Shards {
-		var fullest wire.NodeStatus
+		var keys uint64
 		for _, replica := range shard.Replicas {
-			if replica.Status != nil && replica.Status.Keys > fullest.Keys {
-				fullest = *replica.Status
+			if replica.Status != nil {
+				keys = max(keys, replica.Status.Keys)
 			}
 		}
-		keys += fullest.Keys
-		if fullest.LargestSlotKeys > most {
-			slot, most = fullest.LargestSlot, fullest.LargestSlotKeys
+		if all += keys; keys > most {
+			fullest, most = shard.Shard, keys
 		}
 	}
-	if keys < fewKeys || 2*most <= keys || status.Table.SlotFunction != "last-byte" {
+	if all < fewKeys || percent(most, all) <= max(60, 160/float64(len(status.Shards))) {
 		return nil
 	}
-	text := fmt.Sprintf("%.0f %% of all keys end with %q, so one shard has them: a new cluster with --slot-function hash spreads them (kvorum backup, kvorum restore)", percent(most, keys), string([]byte{byte(slot)}))
-	return []Finding{{ID: "keys-end-alike", Severity: Warning, Text: text}}
+	text := fmt.Sprintf("shard %d has %.0f %% of all keys, probably because they end alike: a split by size spreads them", fullest, percent(most, all))
+	return []Finding{{ID: "keys-end-alike", Severity: Warning, Text: text, Remedies: []Remedy{{"to spread them", []string{"cluster", "split", "--largest"}}}}}
 }
 
 // ofJoin finds addresses in --join whose nodes have left. If new nodes get all of these addresses,
@@ -265,7 +264,7 @@ func ofPlan(plan wire.PlacementPlan) (all []Finding) {
 
 func ofSplits(status wire.ClusterStatus) (all []Finding) {
 	for _, s := range status.Table.Splits {
-		text := fmt.Sprintf("shard %d is splitting: shard %d gets %s", s.Shard, s.NewShard, counted(s.Slots, "slot"))
+		text := fmt.Sprintf("shard %d is splitting: shard %d gets %s", s.Shard, s.NewShard, s.Slots)
 		if nodes := withoutFirstSnapshot(status, s.NewShard); len(nodes) > 0 {
 			text += ", and waits for its first snapshot on " + strings.Join(nodes, ", ")
 		}

@@ -110,7 +110,7 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 		refused := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":1000000}`)})
 		wantStatus(t, refused, http.StatusConflict, wire.NotApplied)
 		if r := c.put(t, c.front(), "b", "in the other shard"); r.header.Get("Etag") != `"1"` {
-			t.Errorf("the first revision of an empty slot is %s", r.header.Get("Etag"))
+			t.Errorf("the first revision of an empty shard is %s", r.header.Get("Etag"))
 		}
 	})
 }
@@ -147,14 +147,14 @@ func TestRestoreGoesOnWithHigherRevisions(t *testing.T) {
 		wantStatus(t, prepare(first), http.StatusConflict, wire.NotApplied)
 		restore("b", first, wire.NotApplied)
 		restore("b", later, wire.Applied)
-		if got, want := c.put(t, c.front(), "a", "new").header.Get("Etag"), fmt.Sprintf(`"%d"`, later+2); got != want {
+		if got, want := c.put(t, c.front(), "a", "new").header.Get("Etag"), fmt.Sprintf(`"%d"`, later+1); got != want {
 			t.Errorf("the first write has revision %s, want %s", got, want)
 		}
 		wantStatus(t, prepare(later+store.RestoreStep), http.StatusConflict, wire.NotApplied)
 	})
 }
 
-// The same backup must not undo what clients have done, even if their slots are empty again.
+// The same backup must not undo what clients have done, even if their shards are empty again.
 func TestRestoreDoesNotGoOnAfterADelete(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 2, 1)

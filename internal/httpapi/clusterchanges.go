@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/gorilla/mux"
 
 	"github.com/kvorum/kvorum/internal/httpio"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/manager"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -123,23 +123,37 @@ func (h clusterHandlers) transfer(w http.ResponseWriter, req *http.Request) erro
 }
 
 func (h clusterHandlers) split(w http.ResponseWriter, req *http.Request) error {
-	query, err := httpio.ParseQuery(req.URL.RawQuery, "a split", "slots")
+	query, err := httpio.ParseQuery(req.URL.RawQuery, "a split", "by", "slots")
 	if err != nil {
 		return err
+	}
+	by := wire.SplitBy(query.Get("by"))
+	if query.Has("by") && by != wire.BySize && by != wire.ByLoad {
+		return wire.Invalid("by %s is unknown: use size or load, or leave it out", kv.Quote(string(by)))
+	}
+	expected, err := store.ParsePlaceSet(query.Get("slots"))
+	if err != nil {
+		return wire.Invalid("slots: %v", err)
 	}
 	shard, err := h.shardOfPath(req)
 	if err != nil {
 		return err
 	}
-	slots, err := h.manager.Shards.PlanSplit(shard)
+	leaving, err := h.manager.Shards.PlanSplit(req.Context(), shard, by)
 	if err != nil {
 		return err
 	}
-	if query.Has("slots") && query.Get("slots") != formatSlots(slots) {
+	if query.Has("slots") && expected != leaving {
 		return wire.Errorf(wire.CodeConflict, "a split of shard %d would now hand over other slots than you named: it may have been split meanwhile", shard)
 	}
-	reply, err := h.manager.Shards.StartSplit(req.Context(), shard, slots)
+	reply, err := h.manager.Shards.StartSplit(req.Context(), shard, leaving)
 	return httpio.ReplyJSON(w, reply, err)
+}
+
+// splitPreview is what would leave a shard, for the console.
+type splitPreview struct {
+	Slots   store.PlaceSet       `json:"slots"`
+	Buckets [store.SlotCount]int `json:"buckets"` // how many of each slot
 }
 
 func (h clusterHandlers) splitPlan(w http.ResponseWriter, req *http.Request) error {
@@ -147,17 +161,12 @@ func (h clusterHandlers) splitPlan(w http.ResponseWriter, req *http.Request) err
 	if err != nil {
 		return err
 	}
-	slots, err := h.manager.Shards.PlanSplit(shard)
-	return httpio.ReplyJSON(w, formatSlots(slots), err)
-}
-
-// formatSlots lists slots in ascending order, such as "3,9,15".
-func formatSlots(slots store.SlotSet) string {
-	var numbers []string
-	for slot := range slots.All() {
-		numbers = append(numbers, strconv.Itoa(int(slot)))
+	leaving, err := h.manager.Shards.PlanSplit(req.Context(), shard, "")
+	preview := splitPreview{Slots: leaving}
+	for first, last := range leaving.Ranges {
+		preview.Buckets[first.Slot()] += int(last-first) + 1
 	}
-	return strings.Join(numbers, ",")
+	return httpio.ReplyJSON(w, preview, err)
 }
 
 func (h clusterHandlers) snapshot(w http.ResponseWriter, req *http.Request) error {

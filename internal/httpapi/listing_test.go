@@ -20,7 +20,7 @@ func testListingCutShortHasCursor(t *testing.T) {
 	f.nodes[0].set(func() {
 		f.nodes[0].other["/v1/shard/scan"] = func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", ndjson)
-			_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Slots: store.AllSlots()})
+			_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Places: store.AllPlaces()})
 			for _, key := range []string{"a", "b", "c"} {
 				_ = json.NewEncoder(w).Encode(wire.Entry{Key: []byte(key), Value: []byte("v"), Revision: 1})
 			}
@@ -44,11 +44,11 @@ func TestListingNeedsAllSlots(t *testing.T) { memnet.Test(t, testListingNeedsAll
 func testListingNeedsAllSlots(t *testing.T) {
 	f := newFakeCluster(t, 1, nil)
 	f.lead(0)
-	owned := store.AllSlots()
-	list := func(slots store.SlotSet) reply {
+	owned := store.AllPlaces()
+	list := func(slots store.PlaceSet) reply {
 		f.nodes[0].set(func() {
 			f.nodes[0].other["/v1/shard/scan"] = func(w http.ResponseWriter, _ *http.Request) {
-				_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Slots: slots})
+				_ = json.NewEncoder(w).Encode(kv.ScanHeader{Index: 7, Places: slots})
 				_ = json.NewEncoder(w).Encode(wire.End{Complete: true})
 			}
 		})
@@ -57,8 +57,7 @@ func testListingNeedsAllSlots(t *testing.T) {
 	if r := list(owned); r.status != 200 {
 		t.Fatalf("all slots: %d %s", r.status, r.body)
 	}
-	owned[3] = 0
-	if r := list(owned); r.status != 503 {
-		t.Errorf("without eight slots: %d %s", r.status, r.body)
+	if r := list(owned.Without(store.PlaceRange(300, 300))); r.status != 503 {
+		t.Errorf("without one bucket: %d %s", r.status, r.body)
 	}
 }

@@ -238,7 +238,7 @@ func TestWatchWithoutHistory(t *testing.T) {
 }
 
 // TestWatchDuringRestore: a watch sees the rows that a restore stores, though they have old
-// revisions, and can go on after a break. After the first ordinary write it has to begin anew once.
+// revisions, and can go on after a break.
 func TestWatchDuringRestore(t *testing.T) {
 	t.Parallel()
 	c := openCluster(t, memdir.New(t), 2, 1, longTimeouts())
@@ -265,9 +265,9 @@ func TestWatchDuringRestore(t *testing.T) {
 	if _, err := writer.Put(t.Context(), "4a", []byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	second.want("put 4a=x@102")
-	all(seen.ID).want("put 3a=x@7", "put 4a=x@102", "ready")
-	all("").want("put 1a=x@7", "put 2a=x@7", "put 3a=x@7", "put 4a=x@102", "ready")
+	second.want("put 4a=x@104")
+	all(seen.ID).want("put 3a=x@7", "put 4a=x@104", "ready")
+	all("").want("put 1a=x@7", "put 2a=x@7", "put 3a=x@7", "put 4a=x@104", "ready")
 }
 
 // TestRefusedWatchLeavesNothing: one shard no longer knows the position, and the watches of the

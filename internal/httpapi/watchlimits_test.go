@@ -91,6 +91,7 @@ func TestBusyWatchGoesOnAfterManyOtherChanges(t *testing.T) {
 func routerWithChanges(t *testing.T, memory *budget.Budget) (base string) {
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
+		_ = json.NewEncoder(w).Encode(0) // where the subscription starts
 		for i := range uint64(changesOfNode) {
 			change := &kv.KeyChange{Kind: wire.EventPut, Revision: i + 1, Key: []byte("k"), Value: []byte(strings.Repeat("x", 20_000))}
 			_ = json.NewEncoder(w).Encode(kv.WatchUpdate{Change: change})

@@ -51,8 +51,8 @@ func TestQuietWatchSurvivesSplitOfBusyShard(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second) // virtual time, in which the split ends
 		c.put(t, c.front(), "watched-a", "v")
-		atNode.want("put watched-a=v@1")
-		atRouter.want("put watched-a=v@1")
+		atNode.want("put watched-a=v@31")
+		atRouter.want("put watched-a=v@31")
 	})
 }
 
@@ -81,7 +81,7 @@ func TestQuietWatchGoesOnAfterItsNodeStops(t *testing.T) {
 	})
 }
 
-// TestWatchGoesOnAfterEachEventOfARestore: restored rows do not raise the revision of their slot,
+// TestWatchGoesOnAfterEachEventOfARestore: restored rows keep their old revisions,
 // and the watch sees only some of them.
 func TestWatchGoesOnAfterEachEventOfARestore(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
@@ -107,12 +107,12 @@ func TestWatchGoesOnAfterEachEventOfARestore(t *testing.T) {
 		restore("other-a", 0)
 		restore("w1a", 2000)
 		next("put w1a=x@7")
-		next("expired w1a@101")
+		next("expired w1a@103")
 		restore("w2a", 0)
 		next("put w2a=x@7")
 		c.put(t, c.front(), "other-a", "y")
 		c.put(t, c.front(), "w2a", "y")
-		next("put w2a=y@104")
+		next("put w2a=y@106")
 	})
 }
 
@@ -144,5 +144,26 @@ func TestWatchResumesWithoutHistoryIfItMissedNothing(t *testing.T) {
 		c.put(t, c.front(), "quiet-b", "w")
 		byKey.want("put quiet-b=w@35")
 		byPrefix.want("put quiet-b=w@35")
+	})
+}
+
+// The old shard comes first when a watch resumes. The ids of its events must not make the watch
+// seem to have seen the changes that the new shard has inherited.
+func TestWatchGoesOnAfterEachEventAroundASplit(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := memoryCluster(t, 1, 1)
+		kv := connectInMemory(t, c.front())
+		id := watch(t, kv, client.WatchOptions{Prefix: "w"}).want("ready").ID
+		c.put(t, c.front(), "w-a", "moves")
+		c.put(t, c.front(), "w-b", "stays")
+		if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/cluster/shards/0/split"}); r.status != http.StatusOK {
+			t.Fatalf("split: %d %s", r.status, r.body)
+		}
+		time.Sleep(10 * time.Second) // virtual time, in which the split ends
+		c.put(t, c.front(), "w-b", "later")
+		c.put(t, c.front(), "w-a", "later")
+		for _, event := range []string{"put w-b=stays@2", "put w-b=later@3", "put w-a=moves@1", "put w-a=later@3", "ready"} {
+			id = watch(t, connectInMemory(t, c.base(c.leader(t, 0))), client.WatchOptions{Prefix: "w", After: id}).want(event).ID
+		}
 	})
 }

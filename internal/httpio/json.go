@@ -3,7 +3,6 @@ package httpio
 import (
 	"encoding/json"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/budget"
@@ -61,9 +60,6 @@ func Fail(w http.ResponseWriter, err error) {
 	h := w.Header()
 	if failure.Leader != "" {
 		h[wire.HeaderLeader] = []string{failure.Leader}
-	}
-	if failure.MovedTo != 0 {
-		h[wire.HeaderMovedTo] = []string{strconv.FormatUint(uint64(failure.MovedTo), 10)}
 	}
 	failure.Problem().Write(w)
 }

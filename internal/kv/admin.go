@@ -17,6 +17,13 @@ type ReplicaAdmin interface {
 	CommittedMembers(ctx context.Context) (store.Configuration, error)
 	// Snapshot takes a snapshot and returns its log index.
 	Snapshot(ctx context.Context) (uint64, error)
+	// Sizes returns the bytes in each bucket. It reads all keys.
+	Sizes(ctx context.Context) (Weights, error)
+	// Loads counts the reads and writes that this replica answers in each bucket, for some time.
+	Loads(ctx context.Context, during time.Duration) (Weights, error)
+	// PrepareSplit does the slow part of a split of these places in advance. It fails with
+	// wire.CodeNotReady while an earlier call is still at work.
+	PrepareSplit(ctx context.Context, leaving store.PlaceSet) error
 
 	// For the leader.
 	Transfer(ctx context.Context, to string) (wire.TransferReply, error)

@@ -72,7 +72,7 @@ func HasWrites(requests []*Request) bool {
 }
 
 // IsForAnotherReplica reports whether a request was refused because its replica does not lead, or
-// because another shard has the slot. It was not applied.
+// because another shard has the key. It was not applied.
 func IsForAnotherReplica(err error) bool {
 	refusal, ok := err.(*wire.Error)
 	return ok && (refusal.Code == wire.CodeMisdirected || refusal.Code == wire.CodeSlotMoved)

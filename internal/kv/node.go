@@ -40,13 +40,15 @@ type NodeDetails struct {
 	FindingSeconds map[string]float64 `json:"finding_seconds"`
 }
 
-// SlotUsage says how large a slot is at one replica, and how much it was used.
+// SlotUsage says how much one replica has of a slot, and how much it was used.
 type SlotUsage struct {
-	Slot     store.Slot `json:"slot"`
-	Keys     uint64     `json:"keys"`
-	Bytes    uint64     `json:"bytes"`
-	Revision uint64     `json:"revision"` // counts the writes
-	Reads    uint64     `json:"reads"`    // of single keys, since the replica was opened
+	Shard uint32     `json:"shard"`
+	Index uint64     `json:"index"` // of the last entry that the replica has applied
+	Slot  store.Slot `json:"slot"`
+	Keys  uint64     `json:"keys"`
+	Bytes uint64     `json:"bytes"`
+	// Operations are the reads and writes that the replica has answered since it was opened.
+	Operations uint64 `json:"operations"`
 }
 
 // Contact is what a node tells another in a search for addresses.

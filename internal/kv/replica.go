@@ -21,8 +21,8 @@ type Replica interface {
 	// Propose has the leader apply one step of a transaction, or one piece of a delete by prefix.
 	Propose(ctx context.Context, command store.Command, locks LockPolicy) (Applied, error)
 	// Operations looks up an idempotency key in a linearizable view. It finds at most one record
-	// in each of the slots that the shard owns.
-	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.SlotSet, err error)
+	// in each slot.
+	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.PlaceSet, err error)
 	// Scan opens rows of one view. They must be closed.
 	Scan(context.Context, ShardScan) (Rows, ScanHeader, error)
 	// Dump opens all rows of one linearizable view. They must be closed. Only with acceptLocks may

@@ -12,16 +12,21 @@ import (
 // It is immutable, and replaced as a whole. It may be out of date: what a shard owns, its own
 // state machine knows.
 type Routing struct {
-	Table       wire.Table // as shard 0 published it; Version 0: derived from the flags
-	Function    store.SlotFunction
+	Table       wire.Table               // as shard 0 published it; Version 0: derived from the flags
 	Members     map[uint32][]wire.Member // where to reach each shard
-	Moved       map[store.Slot]uint32    // slots that went to another shard since the table was made
+	Moved       []Move                   // since the table was made, in the order in which they became known
 	Fingerprint wire.ClusterFingerprint  // of the sessions that are handed out
 }
 
 // NewRouting returns a Routing without members.
-func NewRouting(table wire.Table, function store.SlotFunction) *Routing {
-	return &Routing{Table: table, Function: function, Fingerprint: wire.FingerprintOf(table.ID)}
+func NewRouting(table wire.Table) *Routing {
+	return &Routing{Table: table, Fingerprint: wire.FingerprintOf(table.ID)}
+}
+
+// Move says that a split has handed places to a shard.
+type Move struct {
+	Places store.PlaceSet
+	To     uint32
 }
 
 // ShardOf is the shard that owns the key according to this table.
@@ -29,33 +34,42 @@ func (t *Routing) ShardOf(key []byte) (uint32, error) {
 	if len(t.Table.Slots) != store.SlotCount {
 		return 0, ErrNoTable
 	}
-	slot := t.Function.Slot(key)
-	if to, moved := t.Moved[slot]; moved {
-		return to, nil
+	for _, move := range slices.Backward(t.Moved) {
+		if move.Places.Has(store.PlaceOf(key)) {
+			return move.To, nil
+		}
 	}
-	return t.Table.Slots[slot], nil
+	shard, _ := wire.ShardOf(&t.Table, key)
+	return shard, nil
 }
 
-// SlotsByShard groups slots by the shards that own them according to this table.
-func (t *Routing) SlotsByShard(slots store.SlotSet) map[uint32]store.SlotSet {
-	groups := map[uint32]store.SlotSet{}
-	for slot := range slots.All() {
-		shard, moved := t.Moved[slot]
-		if !moved {
-			shard = t.Table.Slots[slot]
+// PlacesByShard groups places by the shards that own them according to this table.
+func (t *Routing) PlacesByShard(places store.PlaceSet) map[uint32]store.PlaceSet {
+	groups := PlacesIn(&t.Table)
+	for _, move := range t.Moved {
+		for shard, owned := range groups {
+			groups[shard] = owned.Without(move.Places)
 		}
-		group := groups[shard]
-		group.Add(slot)
-		groups[shard] = group
+		groups[move.To] = groups[move.To].Union(move.Places)
+	}
+	for shard, owned := range groups {
+		if groups[shard] = owned.Intersection(places); groups[shard] == "" {
+			delete(groups, shard)
+		}
 	}
 	return groups
 }
 
-// Shards lists those that own a slot or have registered, ascending.
+// Shards lists those that own keys or have registered, ascending.
 func (t *Routing) Shards() []uint32 {
 	seen := map[uint32]struct{}{}
 	for _, shard := range t.Table.Slots {
 		seen[shard] = struct{}{}
+	}
+	for _, division := range t.Table.Divisions {
+		for _, part := range division.Parts {
+			seen[part.Shard] = struct{}{}
+		}
 	}
 	for shard := range t.Table.Shards {
 		seen[shard] = struct{}{}
@@ -63,10 +77,10 @@ func (t *Routing) Shards() []uint32 {
 	return slices.Sorted(maps.Keys(seen))
 }
 
-// Has reports whether a shard owns a slot or has registered.
+// Has reports whether a shard owns keys or has registered.
 func (t *Routing) Has(shard uint32) bool {
 	_, registered := t.Table.Shards[shard]
-	return registered || slices.Contains(t.Table.Slots, shard)
+	return registered || t.Table.HasKeys(shard)
 }
 
 // Node finds a node of the cluster by its name.

@@ -39,18 +39,17 @@ type Listing interface {
 
 // ShardScan selects rows of one shard.
 type ShardScan struct {
-	Prefix       []byte           `json:"prefix,omitempty"`
-	After        []byte           `json:"after,omitempty"` // only keys above it; nil: from the first
-	Limit        int              `json:"limit"`           // rows at most
-	Consistency  wire.Consistency `json:"consistency"`
-	MaxStale     time.Duration    `json:"max_stale,omitempty"`
-	MinIndex     uint64           `json:"min_index,omitempty"` // the view must contain this log entry
-	WithPosition bool             `json:"position,omitempty"`  // ScanHeader.Position is needed
+	Prefix      []byte           `json:"prefix,omitempty"`
+	After       []byte           `json:"after,omitempty"` // only keys above it; nil: from the first
+	Limit       int              `json:"limit"`           // rows at most
+	Consistency wire.Consistency `json:"consistency"`
+	MaxStale    time.Duration    `json:"max_stale,omitempty"`
+	MinIndex    uint64           `json:"min_index,omitempty"` // the view must contain this log entry
 }
 
 // ScanHeader describes the view from which the rows of a ShardScan come.
 type ScanHeader struct {
-	Index    uint64          `json:"index"`              // of the last log entry in it
-	Slots    store.SlotSet   `json:"slots"`              // that the shard owned
-	Position *store.Position `json:"position,omitempty"` // where the changes begin that it lacks
+	Index    uint64         `json:"index"`    // of the last log entry in it
+	Places   store.PlaceSet `json:"places"`   // that the shard owned
+	Revision store.Revision `json:"revision"` // of the last change in it
 }

@@ -54,15 +54,17 @@ const (
 
 // ShardWatch says which keys of one shard are watched.
 type ShardWatch struct {
-	Keys  store.Keys    `json:"keys"`
-	Slots store.SlotSet `json:"slots"` // only in these; the shard must own them all
-	// After is what the watcher has seen already, in the same slots; nil: everything until now.
-	After    *store.Position `json:"after,omitempty"`
-	Previous bool            `json:"previous,omitempty"` // with the values before the changes
+	Keys   store.Keys     `json:"keys"`
+	Places store.PlaceSet `json:"places"` // only in these; the shard must own them all
+	// After is what the watcher has seen already; nil: everything until now.
+	After    store.Position `json:"after,omitempty"`
+	Previous bool           `json:"previous,omitempty"` // with the values before the changes
 }
 
 // Subscription is a watch at one replica.
 type Subscription interface {
+	// Start is the revision of the shard after which the changes in the queue begin.
+	Start() store.Revision
 	// RequestPosition makes sure that a recent position follows the changes in the queue.
 	RequestPosition()
 	// Close ends the watch. Nothing is pushed after it has returned.
@@ -74,24 +76,23 @@ var ErrTooManyWatches = errors.New("all connections for watches are in use")
 
 // KeyChange is a change of a key that is watched. It is read only.
 type KeyChange struct {
-	Kind             string     `json:"kind"` // put, deleted or expired
-	Slot             store.Slot `json:"slot"`
-	Revision         uint64     `json:"revision"`
-	Key              []byte     `json:"key"`
-	Value            []byte     `json:"value,omitempty"`             // after a put
-	TTL              uint64     `json:"ttl_ms,omitempty"`            // of a put: how long the key lives
-	Deadline         uint64     `json:"deadline,omitempty"`          // of a put: see store.Row
-	PreviousRevision uint64     `json:"previous_revision,omitempty"` // 0: the key was absent
-	PreviousValue    []byte     `json:"previous_value,omitempty"`
-	RestoredRows     *uint64    `json:"restored_rows,omitempty"` // see store.Change.RestoredRows
+	Kind             string              `json:"kind"`     // put, deleted or expired
+	At               store.ShardRevision `json:"at"`       // see store.Change.Revision
+	Revision         uint64              `json:"revision"` // of the key
+	Key              []byte              `json:"key"`
+	Value            []byte              `json:"value,omitempty"`             // after a put
+	TTL              uint64              `json:"ttl_ms,omitempty"`            // of a put: how long the key lives
+	Deadline         uint64              `json:"deadline,omitempty"`          // of a put: see store.Row
+	PreviousRevision uint64              `json:"previous_revision,omitempty"` // 0: the key was absent
+	PreviousValue    []byte              `json:"previous_value,omitempty"`
 }
 
 // WatchUpdate is what a replica tells a watcher. One of its fields is set.
 type WatchUpdate struct {
 	Change *KeyChange `json:"change,omitempty"`
 	// Position: the watcher has got all changes up to here.
-	Position *store.Position `json:"position,omitempty"`
-	// Err ends the watch. With CodeSlotMoved another shard has some of the slots, and the watcher
+	Position *store.ShardRevision `json:"position,omitempty"`
+	// Err ends the watch. With CodeSlotMoved another shard has some of the keys, and the watcher
 	// can go on there after its position. With CodeWatchGap this replica does not have all changes.
 	Err *wire.Error `json:"error,omitempty"`
 }

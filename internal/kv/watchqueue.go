@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -69,7 +68,7 @@ func (q *WatchQueue) PushCopy(update WatchUpdate) {
 // What updates take in memory besides keys and values, in bytes.
 const (
 	changeOverhead = 200
-	positionBytes  = 8*store.SlotCount + 256
+	positionBytes  = 64
 )
 
 func (c *KeyChange) bytes() int { return len(c.Key) + len(c.Value) + len(c.PreviousValue) }

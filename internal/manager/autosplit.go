@@ -64,7 +64,7 @@ func (a *autoSplitter) splitIfNeeded(ctx context.Context, o observation) {
 	if !o.table.Settings.AutoSplit || len(o.table.Splits) > 0 || !o.allReplicasServe() {
 		return
 	}
-	wanted, found := placement.NextSplit(o.cluster, placement.SplitLimits{Bytes: a.limits.Bytes, Load: a.limits.Load, After: a.limits.After, Shards: store.SlotCount})
+	wanted, found := placement.NextSplit(o.cluster, placement.SplitLimits{Bytes: a.limits.Bytes, Load: a.limits.Load, After: a.limits.After, Shards: store.MaxShards})
 	if !found {
 		return
 	}

@@ -67,6 +67,8 @@ type fakeNode struct {
 	status  wire.NodeStatus             // of its replica
 	onCall  func(context.Context) error // runs in each call to the node; may be nil
 	changes []any                       // that its replica has received
+
+	stillPreparing error // what its replica answers to PrepareSplit
 }
 
 func (n *fakeNode) call(ctx context.Context) error {
@@ -104,4 +106,8 @@ func (r fakeReplica) ChangeNode(_ context.Context, c kv.NodeChange) error { retu
 
 func (r fakeReplica) ChangeSplit(_ context.Context, kind store.CommandKind, s store.Split) (store.Split, error) {
 	return s, r.record(kind)
+}
+
+func (r fakeReplica) PrepareSplit(context.Context, store.PlaceSet) error {
+	return r.node.stillPreparing
 }

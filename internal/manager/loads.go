@@ -77,59 +77,58 @@ func (l *loads) settled(now time.Time) bool {
 	return true
 }
 
-// slotLoad is the size and load of a slot.
+// slotLoad is the size and load of what one shard has of a slot.
 type slotLoad struct {
-	Keys  uint64  `json:"keys"`
-	Bytes uint64  `json:"bytes"`
-	Load  float64 `json:"load"` // reads and writes per second
+	Shard uint32     `json:"shard"`
+	Slot  store.Slot `json:"slot"`
+	Keys  uint64     `json:"keys"`
+	Bytes uint64     `json:"bytes"`
+	Load  float64    `json:"load"` // reads and writes per second
 }
 
 // slotLoads computes the loads of slots from the counters of their replicas.
 type slotLoads struct {
 	at       time.Time
-	counters map[slotOnNode]kv.SlotUsage
-	newest   [store.SlotCount]uint64 // revisions
+	counters map[slotOnNode]uint64
+}
+
+type slotOfShard struct {
+	slot  store.Slot
+	shard uint32
 }
 
 type slotOnNode struct {
-	slot store.Slot
+	slotOfShard
 	node string
 }
 
-const (
-	// maxLoadInterval: an average over a longer time is not the present load.
-	maxLoadInterval = 15 * time.Second
-	// maxWrites is more than a slot takes in that time. A restore raises revisions by even more.
-	maxWrites = 1 << 32
-)
+// maxLoadInterval: an average over a longer time is not the present load.
+const maxLoadInterval = 15 * time.Second
 
-// note takes what the nodes say at now, and returns the loads since the last call.
-func (l *slotLoads) note(nodes []kv.NodeDetails, now time.Time) (loads [store.SlotCount]slotLoad) {
+// note takes what the nodes say at now, and returns the loads since the last call. Sizes are those
+// of each shard's newest replica. It leaves out slots without data and load.
+func (l *slotLoads) note(nodes []kv.NodeDetails, now time.Time) (loads []slotLoad) {
 	before := *l
-	*l = slotLoads{at: now, counters: map[slotOnNode]kv.SlotUsage{}}
-	var reads [store.SlotCount]uint64
-	var knownBefore store.SlotSet
+	*l = slotLoads{at: now, counters: map[slotOnNode]uint64{}}
+	passed := now.Sub(before.at)
+	newest, operations := map[uint32]uint64{}, map[slotOfShard]uint64{}
 	for _, node := range nodes {
 		for _, usage := range node.Slots {
-			slot, at := usage.Slot, slotOnNode{usage.Slot, node.Name}
-			l.counters[at] = usage
-			if usage.Revision >= l.newest[slot] {
-				l.newest[slot], loads[slot].Keys, loads[slot].Bytes = usage.Revision, usage.Keys, usage.Bytes
-			}
-			if old, known := before.counters[at]; known {
-				knownBefore.Add(slot)
-				reads[slot] += usage.Reads - min(old.Reads, usage.Reads) // a restart resets the counter
+			at := slotOnNode{slotOfShard{usage.Slot, usage.Shard}, node.Name}
+			l.counters[at], newest[usage.Shard] = usage.Operations, max(newest[usage.Shard], usage.Index)
+			if old, known := before.counters[at]; known && passed > 0 && passed <= maxLoadInterval {
+				operations[at.slotOfShard] += usage.Operations - min(old, usage.Operations) // a restart resets the counter
 			}
 		}
 	}
-	passed := now.Sub(before.at)
-	if passed <= 0 || passed > maxLoadInterval {
-		return loads
-	}
-	for slot := range loads {
-		writes := l.newest[slot] - min(before.newest[slot], l.newest[slot])
-		if knownBefore.Has(store.Slot(slot)) && writes < maxWrites {
-			loads[slot].Load = math.Round(10*float64(reads[slot]+writes)/passed.Seconds()) / 10
+	listed := map[slotOfShard]bool{}
+	for _, node := range nodes {
+		for _, usage := range node.Slots {
+			at := slotOfShard{usage.Slot, usage.Shard}
+			if usage.Index == newest[usage.Shard] && !listed[at] && usage.Bytes+operations[at] > 0 {
+				load := math.Round(10*float64(operations[at])/max(passed, time.Millisecond).Seconds()) / 10
+				listed[at], loads = true, append(loads, slotLoad{usage.Shard, usage.Slot, usage.Keys, usage.Bytes, load})
+			}
 		}
 	}
 	return loads

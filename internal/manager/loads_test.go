@@ -42,8 +42,8 @@ func TestLoadsAreSlowAverages(t *testing.T) {
 }
 
 func TestLoadOfASlot(t *testing.T) {
-	node := func(name string, revision, reads uint64) kv.NodeDetails {
-		return kv.NodeDetails{Name: name, Slots: []kv.SlotUsage{{Slot: 7, Revision: revision, Reads: reads}}}
+	node := func(name string, operations uint64) kv.NodeDetails {
+		return kv.NodeDetails{Name: name, Slots: []kv.SlotUsage{{Slot: 7, Bytes: 1, Operations: operations}}}
 	}
 	var loads slotLoads
 	for i, step := range []struct {
@@ -51,14 +51,17 @@ func TestLoadOfASlot(t *testing.T) {
 		nodes []kv.NodeDetails
 		want  float64
 	}{
-		{"the first counters", []kv.NodeDetails{node("a", 100, 50), node("b", 100, 50)}, 0},
-		{"writes count once, reads at each node", []kv.NodeDetails{node("a", 110, 52), node("b", 109, 54)}, 8},
-		{"a node has restarted, another is new", []kv.NodeDetails{node("a", 110, 0), node("c", 110, 900)}, 0},
+		{"the first counters", []kv.NodeDetails{node("a", 50), node("b", 50)}, 0},
+		{"all nodes count", []kv.NodeDetails{node("a", 62), node("b", 54)}, 8},
+		{"a node has restarted, another is new", []kv.NodeDetails{node("a", 0), node("c", 900)}, 0},
 		{"nobody answers", nil, 0},
-		{"they are back", []kv.NodeDetails{node("a", 110, 0)}, 0},
-		{"a restore", []kv.NodeDetails{node("a", 1<<40, 0)}, 0},
+		{"they are back", []kv.NodeDetails{node("a", 0)}, 0},
 	} {
-		if got := loads.note(step.nodes, time.Unix(2*int64(i), 0))[7].Load; got != step.want {
+		got := 0.0
+		for _, slot := range loads.note(step.nodes, time.Unix(2*int64(i), 0)) {
+			got += slot.Load
+		}
+		if got != step.want {
 			t.Errorf("%s: %v a second, want %v", step.what, got, step.want)
 		}
 	}

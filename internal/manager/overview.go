@@ -9,7 +9,6 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -20,14 +19,14 @@ const (
 
 // Overview is all that the console shows of the cluster.
 type Overview struct {
-	Waiting  string                    `json:"waiting,omitempty"` // why nothing else is known
-	Table    wire.Table                `json:"table"`
-	Nodes    []*diagnosis.Node         `json:"nodes"`
-	Shards   []shardOverview           `json:"shards"`
-	Slots    [store.SlotCount]slotLoad `json:"slots"`
-	Survival string                    `json:"survival"` // which failures the cluster survives, for people
-	Plan     wire.PlacementPlan        `json:"plan"`
-	Findings []diagnosis.Finding       `json:"findings,omitempty"`
+	Waiting  string              `json:"waiting,omitempty"` // why nothing else is known
+	Table    wire.Table          `json:"table"`
+	Nodes    []*diagnosis.Node   `json:"nodes"`
+	Shards   []shardOverview     `json:"shards"`
+	Slots    []slotLoad          `json:"slots,omitempty"`
+	Survival string              `json:"survival"` // which failures the cluster survives, for people
+	Plan     wire.PlacementPlan  `json:"plan"`
+	Findings []diagnosis.Finding `json:"findings,omitempty"`
 }
 
 type shardOverview struct {

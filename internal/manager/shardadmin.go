@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/store"
@@ -99,63 +101,90 @@ func noSnapshot(shard uint32, errs []error) error {
 	return wire.Errorf(wire.CodeUnreachable, "no replica of shard %d took a snapshot: %v", shard, errs[0])
 }
 
-// StartSplit records a split in the slot table, with the slots from PlanSplit. It does not wait for
-// the split to be carried out.
-func (a *ShardAdmin) StartSplit(ctx context.Context, shard uint32, slots store.SlotSet) (wire.SplitReply, error) {
+// StartSplit records a split in the slot table, with the places from PlanSplit. It does not wait
+// for the split to be carried out.
+func (a *ShardAdmin) StartSplit(ctx context.Context, shard uint32, leaving store.PlaceSet) (wire.SplitReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: store.Shard(shard), Slots: slots})
-	return wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: slots.Len()}, err
+	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: store.Shard(shard), Places: leaving})
+	return wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: kv.SlotsIn(leaving)}, err
 }
 
 // divideFor says what would leave a shard in an automatic split. It fails like PlanSplit.
-func (a *ShardAdmin) divideFor(_ context.Context, wanted placement.Split) (store.Split, error) {
-	slots, err := a.PlanSplit(uint32(wanted.Shard))
-	return store.Split{Parent: store.Shard(wanted.Shard), Slots: slots}, err
+func (a *ShardAdmin) divideFor(ctx context.Context, wanted placement.Split) (store.Split, error) {
+	by := wire.BySize
+	if wanted.ByLoad {
+		by = wire.ByLoad
+	}
+	leaving, err := a.PlanSplit(ctx, uint32(wanted.Shard), by)
+	return store.Split{Parent: store.Shard(wanted.Shard), Places: leaving}, err
 }
 
-// PlanSplit returns the slots that would leave a shard, or CodeConflict if it cannot split now.
-func (a *ShardAdmin) PlanSplit(shard uint32) (store.SlotSet, error) {
-	slots := slotsToHandOver(a.dir.Routing().Table, shard)
-	if slots.Len() == 0 {
-		return slots, wire.Errorf(wire.CodeConflict, "shard %d has one slot only, and a slot can't be split: create the cluster with --slot-function hash if keys end alike", shard)
+// PlanSplit returns the places that would leave a shard. It fails with CodeConflict if the shard
+// cannot split now, or if a split by size or load would not help. It changes nothing.
+func (a *ShardAdmin) PlanSplit(ctx context.Context, shard uint32, by wire.SplitBy) (store.PlaceSet, error) {
+	table := a.dir.Routing().Table
+	all := kv.PlacesIn(&table)
+	switch {
+	case isSplitting(table, shard):
+		return "", wire.Errorf(wire.CodeConflict, "another split of shard %d is not finished: 'kvorum cluster status' shows which nodes it waits for", shard)
+	case all[shard].Len() < 2:
+		return "", wire.Errorf(wire.CodeConflict, "shard %d has only one bucket of one slot, which cannot be split", shard)
+	case len(all) >= store.MaxShards:
+		return "", wire.Errorf(wire.CodeConflict, "the cluster has %d shards, which is the limit", len(all))
+	case by == "":
+		return halfOfPlaces(&table, shard), nil
 	}
-	if isSplitting(a.dir.Routing().Table, shard) {
-		return slots, wire.Errorf(wire.CodeConflict, "another split of shard %d is not finished: 'kvorum cluster status' shows which nodes it waits for", shard)
+	weights, err := a.weigh(ctx, shard, by)
+	if err != nil {
+		return "", kv.ReadError(err)
 	}
-	return slots, nil
+	leaving, problem := halfOfWeight(all[shard], weights)
+	if problem != "" {
+		return "", wire.Errorf(wire.CodeConflict, "a split of shard %d by %s would not help: %s", shard, by, problem)
+	}
+	return leaving, nil
 }
 
-// slotsToHandOver are the slots that leave a shard when it splits. They follow linear hashing:
-// after each of N shards has split once, in their order, the shard of a slot is slot % 2N.
-func slotsToHandOver(table wire.Table, shard uint32) (leave store.SlotSet) {
-	var owned []int
-	for slot, owner := range table.Slots {
-		if owner == shard {
-			owned = append(owned, slot)
-		}
+// loadSampleTime is for how long the requests of a shard are counted.
+const loadSampleTime = time.Second
+
+// weigh finds out where the data or the load of a shard is.
+func (a *ShardAdmin) weigh(ctx context.Context, shard uint32, by wire.SplitBy) (sizes kv.Weights, err error) {
+	if by == wire.ByLoad {
+		return a.loads(ctx, shard)
 	}
-	if len(owned) < 2 {
-		return leave
-	}
-	modulus := int(max(table.ShardCount, 1))
-	for allAlike(owned, modulus) { // ends: at 256 at the latest no two slots are alike
-		modulus *= 2
-	}
-	for _, slot := range owned {
-		if slot%modulus != owned[0]%modulus {
-			leave.Add(store.Slot(slot))
-		}
-	}
-	return leave
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	err = a.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
+		sizes, err = to.Admin.Sizes(ctx)
+		return err
+	})
+	return sizes, err
 }
 
-// allAlike reports whether all slots have the same remainder.
-func allAlike(slots []int, modulus int) bool {
-	for _, slot := range slots {
-		if slot%modulus != slots[0]%modulus {
-			return false
+// loads adds up the counts of all replicas that answer, since each of them serves reads.
+func (a *ShardAdmin) loads(ctx context.Context, shard uint32) (kv.Weights, error) {
+	during := min(loadSampleTime, a.timeout/4)
+	ctx, cancel := context.WithTimeout(ctx, 2*during)
+	defer cancel()
+	targets := a.dir.Targets(shard)
+	for _, reader := range a.dir.Routing().Table.ReadReplicas[shard] {
+		if to := a.dir.TargetFor(shard, reader); !slices.Contains(targets, to) {
+			targets = append(targets, to)
 		}
 	}
-	return true
+	counts := make([]kv.Weights, len(targets))
+	err := await.All(targets, func(i int, to kv.Target) (err error) {
+		counts[i], err = to.Admin.Loads(ctx, during)
+		return err
+	})
+	sum := kv.Weights{}
+	for _, of := range counts {
+		sum.Add(of)
+	}
+	if len(sum) == 0 && err != nil {
+		return nil, wire.Errorf(wire.CodeUnreachable, "the load of shard %d is not known (%v): try again", shard, err)
+	}
+	return sum, nil
 }

@@ -92,7 +92,7 @@ func waitsForShard0(split store.Split, all []store.Split) bool {
 }
 
 // haveSettled reports whether each new shard has a leader, and its replicas that answer have a
-// snapshot. The next split begins only then: slots take no writes until their new shard has a
+// snapshot. The next split begins only then: keys take no writes until their new shard has a
 // leader, and first snapshots and new shards that start at the same time would delay that.
 func (sp *splitter) haveSettled(ctx context.Context, table store.Table) bool {
 	ctx, cancel := context.WithTimeout(ctx, sp.timeout)
@@ -156,27 +156,48 @@ func mayReleaseSnapshot(replicas []*wire.NodeStatus) bool {
 // prepareTimeout is how long one node may take to prepare its replica.
 const prepareTimeout = 3 * time.Second
 
-// prepareSplit has the nodes of a shard prepare their replicas of the new one, so that its slots
+// prepareSplit has the nodes of a shard prepare their replicas of the new one, so that its keys
 // are without a leader for as short as possible. It fails if a majority could not.
 func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, split store.Split) error {
+	ready, err := sp.prepareReplicas(ctx, members, split)
+	if err != nil {
+		return err
+	}
+	// The second round catches up with the writes during the first, which may take long. A node
+	// that has just answered is waited for: unprepared, it would stop applying entries for that
+	// time.
+	ctx, cancel := context.WithTimeout(ctx, sp.timeout/3)
+	defer cancel()
+	for range 2 {
+		if err := await.All(ready, func(_ int, m store.Member) error {
+			return sp.dir.TargetFor(uint32(split.Parent), wire.Member(m)).Admin.PrepareSplit(ctx, split.Places)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepareReplicas returns the members whose nodes have made the files of the new replica.
+func (sp *splitter) prepareReplicas(ctx context.Context, members []store.Member, split store.Split) (ready []store.Member, err error) {
 	// An unreachable node must leave time for the split itself.
 	ctx, cancel := context.WithTimeout(ctx, min(prepareTimeout, sp.timeout/3))
 	defer cancel()
 	parent := uint32(split.Parent)
 	request := wire.NewReplica{Shard: uint32(split.NewShard), Parent: &parent}
-	errs := make([]error, len(members))
-	var preparing sync.WaitGroup
+	errs := await.Each(members, func(_ int, m store.Member) error {
+		_, err := sp.dir.Node(wire.Node{Name: m.ID, PeerAddress: m.PeerAddress}).AddReplica(ctx, request)
+		return err
+	})
 	for i, m := range members {
-		preparing.Go(func() {
-			_, errs[i] = sp.dir.Node(wire.Node{Name: m.ID, PeerAddress: m.PeerAddress}).AddReplica(ctx, request)
-		})
+		if errs[i] == nil {
+			ready = append(ready, m)
+		}
 	}
-	preparing.Wait()
-	failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
-	if 2*len(failed) >= len(members) && len(members) > 0 {
-		return errors.Join(failed...)
+	if 2*len(ready) <= len(members) && len(members) > 0 {
+		return nil, errors.Join(errs...)
 	}
-	return nil
+	return ready, nil
 }
 
 // hasSplit reports whether the old shard has executed a split whose reply was lost. Then there is
@@ -213,7 +234,7 @@ func (sp *splitter) advanceSplit(ctx context.Context, table store.Table, split s
 	if _, err := changeSplit(ctx, sp.shards, 0, store.CommandAdvanceSplit, next); err != nil {
 		return err
 	}
-	sp.log.Info("a split goes on", "shard", parent, "new_shard", split.NewShard, "slots", split.Slots.Len(), "state", next.State)
+	sp.log.Info("a split goes on", "shard", parent, "new_shard", split.NewShard, "slots", float64(kv.SlotsIn(split.Places)), "state", next.State)
 	return nil
 }
 

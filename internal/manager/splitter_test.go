@@ -80,3 +80,17 @@ func TestSplitGoesOnWithoutAllPreparations(t *testing.T) {
 		})
 	}
 }
+
+// A replica that divides a large slot in the split entry applies nothing else meanwhile.
+func TestSplitWaitsForAReplicaThatStillPrepares(t *testing.T) {
+	c := newFakeCluster("a", "b", "c")
+	sp := splitter{dir: c, shards: c, timeout: time.Second, log: discardLog()}
+	table := store.Table{Shards: map[store.Shard][]store.Member{0: {{ID: "a"}, {ID: "b"}, {ID: "c"}}}}
+	for _, refusal := range []error{wire.Errorf(wire.CodeNotReady, "still preparing"), nil} {
+		c.leader.stillPreparing = refusal
+		err := sp.advanceSplit(t.Context(), table, store.Split{NewShard: 2, Epoch: 2, State: store.SplitPlanned})
+		if slices.Contains(c.leader.changes, any(store.CommandSplit)) != (refusal == nil) {
+			t.Errorf("after %v: commands %v (%v)", refusal, c.leader.changes, err)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -86,12 +87,7 @@ func (s *Status) statusOfKnownReplicas(ctx context.Context, shard uint32) wire.S
 	voters, readers := routing.Members[shard], routing.Table.ReadReplicas[shard]
 	members := slices.Concat(voters, readers)
 	all := make([]wire.ReplicaStatus, len(members))
-	status := wire.ShardStatus{Shard: shard, Replicas: all[:len(voters):len(voters)], ReadReplicas: all[len(voters):]}
-	for _, owner := range routing.Table.Slots {
-		if owner == shard {
-			status.Slots++
-		}
-	}
+	status := wire.ShardStatus{Shard: shard, Slots: kv.SlotsIn(kv.PlacesIn(&routing.Table)[shard]), Replicas: all[:len(voters):len(voters)], ReadReplicas: all[len(voters):]}
 	var calls sync.WaitGroup
 	for i, member := range members {
 		calls.Go(func() {

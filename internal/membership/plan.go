@@ -107,7 +107,7 @@ func (p *Plan) Disks() map[string]string {
 
 // check returns an error unless the plan makes sense: it comes from another node.
 func (p *Plan) check() error {
-	if p.ID == "" || len(p.Nodes) == 0 || len(p.Shards) != int(p.ShardCount) || p.ShardCount < 1 || p.ShardCount > store.SlotCount {
+	if p.ID == "" || len(p.Nodes) == 0 || len(p.Shards) != int(p.ShardCount) || p.ShardCount < 1 || p.ShardCount > store.MaxShards {
 		return fmt.Errorf("the plan of cluster %q is incomplete", p.ID)
 	}
 	if _, err := store.ParseSlotFunction(p.SlotFunction); err != nil {

@@ -76,7 +76,7 @@ type Config struct {
 }
 
 // MaxShards is how many shards a cluster can have.
-const MaxShards = store.SlotCount
+const MaxShards = store.MaxShards
 
 // Defaults of Config.
 const (

@@ -64,8 +64,8 @@ type Dev struct {
 
 // OpenDev starts the cluster. The same DataDir may be opened again on other ports.
 func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
-	if cfg.Shards < 1 || cfg.Shards > store.SlotCount || cfg.Nodes < 1 || cfg.Nodes > 9 {
-		return nil, fmt.Errorf("%d shards on %d nodes: give 1-%d shards and 1-9 nodes", cfg.Shards, cfg.Nodes, store.SlotCount)
+	if cfg.Shards < 1 || cfg.Shards > store.MaxShards || cfg.Nodes < 1 || cfg.Nodes > 9 {
+		return nil, fmt.Errorf("%d shards on %d nodes: give 1-%d shards and 1-9 nodes", cfg.Shards, cfg.Nodes, store.MaxShards)
 	}
 	storage := Config{DataDir: cfg.DataDir, SlotFunction: cfg.SlotFunction, Tuning: cfg.Tuning}
 	if err := errors.Join(checkAddress("--listen", cfg.Listen), storage.checkStorage(), cfg.Limits.Timing.withDefaults().Validate()); err != nil {

@@ -126,8 +126,8 @@ func testStatusWarnsWhileMostKeysEndAlike(t *testing.T) {
 		want   string
 	}{
 		{"a%d.json", ""}, // too few to say
-		{"b%d.json", `100 % of all keys end with "n"`},
-		{"c%d", `67 % of all keys end with "n"`},
+		{"b%d.json", "shard 0 has 100 % of all keys"},
+		{"c%d", "shard 0 has 83 % of all keys"},
 		{"d%d", ""},
 	} {
 		var batch []wire.BatchOperation

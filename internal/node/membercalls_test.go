@@ -29,7 +29,7 @@ var callValues = map[byte][]string{
 	'#': {"0", "1", "2", "3", "4", "5", "9", "16", "36", "38", "39", "40", "48", "255", "256", "1099511627776", "4294967295", "18446744073709551615", "-1"},
 	'$': {"", "n1", "n2", "n1~1", "a", "b", "00", "..", "127.0.0.1:7080", "127.0.0.2:7080", strings.Repeat("a", 300), strings.Repeat("a", 2000)},
 	'^': {"", "Yg==", "YQ==", "YWI=", strings.Repeat("YWFh", 400)}, // in base64
-	'@': {store.SlotsOf('b').String(), store.SlotsOf('a').String(), store.SlotsOf('b', 'd').String(), store.SlotSet{}.String(), store.AllSlots().String()},
+	'@': {store.WholeSlots('b').String(), store.WholeSlots('a').String(), store.WholeSlots('b', 'd').String(), "", store.AllPlaces().String(), "98:0-127"},
 	'!': {"false", "true"},
 	'%': {"\x02", "\x00", "\x01", "\x03", "\x04", "\x05", "\x06", "\x7f"}, // a number in a frame
 }
@@ -47,9 +47,11 @@ const (
 var memberCalls = []memberCall{
 	{"POST", "/v1/shard/change-node", `{"kind":#,"node":{"Name":"$","Disk":"$","PeerAddress":"$","APIAddress":"$","Zone":"$","Draining":!}}`},
 	{"POST", "/v1/shard/settings", `{"replicas":#,"leader_zone":"$"}`},
-	{"POST", "/v1/shard/plan-split", `{"Parent":#,"Slots":"@"}`},
+	{"POST", "/v1/shard/plan-split", `{"Parent":#,"Places":"@"}`},
 	{"POST", "/v1/shard/advance-split", `{"NewShard":#,"State":#}`},
-	{"POST", "/v1/shard/split", `{"NewShard":#,"Epoch":#,"Slots":"@"}`},
+	{"POST", "/v1/shard/split", `{"NewShard":#,"Epoch":#,"Places":"@"}`},
+	{"POST", "/v1/shard/prepare-split", `"@"`},
+	{"POST", "/v1/shard/loads", `#`},
 	{"POST", "/v1/shard/release-part", `{"NewShard":#}`},
 	{"POST", "/v1/shard/register", `{"shard":#,"members":[` + someMember + `]}`},
 	{"POST", "/v1/shard/members", `{"change":#,"id":"$","configuration":#}`},
@@ -61,10 +63,10 @@ var memberCalls = []memberCall{
 	{"POST", "/v1/shard/batch", batchHeader + someWrite + someGet},
 	{"POST", "/v1/shard/batch", batchHeader + somePut + someGet},
 	{"POST", "/v1/shard/transaction?waits", ""}, // see transactionStep
-	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Slots: store.SlotsOf('b')}}}}))},
-	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"slots":"@","after":{"slots":"@","revisions":[#,#],"restored":{"#":#}}}`},
+	{"POST", "/v1/shard/delete-prefix", string(store.AppendEntry(nil, store.Entry{Commands: []store.Command{{Kind: store.CommandDeletePrefix, Deletion: &store.PrefixDeletion{Prefix: "b", Places: store.WholeSlots('b')}}}}))},
+	{"POST", "/v1/shard/watch", `{"keys":{"Start":"^","IsPrefix":!},"previous":!,"places":"@","after":[{"shard":#,"revision":#},{"shard":#,"revision":#}]}`},
 	{"POST", "/v1/shard/prepare-restore", `#`},
-	{"POST", "/v1/shard/plan-automatic-split", `{"Parent":#,"Slots":"@","Epoch":#}`},
+	{"POST", "/v1/shard/plan-automatic-split", `{"Parent":#,"Places":"@","Epoch":#}`},
 	{"POST", "/v1/shard/hold-writes", `"$"`},
 	{"POST", "/v1/shard/release-writes", `"$"`},
 	{"POST", "/v1/shard/transfer-leader", `{"to":"$"}`},

@@ -58,7 +58,7 @@ func FuzzStranger(f *testing.F) {
 }
 
 // peerHello asks for the API between nodes, in the name of cluster c.
-const peerHello = "kvrm\x01\x01\x00\x10\x02\x01c\x00\x00\x00\x00\x01x\x00\x00\x00\x00\x00\x00\x00"
+const peerHello = "kvrm\x02\x01\x00\x10\x02\x01c\x00\x00\x00\x00\x01x\x00\x00\x00\x00\x00\x00\x00"
 
 func addStrangerSeeds(f *testing.F) {
 	for _, call := range permissionsTable {

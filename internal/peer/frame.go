@@ -15,7 +15,7 @@ import (
 // refuse each other in words.
 const (
 	magic      = "kvrm"
-	version    = 1
+	version    = 2
 	headerSize = 8
 
 	typeHello  = 1

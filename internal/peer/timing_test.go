@@ -65,7 +65,7 @@ func greetAlpha(t *testing.T, conn net.Conn) error {
 }
 
 func TestSilentDialerCostsFiveSeconds(t *testing.T) {
-	for name, hi := range map[string]string{"silent": "", "half a header": "kvr", "header without payload": "kvrm\x01\x01\x00\x20"} {
+	for name, hi := range map[string]string{"silent": "", "half a header": "kvr", "header without payload": "kvrm\x02\x01\x00\x20"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, port := servePipes(nil)

@@ -40,7 +40,7 @@ func TestAnswerOfAnotherVersion(t *testing.T) {
 		defer there.Close()
 		_, _ = readFrame(there, typeHello)
 		frame := appendFrame(nil, typeAnswer, []byte("whatever comes later"))
-		frame[4] = 2
+		frame[4] = version + 1
 		_, _ = there.Write(frame)
 	}()
 	_, err := handshake(t.Context(), here, beta, Raft, Target{})

@@ -76,8 +76,8 @@ func (cfg *Config) validate() error {
 	if cfg.Cluster == "" || cfg.Node == "" || cfg.DataDir == "" || cfg.Disk == nil || cfg.Journal == nil {
 		errs = append(errs, errors.New("cluster, node, data and disk must be given"))
 	}
-	if cfg.ShardCount < 1 || cfg.ShardCount > store.SlotCount {
-		errs = append(errs, fmt.Errorf("shard-count %d is not between 1 and %d", cfg.ShardCount, store.SlotCount))
+	if cfg.ShardCount < 1 || cfg.ShardCount > store.MaxShards {
+		errs = append(errs, fmt.Errorf("shard-count %d is not between 1 and %d", cfg.ShardCount, store.MaxShards))
 	}
 	if _, err := store.ParseSlotFunction(cfg.SlotFunction.String()); err != nil {
 		errs = append(errs, err)

@@ -60,7 +60,7 @@ func TestRemovalWaitsForSplitInTheLog(t *testing.T) {
 		planned := leader.View().Configuration().Index
 		s.logs[1].hold()
 		s.logs[2].hold()
-		split := leader.Start(store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: store.SlotsOf('a'), Epoch: 2}})
+		split := leader.Start(store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Places: store.WholeSlots('a'), Epoch: 2}})
 		eventually(t, "the split to be in the log", func() bool { return s.logs[1].waiting.Load() > 0 && s.logs[2].waiting.Load() > 0 })
 		removed := make(chan error, 1)
 		go func() { removed <- leader.ChangeMember(t.Context(), kv.RemoveMember, "n2", planned) }()
@@ -83,7 +83,7 @@ func TestRemovalThatWaitsForASplitWritesNothing(t *testing.T) {
 		s.lead(0)
 		s.mustPut("a", "1")
 		leader := s.nodes[0]
-		if _, err := leader.Propose(t.Context(), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Slots: store.SlotsOf('a'), Epoch: 2}}); err != nil {
+		if _, err := leader.Propose(t.Context(), store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: 1, Places: store.WholeSlots('a'), Epoch: 2}}); err != nil {
 			t.Fatal(err)
 		}
 		before := leader.raft().LastIndex()

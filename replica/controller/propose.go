@@ -37,6 +37,9 @@ func (c *Controller) Propose(ctx context.Context, command store.Command) (Applie
 	}
 }
 
+// PrepareSplit is store.StateMachine.PrepareSplit.
+func (c *Controller) PrepareSplit(leaving store.PlaceSet) { c.fsm.machine.PrepareSplit(leaving) }
+
 func (c *Controller) proposeOnce(ctx context.Context, command store.Command) (Applied, error) {
 	if !c.IsNoOp(&command) {
 		return c.Start(command).Wait(ctx)
@@ -77,7 +80,7 @@ func (c *Controller) dryRun(view *store.View, command *store.Command) (result st
 	if isNoOp || command.IdempotencyKey == "" {
 		return result, isNoOp
 	}
-	slot := view.Slot(command.Key)
+	slot := store.SlotOf(command.Key)
 	if !c.proposer.idempotencyFull.isRecent(slot, command.Share(), time.Since(c.started)) || view.Remembers(command) {
 		return store.Result{}, false
 	}

@@ -75,8 +75,6 @@ func (c *Controller) Status() wire.NodeStatus {
 	s.ReplicaID, s.Configuration = c.cfg.ID, wire.ShardMembers(v.Configuration())
 	s.SnapshotTransfers = c.guard.Traffic.SentSnapshots.Progress()
 	s.SlowLinks = c.slowLeader.avoided.nodes()
-	slot, keys := v.LargestSlot()
-	s.LargestSlot, s.LargestSlotKeys = int(slot), uint64(keys)
 	if r := c.guard.Raft(); r != nil {
 		s.Role = roleName(r.State())
 		s.Leader = c.Leader()

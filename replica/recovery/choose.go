@@ -12,19 +12,22 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// sources has the copy from which each slot is taken; nil: the slot is missing.
-type sources [store.SlotCount]*shardCopy
+// sources has the copy from which each place is taken; nil: the place is missing.
+type sources [store.PlaceCount]*shardCopy
 
-// offer takes from a copy the slots of which it is the newest owner so far (rule 2).
+// offer takes from a copy the places of which it is the newest owner so far (rule 2).
 func (s *sources) offer(c *shardCopy) {
 	view := c.machine.View()
-	for slot := range view.Slots().All() {
-		old := s[slot]
-		if old == nil || cmp.Or(cmp.Compare(view.Ownership(slot).Epoch, old.machine.View().Ownership(slot).Epoch), c.end.compare(old.end)) > 0 {
-			s[slot] = c
+	for place := range view.Places().All {
+		old := s[place]
+		if old == nil || cmp.Or(cmp.Compare(view.Ownership().Since(), old.machine.View().Ownership().Since()), c.end.compare(old.end)) > 0 {
+			s[place] = c
 		}
 	}
 }
+
+// of returns the copy from which a key is taken.
+func (s *sources) of(key []byte) *shardCopy { return s[store.PlaceOf(key)] }
 
 // copies returns the copies that are used, by shard.
 func (s *sources) copies() (used []*shardCopy) {
@@ -37,14 +40,15 @@ func (s *sources) copies() (used []*shardCopy) {
 	return used
 }
 
-// slotsOf returns the slots that are taken from a copy; for nil, the missing ones.
-func (s *sources) slotsOf(c *shardCopy) (slots store.SlotSet) {
-	for slot, source := range s {
+// placesOf returns the places that are taken from a copy; for nil, the missing ones.
+func (s *sources) placesOf(c *shardCopy) store.PlaceSet {
+	var places store.PlaceSetBuilder
+	for place, source := range s {
 		if source == c {
-			slots.Add(store.Slot(slot))
+			places.Add(store.Place(place), store.Place(place))
 		}
 	}
-	return slots
+	return places.Set()
 }
 
 // chooser reads all replicas, and keeps the best copies.

@@ -6,7 +6,7 @@
 //
 //  1. Each intact replica is replayed to the end of its log, because the end may hold acknowledged
 //     writes. A damaged replica is reported and not used.
-//  2. Each slot is taken from its newest owner: the highest epoch, then the highest last term, then
+//  2. Each key is taken from its newest owner: the highest epoch, then the highest last term, then
 //     the longest log. What a parent keeps for a new shard counts as a copy of that shard.
 //  3. A copy is current if no replica of its shard is ahead of it, and a majority of its voters was
 //     read. It would win an election, so it has all acknowledged writes (Leader Completeness;

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -55,7 +56,7 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 	b := &Backup{sources: &ch.sources, Header: archive.Header{
 		Cluster: nodes[0].Cluster, ClusterID: nodes[0].Plan.ID, SlotFunction: nodes[0].Plan.SlotFunction,
 	}}
-	if b.Header.Loss.UncertainTransactions, err = b.sources.settle(copies[0].machine.View().Slot); err != nil {
+	if b.Header.Loss.UncertainTransactions, err = b.sources.settle(); err != nil {
 		return nil, err
 	}
 	for _, c := range copies {
@@ -63,26 +64,25 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 	}
 	table := newestTable(nodes, copies)
 	b.Header.Tokens = table.Tokens
-	b.describeMissing(table, nodes[0].Plan.ShardCount, copies)
-	return b, nil
+	return b, b.describeMissing(table, nodes[0].Plan.ShardCount, copies)
 }
 
 func (b *Backup) describeCopy(c *shardCopy) {
-	h, view, slots := &b.Header, c.machine.View(), b.sources.slotsOf(c)
-	h.Shards = append(h.Shards, archive.Shard{Shard: c.shard, Index: c.end.index, Term: c.end.term, CommitIndex: c.commitIndex, Slots: slots.String()})
+	h, view, places := &b.Header, c.machine.View(), b.sources.placesOf(c)
+	h.Shards = append(h.Shards, archive.Shard{Shard: c.shard, Index: c.end.index, Term: c.end.term, CommitIndex: c.commitIndex, Slots: places.String()})
 	if c.written.After(h.Time) {
 		h.Time = c.written.UTC().Truncate(time.Millisecond)
 	}
-	h.HighestRevision = max(h.HighestRevision, uint64(view.HighestRevision()))
+	h.HighestRevision = max(h.HighestRevision, uint64(view.Revision()))
 	view.Scan(nil, nil, func(key []byte, _ store.Row) bool {
-		if slots.Has(view.Slot(key)) {
+		if b.sources.of(key) == c {
 			h.Keys++
 		}
 		return true
 	})
 	if !c.isCurrent {
 		h.Loss.StaleShards = slices.Compact(append(h.Loss.StaleShards, c.shard))
-		h.Loss.UncertainKeys = append(h.Loss.UncertainKeys, c.uncertainKeys(slots)...)
+		h.Loss.UncertainKeys = append(h.Loss.UncertainKeys, c.uncertainKeys(places)...)
 	}
 }
 
@@ -101,19 +101,27 @@ func newestTable(nodes []*stoppedNode, copies []*shardCopy) (newest wire.Table) 
 	return newest
 }
 
-// describeMissing names the last known owner of each missing slot. A later owner has a higher
+// describeMissing names the last known owner of each missing place. A later owner has a higher
 // number.
-func (b *Backup) describeMissing(table wire.Table, firstShardCount uint32, copies []*shardCopy) {
-	for slot := range b.sources.slotsOf(nil).All() {
-		owner := uint32(slot) % firstShardCount
-		if len(table.Slots) == store.SlotCount {
-			owner = table.Slots[slot]
+func (b *Backup) describeMissing(table wire.Table, firstShardCount uint32, copies []*shardCopy) error {
+	if len(table.Slots) != store.SlotCount {
+		function, err := store.ParseSlotFunction(b.Header.SlotFunction)
+		if err != nil {
+			return err
 		}
-		for _, c := range copies {
-			owner = max(owner, uint32(c.machine.View().Ownership(slot).MovedTo))
-		}
-		b.Header.Loss.AddMissing(int(slot), owner)
+		kv.SetPlaces(&table, function.FirstPlaces(firstShardCount))
 	}
+	missing := b.sources.placesOf(nil)
+	for shard, places := range kv.PlacesIn(&table) {
+		for place := range places.Intersection(missing).All {
+			owner := shard
+			for _, c := range copies {
+				owner = max(owner, uint32(c.machine.View().Ownership().MovedTo(place)))
+			}
+			b.Header.Loss.AddMissing(int(place.Slot()), owner)
+		}
+	}
+	return nil
 }
 
 // Write writes the backup in the format of the package archive.
@@ -125,7 +133,7 @@ func (b *Backup) Write(ctx context.Context, to io.Writer) error {
 	for _, c := range b.sources.copies() {
 		view := c.machine.View()
 		view.Scan(nil, nil, func(key []byte, row store.Row) bool {
-			if err = ctx.Err(); err == nil && b.sources[view.Slot(key)] == c {
+			if err = ctx.Err(); err == nil && b.sources.of(key) == c {
 				err = out.Row(entryOf(view, key, row))
 			}
 			return err == nil

@@ -134,7 +134,7 @@ func recoverFrom(t *testing.T, replicas []testReplica, hasCrashed bool) string {
 	for _, r := range replicas {
 		at := slices.IndexFunc(nodes, func(n *stoppedNode) bool { return n.Disk == r.node })
 		if at < 0 {
-			record := membership.Stopped{Cluster: "test", Disk: r.node, Plan: membership.Plan{Settings: membership.Settings{ShardCount: 2}}}
+			record := membership.Stopped{Cluster: "test", Disk: r.node, Plan: membership.Plan{Settings: membership.Settings{ShardCount: 2, SlotFunction: "last-byte"}}}
 			at, nodes = len(nodes), append(nodes, &stoppedNode{Stopped: record, directory: memdir.New(t)})
 		}
 		r.write(t, nodes[at], hasCrashed)
@@ -225,7 +225,7 @@ func TestDamagedJournalMattersOnlyAfterACrash(t *testing.T) {
 }
 
 func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
-	handOver := &store.Split{NewShard: 2, Slots: store.SlotsOf('c'), Epoch: 2}
+	handOver := &store.Split{NewShard: 2, Places: store.WholeSlots('c'), Epoch: 2}
 	before := newLog(1).with(2, put("a", "1"), put("c", "1"))
 	parent := before.with(2, store.Command{Kind: store.CommandSplit, Split: handOver})
 	released := testReplica{node: "n1", shard: 1, snapshot: parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})}
@@ -237,6 +237,19 @@ func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
 		"split overwritten":   {"a=1 c=3 missing[0]", slices.Concat(on(1, parent, "n1"), on(2, nil, "n1", "n2"), on(1, before.with(3, put("c", "3")), "n2"))},
 		"new shard is lost":   {"a=1 missing[0 2] stale[1]", []testReplica{released}},
 		"an old owner has it": {"a=1 c=1 missing[0] stale[1] uncertain[c]", append(on(1, before, "n2"), released)},
+	})
+}
+
+func TestEachPartOfADividedSlotIsTakenFromItsOwner(t *testing.T) {
+	place := store.PlaceOf([]byte("2a"))
+	handOver := &store.Split{NewShard: 2, Places: store.PlaceRange(place, place), Epoch: 2}
+	before := newLog(1).with(2, put("1a", "1"), put("2a", "1"))
+	parent := before.with(2, store.Command{Kind: store.CommandSplit, Split: handOver}, put("1a", "2"))
+	released := parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})
+	child := testLog{nil}.with(2, put("2a", "2"))[1:]
+	runCases(t, map[string]recoveryCase{
+		"both are there":    {"1a=2 2a=2 missing[0]", slices.Concat(on(1, before, "n3"), on(1, parent, "n1", "n2"), on(2, child, "n1", "n2"))},
+		"new shard is lost": {"1a=2 missing[0 2] stale[1]", []testReplica{{node: "n1", shard: 1, snapshot: released}}},
 	})
 }
 

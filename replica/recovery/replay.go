@@ -165,17 +165,17 @@ func (c *shardCopy) publish() {
 	}
 }
 
-// uncertainKeys returns the keys in some slots that have changed after the commit index (rule 4).
-func (c *shardCopy) uncertainKeys(slots store.SlotSet) (keys [][]byte) {
+// uncertainKeys returns the keys in some places that have changed after the commit index (rule 4).
+func (c *shardCopy) uncertainKeys(places store.PlaceSet) (keys [][]byte) {
 	last := c.machine.View()
 	last.Scan(nil, nil, func(key []byte, row store.Row) bool {
-		if before, _ := c.committed.Get(key); before.Revision != row.Revision && slots.Has(last.Slot(key)) {
+		if before, _ := c.committed.Get(key); before.Revision != row.Revision && places.Has(store.PlaceOf(key)) {
 			keys = append(keys, key)
 		}
 		return true
 	})
 	c.committed.Scan(nil, nil, func(key []byte, _ store.Row) bool {
-		if _, present := last.Get(key); !present && slots.Has(last.Slot(key)) {
+		if _, present := last.Get(key); !present && places.Has(store.PlaceOf(key)) {
 			keys = append(keys, key)
 		}
 		return true

@@ -28,13 +28,13 @@ func (s *sources) openTransactions() (all []*openTransaction) {
 	for _, c := range s.copies() {
 		view := c.machine.View()
 		for _, lock := range view.Locks() {
-			if s[view.Slot(lock.Key)] == c {
+			if s.of(lock.Key) == c {
 				t := find(lock.ID)
 				t.keys, t.locked = append(t.keys, lock.Primary, lock.Key), append(t.locked, lock.Key)
 			}
 		}
 		for _, decided := range view.Decided() {
-			if s[view.Slot(decided.Primary)] == c {
+			if s.of(decided.Primary) == c {
 				t := find(decided.ID)
 				t.keys, t.decision = append(t.keys, decided.Keys...), decided.Decision
 			}
@@ -45,15 +45,15 @@ func (s *sources) openTransactions() (all []*openTransaction) {
 
 // settle ends all open transactions, and returns the keys of each that may be applied in part
 // (rule 5).
-func (s *sources) settle(slotOf func(key []byte) store.Slot) (uncertain [][][]byte, err error) {
+func (s *sources) settle() (uncertain [][][]byte, err error) {
 	commands := map[*shardCopy][]store.Command{}
 	for _, t := range s.openTransactions() {
 		for _, key := range t.locked {
-			c := s[slotOf(key)]
+			c := s.of(key)
 			finish := &store.Transaction{ID: t.id, Decision: t.decision, Keys: [][]byte{key}}
 			commands[c] = append(commands[c], store.Command{Kind: store.CommandFinish, Key: key, Transaction: finish})
 		}
-		if slices.ContainsFunc(t.keys, func(key []byte) bool { c := s[slotOf(key)]; return c == nil || !c.isCurrent }) {
+		if slices.ContainsFunc(t.keys, func(key []byte) bool { c := s.of(key); return c == nil || !c.isCurrent }) {
 			slices.SortFunc(t.keys, bytes.Compare)
 			uncertain = append(uncertain, slices.CompactFunc(t.keys, bytes.Equal))
 		}

@@ -16,17 +16,20 @@ import (
 )
 
 const (
-	pathStatus     = "/v1/shard/status"
-	pathLeader     = "/v1/shard/leader"
-	pathMembers    = "/v1/shard/members"
-	pathSnapshot   = "/v1/shard/snapshot"
-	pathTransfer   = "/v1/shard/transfer-leader"
-	pathTable      = "/v1/shard/table"
-	pathConfirmed  = "/v1/shard/table/confirmed"
-	pathRegister   = "/v1/shard/register"
-	pathChangeNode = "/v1/shard/change-node"
-	pathTokens     = "/v1/shard/tokens"
-	pathSettings   = "/v1/shard/settings"
+	pathStatus       = "/v1/shard/status"
+	pathLeader       = "/v1/shard/leader"
+	pathMembers      = "/v1/shard/members"
+	pathSnapshot     = "/v1/shard/snapshot"
+	pathTransfer     = "/v1/shard/transfer-leader"
+	pathTable        = "/v1/shard/table"
+	pathConfirmed    = "/v1/shard/table/confirmed"
+	pathRegister     = "/v1/shard/register"
+	pathChangeNode   = "/v1/shard/change-node"
+	pathTokens       = "/v1/shard/tokens"
+	pathSizes        = "/v1/shard/sizes"
+	pathLoads        = "/v1/shard/loads"
+	pathPrepareSplit = "/v1/shard/prepare-split"
+	pathSettings     = "/v1/shard/settings"
 )
 
 // splitPaths has a path for each command of a split, so that a peer can name no other command.
@@ -52,6 +55,9 @@ func (s *replicaServer) adminRoutes() {
 	handleChange(s, pathChangeNode, "node", s.admin.ChangeNode)
 	handleChange(s, pathTokens, "token", s.admin.ChangeToken)
 	handlePost(s, pathSettings, "settings", s.admin.ChangeSettings)
+	handleGet(s, pathSizes, "split", s.admin.Sizes)
+	handlePost(s, pathLoads, "split", s.admin.Loads)
+	handleChange(s, pathPrepareSplit, "split", s.admin.PrepareSplit)
 	handlePost(s, pathSnapshot, "snapshot", func(ctx context.Context, _ struct{}) (snapshotReply, error) {
 		index, err := s.admin.Snapshot(ctx)
 		return snapshotReply{index}, err
@@ -128,6 +134,18 @@ func (c adminClient) Transfer(ctx context.Context, to string) (wire.TransferRepl
 
 func (c adminClient) ChangeSplit(ctx context.Context, kind store.CommandKind, split store.Split) (store.Split, error) {
 	return callJSON[store.Split](ctx, c.endpoint, http.MethodPost, splitPaths()[kind], split)
+}
+
+func (c adminClient) Sizes(ctx context.Context) (kv.Weights, error) {
+	return callJSON[kv.Weights](ctx, c.endpoint, http.MethodGet, pathSizes, nil)
+}
+
+func (c adminClient) Loads(ctx context.Context, during time.Duration) (kv.Weights, error) {
+	return callJSON[kv.Weights](ctx, c.endpoint, http.MethodPost, pathLoads, during)
+}
+
+func (c adminClient) PrepareSplit(ctx context.Context, leaving store.PlaceSet) error {
+	return c.post(ctx, pathPrepareSplit, leaving)
 }
 
 type snapshotReply struct {

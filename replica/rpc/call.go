@@ -71,7 +71,6 @@ func refusalOf(response *http.Response) error {
 		return nil
 	}
 	leader := response.Header.Get(wire.HeaderLeader)
-	movedTo, _ := strconv.ParseUint(response.Header.Get(wire.HeaderMovedTo), 10, 32) // 0: it has not
 	var problem wire.Problem
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes))
 	if err == nil {
@@ -81,7 +80,7 @@ func refusalOf(response *http.Response) error {
 		return &wire.Error{Code: wire.CodeInternal, Detail: fmt.Sprintf("a node answered %s: %v", response.Status, errors.Join(err, fmt.Errorf("code %q", problem.Code)))}
 	}
 	retryAfter, _ := strconv.Atoi(response.Header.Get("Retry-After")) // 0: as its code says
-	return &wire.Error{Code: problem.Code, Detail: problem.Detail, Leader: leader, MovedTo: uint32(movedTo), RetryAfter: retryAfter}
+	return &wire.Error{Code: problem.Code, Detail: problem.Detail, Leader: leader, MovedTo: problem.MovedTo, Moved: problem.Moved, RetryAfter: retryAfter}
 }
 
 // call is a request to another node.

@@ -128,6 +128,7 @@ func (c *codec) reply(f *replyFrame) {
 		text(c, &f.refusal.Detail)
 		text(c, &f.refusal.Leader)
 		number(c, &f.refusal.MovedTo)
+		text(c, &f.refusal.Moved)
 		number(c, &f.refusal.RetryAfter)
 		return
 	}

@@ -14,13 +14,13 @@ const pathOperations = "/v1/shard/operations"
 
 type operationsReply struct {
 	Found []kv.OperationRecord
-	Owned store.SlotSet
+	Owned store.PlaceSet
 }
 
-func (c replicaClient) Operations(ctx context.Context, key string) ([]kv.OperationRecord, store.SlotSet, error) {
+func (c replicaClient) Operations(ctx context.Context, key string) ([]kv.OperationRecord, store.PlaceSet, error) {
 	reply, err := callJSON[operationsReply](ctx, c.endpoint, http.MethodGet, pathOperations+"?key="+url.QueryEscape(key), nil)
 	if err != nil {
-		return nil, store.SlotSet{}, err
+		return nil, "", err
 	}
 	return reply.Found, reply.Owned, nil
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -33,12 +32,7 @@ func (s *replicaServer) rowRoutes() {
 func (c replicaClient) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
 	// A longer prefix matches no key either, and may not fit into the request.
 	query.Prefix = query.Prefix[:min(len(query.Prefix), wire.MaxKeyBytes+1)]
-	rows, header, err := openRows[kv.ScanHeader](ctx, c.endpoint, pathScan, query)
-	if err == nil && query.WithPosition && header.Position == nil {
-		rows.Close()
-		return nil, header, c.lost(errors.New("the position is missing"))
-	}
-	return rows, header, err
+	return openRows[kv.ScanHeader](ctx, c.endpoint, pathScan, query)
 }
 
 func (c replicaClient) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpHeader, error) {

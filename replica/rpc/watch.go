@@ -11,10 +11,12 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// pathWatch takes a kv.ShardWatch. The reply has one kv.WatchUpdate on each line.
+// pathWatch takes a kv.ShardWatch. The reply has kv.Subscription.Start on its first line, and then
+// one kv.WatchUpdate on each.
 const pathWatch = "/v1/shard/watch"
 
 func (s *replicaServer) serveWatch(w http.ResponseWriter, req *http.Request) {
@@ -25,7 +27,9 @@ func (s *replicaServer) serveWatch(w http.ResponseWriter, req *http.Request) {
 	s.finish(w, "watch", start, err)
 	if err == nil {
 		defer subscription.Close()
-		sendUpdates(req.Context(), httpio.NewStream(w), subscription, queue)
+		if stream := httpio.NewStream(w); stream.Line(subscription.Start()) == nil {
+			sendUpdates(req.Context(), stream, subscription, queue)
+		}
 	}
 }
 
@@ -77,6 +81,11 @@ func (c replicaClient) Watch(ctx context.Context, query kv.ShardWatch, queue *kv
 		return nil, err
 	}
 	s := &remoteSubscription{body: stream.body}
+	if err := stream.decode(&s.start); err != nil {
+		stream.Close()
+		c.client.watches.leave(c.node)
+		return nil, err
+	}
 	s.reading.Go(func() {
 		defer c.client.watches.leave(c.node)
 		defer stream.Close()
@@ -105,9 +114,12 @@ func receiveUpdates(stream *lineStream, queue *kv.WatchQueue) {
 
 // remoteSubscription is a watch at another node.
 type remoteSubscription struct {
+	start   store.Revision
 	body    io.Closer
 	reading sync.WaitGroup
 }
+
+func (s *remoteSubscription) Start() store.Revision { return s.start }
 
 // RequestPosition does nothing, as sendUpdates requests positions by itself.
 func (s *remoteSubscription) RequestPosition() {}

@@ -23,6 +23,13 @@ func rows(table wire.Table, zone string, leaders map[uint32]string, serverOf map
 	for slot, shard := range table.Slots {
 		lines[slot] = fmt.Sprintf("%d s%d:%d", slot, shard, table.Epoch)
 	}
+	for i, division := range table.Divisions {
+		name := "d" + strconv.Itoa(i)
+		for _, slot := range division.Slots {
+			lines[slot] = fmt.Sprintf("%d %s:%d", slot, name, table.Epoch)
+		}
+		lines = appendDivision(lines, name, &division)
+	}
 	for _, shard := range slices.Sorted(maps.Keys(table.Shards)) {
 		if server := serverOf[leaders[shard]]; server != "" {
 			lines = append(lines, leaderKey(shard)+" "+server)
@@ -43,6 +50,24 @@ func rows(table wire.Table, zone string, leaders map[uint32]string, serverOf map
 	}
 	if table.ID != "" {
 		lines = append(lines, "cluster "+table.ID)
+	}
+	return lines
+}
+
+// blockSize is the number of buckets that share a row. haproxy.cfg has the same number.
+const blockSize = 16
+
+// appendDivision appends the rows of divided slots, whose own rows name the division instead of a
+// shard: "101 d0:42". "d0/block5 s1" says that the buckets 80 to 95 belong to shard 1, and
+// "d0/93 s4" is an exception. A row for each bucket would make the map ten times as long.
+func appendDivision(lines []string, name string, division *wire.Division) []string {
+	for bucket := range 256 {
+		shard, ofBlock := division.ShardOf(uint8(bucket)), division.ShardOf(uint8(bucket-bucket%blockSize))
+		if bucket%blockSize == 0 {
+			lines = append(lines, fmt.Sprintf("%s/block%d s%d", name, bucket/blockSize, shard))
+		} else if shard != ofBlock {
+			lines = append(lines, fmt.Sprintf("%s/%d s%d", name, bucket, shard))
+		}
 	}
 	return lines
 }

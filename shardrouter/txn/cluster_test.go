@@ -39,7 +39,7 @@ var errLost = &kv.TransportError{Sent: true, Err: errors.New("lost")}
 func run(t *testing.T, name string, test func(*testing.T, *cluster)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			c := &cluster{routing: &kv.Routing{Function: store.LastByte}, hook: func(step) error { return nil }}
+			c := &cluster{routing: &kv.Routing{}, hook: func(step) error { return nil }}
 			for slot := range uint32(store.SlotCount) {
 				c.routing.Table.Slots = append(c.routing.Table.Slots, slot%3)
 			}

@@ -3,22 +3,28 @@
 import { call, isFinal } from './api.js'
 import { h } from './dom.js'
 import { counted, number, sentence, size } from './format.js'
-import { overview, slotsOf, total } from './overview.js'
+import { overview, ownersOf, total } from './overview.js'
 import { table } from './widgets.js'
 
 const shardsForANode = 3 // more do not make a cluster faster
 const planTimeout = 30_000 // ms; HAProxy finds another node, or a node restarts, in less
 const nodePath = node => '/v1/cluster/nodes/' + encodeURIComponent(node)
 
+const slotCount = n => n.toLocaleString('en', { maximumFractionDigits: 3 })
+
 export const split = shard => ({
   title: `Split shard ${shard}`,
   command: ['cluster', 'split', String(shard)],
   confirm: 'Start the split',
   async plan() {
-    this.slots = await call('GET', '/console/api/split-plan/' + shard)
-    const leaving = this.slots.split(',').map(Number)
-    const staying = slotsOf(shard).filter(slot => !leaving.includes(slot))
-    const row = (name, slots) => [name, slots.length, number(total('keys', slots)), size(total('bytes', slots)), number(total('load', slots))]
+    const { slots, buckets: leaving } = await call('GET', '/console/api/split-plan/' + shard)
+    this.slots = slots
+    const owned = leaving.map((_, slot) => ownersOf(slot).reduce((sum, owner) => sum + (owner.shard === shard ? owner.buckets : 0), 0))
+    const staying = owned.map((buckets, slot) => buckets - leaving[slot])
+    function row(name, buckets) {
+      const share = part => part.shard === shard && owned[part.slot] && buckets[part.slot] / owned[part.slot]
+      return [name, slotCount(buckets.reduce((a, b) => a + b) / 256), number(total('keys', share)), size(Math.round(total('bytes', share))), number(total('load', share))]
+    }
     return [
       table(['Afterwards', 'Slots', 'Keys', 'Data', 'Operations/s'], [row(`Shard ${shard}`, staying), row('New shard', leaving)]),
       h('p', 'Writes to the new shard wait for a moment. Shards cannot be merged again.'),
@@ -28,7 +34,7 @@ export const split = shard => ({
   },
   async run() {
     const reply = await call('POST', `/v1/cluster/shards/${shard}/split?slots=${this.slots}`)
-    return `The split has begun. Shard ${reply.new_shard} gets ${counted(reply.slots, 'slot')}.`
+    return `The split has begun. Shard ${reply.new_shard} gets ${slotCount(reply.slots)} slot${reply.slots === 1 ? '' : 's'}.`
   },
 })
 

@@ -5,7 +5,7 @@ import { propose } from './dialog.js'
 import { h } from './dom.js'
 import { findingsView, jobsView } from './findings.js'
 import { counted, number, sentence, size } from './format.js'
-import { overview, placementOf, slotsOf, total, withOverview } from './overview.js'
+import { overview, placementOf, total, withOverview } from './overview.js'
 import { slotMapView } from './slotmap.js'
 import { table } from './widgets.js'
 
@@ -62,12 +62,12 @@ function nodeView(node) {
 
 export function shardsView() {
   const rows = overview.shards.map(({ shard, leader, replicas }) => {
-    const slots = slotsOf(shard)
+    const own = part => part.shard === shard
     const all = overview.nodes.filter(node => !node.non_voting && Object.hasOwn(replicas, node.name)).map(node => replicas[node.name])
     const up = all.filter(role => role !== 'down').length
     return [
       shard, leader || h('span.badge.failure', 'none'), h(up < all.length ? 'span.badge.warning' : 'span', `${up} of ${all.length}`),
-      number(total('keys', slots)), size(total('bytes', slots)), number(total('load', slots)),
+      number(total('keys', own)), size(total('bytes', own)), number(total('load', own)),
       h('button', { type: 'button', 'aria-label': `Split shard ${shard}`, onclick: () => propose(split(shard)) }, 'Split…'),
     ]
   })

@@ -34,9 +34,15 @@ export function withOverview(view) {
   ]
 }
 
-export const slotsOf = shard => overview.table.slots.flatMap((owner, slot) => owner === shard ? [slot] : [])
+// ownersOf lists the shards that have a slot, each with its number of buckets.
+export function ownersOf(slot) {
+  const { slots, divisions = [] } = overview.table
+  const parts = divisions.find(division => division.slots.includes(slot))?.parts ?? [{ first_bucket: 0, shard: slots[slot] }]
+  return parts.map((part, i) => ({ shard: part.shard, buckets: (parts[i + 1]?.first_bucket ?? 256) - part.first_bucket }))
+}
 
-// total adds up the keys, bytes or load of slots.
-export const total = (measure, slots = [...overview.slots.keys()]) => slots.reduce((sum, slot) => sum + overview.slots[slot][measure], 0)
+// total adds up the keys, bytes or load of what each shard has of each slot. share says how much of
+// such a part counts.
+export const total = (measure, share = () => 1) => (overview.slots ?? []).reduce((sum, part) => sum + part[measure] * share(part), 0)
 
 export const placementOf = node => overview.plan.nodes.find(n => n.name === node) ?? {}

@@ -20,7 +20,7 @@ func CompareState(got *store.View, want *model.Shard) error {
 	data, requests := want.Bytes()
 	return cmp.Or(
 		differ("identity", &identity, cmp.Or(want.Identity, &store.Identity{})),
-		compareRows(got, want), compareRequests(got, want), compareTransactions(got, want),
+		compareOwnership(got, want), compareRows(got, want), compareRequests(got, want), compareTransactions(got, want),
 		compareCounts(got, want), compareTable(got, want.Table), compareParts(got, want),
 		differ("bytes of data", got.DataBytes(), data),
 		differ("bytes of idempotency rows", got.IdempotencyBytes(), requests),
@@ -30,16 +30,28 @@ func CompareState(got *store.View, want *model.Shard) error {
 
 // compareCounts is the part of CompareState whose time does not depend on the size of the state.
 func compareCounts(got *store.View, want *model.Shard) error {
-	for i, s := range &want.Slots {
-		if slot := store.Slot(i); got.Ownership(slot) != s.Ownership || got.SlotRevision(slot) != s.Revision {
-			return fmt.Errorf("slot %d: %w", i, cmp.Or(differ("ownership", got.Ownership(slot), s.Ownership), differ("revision", got.SlotRevision(slot), s.Revision)))
+	for slot, revision := range &want.SlotRevisions {
+		if got.SlotRevision(store.Slot(slot)) != revision {
+			return fmt.Errorf("slot %d: %w", slot, differ("revision", got.SlotRevision(store.Slot(slot)), revision))
 		}
 	}
 	return cmp.Or(
-		differ("elapsed time", got.Elapsed(), want.Elapsed), differ("epoch", got.Epoch(), want.Epoch),
+		differ("elapsed time", got.Elapsed(), want.Elapsed), differ("epoch", got.Epoch(), want.Epoch), differ("revision", got.Revision(), want.Revision),
 		differ("number of keys", int(got.Keys()), len(want.Rows)), differ("has locks", got.HasLocks(), len(want.Locks) > 0),
 		differ("number of idempotency rows", int(got.IdempotencyBytes()/store.IdempotencyRowBytes), len(want.Requests)),
 	)
+}
+
+func compareOwnership(got *store.View, want *model.Shard) error {
+	if *model.PlacesIn(got.Places()) != *want.Owned {
+		return fmt.Errorf("it owns the slots %v, and the model others", got.Places())
+	}
+	for _, shard := range slices.Sorted(maps.Keys(want.Handovers)) {
+		if *model.PlacesIn(got.Ownership().HandedTo(shard)) != *want.Handovers[shard] {
+			return fmt.Errorf("it has handed the slots %v to shard %d, and the model others", got.Ownership().HandedTo(shard), shard)
+		}
+	}
+	return differ("epoch of its places", got.Ownership().Since(), want.OwnerSince)
 }
 
 func compareRows(got *store.View, want *model.Shard) error {
@@ -102,8 +114,17 @@ func compareTable(view *store.View, want *model.Table) error {
 	if !hasTable || want == nil {
 		return differ("has the slot table", hasTable, want != nil)
 	}
+	owners := make([]uint8, store.PlaceCount)
+	for shard, places := range got.Places {
+		for first, last := range places.Ranges {
+			copy(owners[first:], bytes.Repeat([]byte{uint8(shard)}, int(last-first)+1))
+		}
+	}
+	if !bytes.Equal(owners, want.Owners) || !store.CoversAllPlaces(got.Places) {
+		return fmt.Errorf("the shards have the slots %v in the table, and others in the model", got.Places)
+	}
 	return differ("table", got, store.Table{
-		Epoch: want.Epoch, Version: want.Version, Slots: want.Owners, Shards: want.Members, ReadReplicas: want.ReadReplicas, Settings: want.Settings,
+		Epoch: want.Epoch, Version: want.Version, Places: got.Places, Shards: want.Members, ReadReplicas: want.ReadReplicas, Settings: want.Settings,
 		Nodes: sortedValues(want.Nodes), Removed: want.Removed, Tokens: sortedValues(want.Tokens),
 		Splits: slices.DeleteFunc(sortedValues(want.Splits), func(s store.Split) bool { return s.State == store.SplitDone }),
 	})
@@ -117,7 +138,7 @@ func compareParts(got *store.View, want *model.Shard) error {
 		p, shard := got.SplitSnapshots()[i], w.First.Identity.Shard
 		data, requests := w.First.Bytes()
 		err := cmp.Or(
-			differ("part", p, &store.SplitSnapshot{NewShard: shard, Slots: w.Slots, Index: w.Index, Term: w.Term, Members: p.Members}),
+			differ("part", p, &store.SplitSnapshot{NewShard: shard, Places: w.Places, Index: w.Index, Term: w.Term, Members: p.Members}),
 			CompareState(store.NewFromSplitSnapshot(p).View(), w.First), differ("bytes", p.Bytes(), data+requests),
 		)
 		if err != nil {

@@ -163,6 +163,11 @@ func (r *Replay) continueFromSnapshot() error {
 	return CompareState(r.machine.View(), r.Final)
 }
 
+// SplitThatMoved returns nil if the shard has not handed the key to another one.
+func (r *Replay) SplitThatMoved(key string) *SplitSnapshot {
+	return r.SplitSnapshots[uint32(r.Final.MovedTo(model.PlaceOf(key)))]
+}
+
 // StateAt returns a copy of the model after the entry at the index. It is fastest for ascending
 // indexes.
 func (r *Replay) StateAt(index uint64) *model.Shard { return r.stateAt(index).Clone() }

@@ -48,7 +48,7 @@ func shareOf(c *store.Command) share {
 }
 
 func (s *Shard) requestID(c *store.Command) RequestID {
-	return RequestID{s.SlotOf(string(c.Key)), c.IdempotencyKey}
+	return RequestID{slotOf(string(c.Key)), c.IdempotencyKey}
 }
 
 // once executes a command, but at most once under an idempotency key. Writes with sequence numbers

@@ -85,7 +85,7 @@ func (s *Shard) write(c *store.Command) store.Result {
 	default:
 		return store.Result{Code: code, Revision: old.Revision}
 	}
-	row.Revision = s.nextRevision(key, store.Stored)
+	row.Revision, s.restoring = s.nextRevision(key), false
 	row.Created = cmp.Or(old.Created, row.Revision)
 	s.set(key, row)
 	return store.Result{Code: code, Number: sum, Revision: row.Revision, Expires: row.Expires, Deadline: row.Deadline}
@@ -100,15 +100,11 @@ func (s *Shard) newRow(c *store.Command) store.Row {
 	return row
 }
 
-// nextRevision counts a change. The first write of a client ends a restore, and skips a revision.
-func (s *Shard) nextRevision(key string, kind store.ChangeKind) store.Revision {
-	slot := &s.Slots[s.SlotOf(key)]
-	if slot.restoring != 0 && kind != store.Expired {
-		slot.restoring = 0
-		slot.Revision++
-	}
-	slot.Revision++
-	return slot.Revision
+// nextRevision counts a change of a key.
+func (s *Shard) nextRevision(key string) store.Revision {
+	s.Revision++
+	s.SlotRevisions[slotOf(key)] = s.Revision
+	return s.Revision
 }
 
 func (s *Shard) set(key string, row store.Row) {
@@ -117,26 +113,26 @@ func (s *Shard) set(key string, row store.Row) {
 	if row.Expires > 0 || row.Deadline > 0 {
 		s.expiring[key] = true
 	}
-	s.effects.Changes = append(s.effects.Changes, Change{store.Stored, key, row.Revision, row})
+	s.effects.Changes = append(s.effects.Changes, Change{store.Stored, key, s.Revision, row})
 }
 
 func (s *Shard) remove(key string, kind store.ChangeKind) store.Revision {
 	delete(s.Rows, key)
 	delete(s.expiring, key)
-	revision := s.nextRevision(key, kind)
+	s.restoring = s.restoring && kind == store.Expired
+	revision := s.nextRevision(key)
 	s.effects.Changes = append(s.effects.Changes, Change{Kind: kind, Key: key, Revision: revision})
 	return revision
 }
 
 // deletePrefix removes the first matching rows, or none if a key in their range is locked.
 func (s *Shard) deletePrefix(d *store.PrefixDeletion) store.Result {
-	for _, slot := range slotsIn(d.Slots) {
-		if !s.Slots[slot].Owned {
-			return s.notOwner(slot)
-		}
+	places := PlacesIn(d.Places)
+	if foreign := places.firstOutside(s.Owned); foreign >= 0 {
+		return s.notOwner(foreign)
 	}
 	matches := func(key string) bool {
-		return strings.HasPrefix(key, d.Prefix) && key > d.Above && contains(d.Slots, s.SlotOf(key))
+		return strings.HasPrefix(key, d.Prefix) && key > d.Above && places.Has(key)
 	}
 	r, keys := store.Result{Code: store.OK}, keysWhere(s.Rows, matches)
 	if len(keys) >= maxPrefixDeletions {

@@ -2,13 +2,10 @@ package model
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"maps"
 
 	"github.com/kvorum/kvorum/store"
 )
-
-const slotCount = 256
 
 // Shard is the state of one shard. Its fields are read only. It is not safe for concurrent use.
 type Shard struct {
@@ -16,8 +13,12 @@ type Shard struct {
 	Index, Term    uint64          // of the last entry
 	Elapsed        uint64          // the replicated clock, in ms
 	Epoch          store.Epoch
-	Slots          [slotCount]Slot
-	Rows           map[string]store.Row // also hidden ones; see Get
+	Revision       store.Revision
+	SlotRevisions  [slotCount]store.Revision // of the last change in each
+	Owned          *Places                   // replaced as a whole
+	OwnerSince     store.Epoch
+	Handovers      map[store.Shard]*Places // by new shard
+	Rows           map[string]store.Row    // also hidden ones; see Get
 	Requests       map[RequestID]*Request
 	Locks          map[string]Lock
 	Decisions      map[DecisionID]Decision
@@ -28,14 +29,9 @@ type Shard struct {
 	stopwatch store.Reading   // the last one that was counted
 	expiring  map[string]bool // keys of the rows with a time to live or a deadline
 	inherited uint64          // number of entries in the logs of all parents, up to their splits
+	restored  store.Revision  // identifies the last restore; 0: none
+	restoring bool            // no client has written since it began
 	effects   Effects         // of the present entry
-}
-
-// Slot is what a shard knows about one slot.
-type Slot struct {
-	store.Ownership
-	Revision  store.Revision
-	restoring store.Revision // identifies the restore that may store rows; 0: none
 }
 
 // Effects lists what one entry did, each in its order.
@@ -59,6 +55,7 @@ type Change struct {
 // New returns a shard before its first entry.
 func New() *Shard {
 	return &Shard{
+		Owned: new(Places), Handovers: map[store.Shard]*Places{},
 		Rows: map[string]store.Row{}, Requests: map[RequestID]*Request{}, Locks: map[string]Lock{},
 		Decisions: map[DecisionID]Decision{}, SplitSnapshots: map[store.Shard]SplitSnapshot{}, expiring: map[string]bool{},
 	}
@@ -69,21 +66,11 @@ func (s *Shard) Clone() *Shard {
 	c := *s
 	c.Rows, c.Requests, c.Locks = maps.Clone(s.Rows), maps.Clone(s.Requests), maps.Clone(s.Locks)
 	c.Decisions, c.SplitSnapshots, c.expiring = maps.Clone(s.Decisions), maps.Clone(s.SplitSnapshots), maps.Clone(s.expiring)
+	c.Handovers = maps.Clone(s.Handovers)
 	if s.Table != nil {
 		c.Table = s.Table.clone()
 	}
 	return &c
-}
-
-// SlotOf returns the slot of a key, by the slot function of the cluster; 0 before the first init.
-func (s *Shard) SlotOf(key string) store.Slot {
-	switch {
-	case s.Identity != nil && s.Identity.SlotFunction == store.Hash:
-		return store.Slot(sha256.Sum256([]byte(key))[0])
-	case s.Identity == nil || key == "":
-		return 0
-	}
-	return store.Slot(key[len(key)-1])
 }
 
 // Apply executes the next entry of the log. The shard keeps references to it.
@@ -138,17 +125,15 @@ func (s *Shard) execute(c *store.Command) store.Result {
 	return s.changeTable(c)
 }
 
-// init takes the first valid identity. At the start the owner of a slot is slot % shard count.
+// init takes the first valid identity.
 func (s *Shard) init(id *store.Identity) store.Code {
-	isValid := id.Cluster != "" && uint32(id.Shard) < id.ShardCount && id.ShardCount <= slotCount &&
+	isValid := id.Cluster != "" && uint32(id.Shard) < id.ShardCount && id.ShardCount <= maxShards &&
 		(id.SlotFunction == store.LastByte || id.SlotFunction == store.Hash)
 	if s.Identity == nil && isValid {
 		s.Identity, s.Epoch = id, 1
-		for slot := uint32(id.Shard); slot < slotCount; slot += id.ShardCount {
-			s.Slots[slot].Ownership = store.Ownership{Owned: true, Epoch: 1}
-		}
+		s.Owned, s.OwnerSince = placesWhere(func(place int) bool { return firstOwner(id, place) == int(id.Shard) }), 1
 		if id.Shard == 0 {
-			s.Table = newTable(id.ShardCount)
+			s.Table = newTable(id)
 		}
 	}
 	if s.Identity == nil || *s.Identity != *id {
@@ -157,35 +142,18 @@ func (s *Shard) init(id *store.Identity) store.Code {
 	return store.OK
 }
 
-// ifOwner executes a command if the shard owns the slot of its key.
+// ifOwner executes a command if the shard owns its key.
 func (s *Shard) ifOwner(c *store.Command, execute func(*store.Command) store.Result) store.Result {
-	slot := s.SlotOf(string(c.Key))
-	if !s.Slots[slot].Owned {
-		return s.notOwner(slot)
+	if !s.Owned.Has(string(c.Key)) {
+		return s.notOwner(PlaceOf(string(c.Key)))
 	}
 	r := execute(c)
 	if r.Code != store.NotOwner { // otherwise it names the slot of another key
-		r.Slot = slot
+		r.Slot = slotOf(string(c.Key))
 	}
 	return r
 }
 
-func (s *Shard) notOwner(slot store.Slot) store.Result {
-	return store.Result{Code: store.NotOwner, Slot: slot, Shard: s.Slots[slot].MovedTo}
-}
-
-func contains(set store.SlotSet, slot store.Slot) bool { return set[slot/8]>>(slot%8)&1 == 1 }
-
-func slotsIn(set store.SlotSet) []store.Slot {
-	return slotsWhere(func(slot store.Slot) bool { return contains(set, slot) })
-}
-
-// slotsWhere returns slots in ascending order.
-func slotsWhere(matches func(store.Slot) bool) (slots []store.Slot) {
-	for slot := range slotCount {
-		if matches(store.Slot(slot)) {
-			slots = append(slots, store.Slot(slot))
-		}
-	}
-	return slots
+func (s *Shard) notOwner(place int) store.Result {
+	return store.Result{Code: store.NotOwner, Slot: store.Slot(place / bucketCount), Shard: s.MovedTo(place)}
 }

@@ -1,74 +1,90 @@
 package model
 
 import (
-	"slices"
+	"maps"
 
 	"github.com/kvorum/kvorum/store"
 )
 
 // SplitSnapshot is what a split hands to a new shard.
 type SplitSnapshot struct {
-	Slots       store.SlotSet
+	Places      store.PlaceSet
 	Index, Term uint64 // of the split in the log of the parent
 	First       *Shard // the new shard at index 1; clone it before Apply
+	Divides     bool   // the parent keeps a part of one of the slots
 }
 
-// OwnedSlots returns the slots of the shard in ascending order.
-func (s *Shard) OwnedSlots() []store.Slot {
-	return slotsWhere(func(slot store.Slot) bool { return s.Slots[slot].Owned })
+// MovedTo returns the shard that got a place from this one; 0 if there is none.
+func (s *Shard) MovedTo(place int) store.Shard {
+	for shard, places := range s.Handovers {
+		if places[place] {
+			return shard
+		}
+	}
+	return 0
 }
 
-func (s *Shard) handedTo(shard store.Shard) []store.Slot {
-	return slotsWhere(func(slot store.Slot) bool { return shard != 0 && s.Slots[slot].MovedTo == shard })
-}
-
-// split hands some, but not all, slots to a new shard in a later epoch. It may be repeated.
+// split hands some, but not all, places to a new shard in a later epoch. It may be repeated.
 func (s *Shard) split(c *store.Split) store.Code {
-	slots, handed := slotsIn(c.Slots), s.handedTo(c.NewShard)
-	mustStay := func(slot store.Slot) bool { return !s.Slots[slot].Owned || s.Slots[slot].Epoch >= c.Epoch }
-	isNew := len(handed) == 0 && uint32(c.NewShard) >= s.Identity.ShardCount && c.NewShard != s.Identity.Shard
+	leaving, handed := PlacesIn(c.Places), s.Handovers[c.NewShard]
+	isNew := handed == nil && uint32(c.NewShard) >= s.Identity.ShardCount && c.NewShard < maxShards && c.NewShard != s.Identity.Shard
 	switch {
-	case len(slots) > 0 && slices.Equal(slots, handed):
+	case handed != nil && *handed == *leaving:
 		return store.OK
-	case !isNew, len(slots) == 0, len(slots) == len(s.OwnedSlots()), slices.ContainsFunc(slots, mustStay):
+	case !isNew, !leaving.mayLeave(s.Owned), s.OwnerSince >= c.Epoch:
 		return store.SplitRefused
 	}
-	s.Epoch = max(s.Epoch, c.Epoch)
-	s.SplitSnapshots[c.NewShard] = SplitSnapshot{c.Slots, s.Index, s.Term, s.handOver(c)}
-	s.effects.SplitSnapshots = append(s.effects.SplitSnapshots, s.SplitSnapshots[c.NewShard])
+	s.Epoch, s.Handovers[c.NewShard] = max(s.Epoch, c.Epoch), leaving
+	s.Owned = placesWhere(func(place int) bool { return s.Owned[place] && !leaving[place] })
+	made := SplitSnapshot{Places: c.Places, Index: s.Index, Term: s.Term, First: s.handOver(c, leaving)}
+	for slot := range slotCount {
+		made.Divides = made.Divides || leaving.hasPartOf(store.Slot(slot)) && s.Owned.hasPartOf(store.Slot(slot))
+	}
+	s.SplitSnapshots[c.NewShard], s.effects.SplitSnapshots = made, append(s.effects.SplitSnapshots, made)
 	return store.OK
 }
 
-// handOver moves all that belongs to the slots into a new shard, whose clocks go on.
-func (s *Shard) handOver(c *store.Split) *Shard {
+// handOver moves all that belongs to the places into a new shard, whose clocks and revisions go on.
+// What belongs to a slot and not to a key goes to each shard that has a part of the slot.
+func (s *Shard) handOver(c *store.Split, leaving *Places) *Shard {
 	to, identity := New(), *s.Identity
 	identity.Shard = c.NewShard
 	to.Identity, to.Index, to.Term, to.Epoch = &identity, 1, 1, c.Epoch
+	to.Owned, to.OwnerSince = leaving, c.Epoch
 	to.Elapsed, to.wallClock, to.inherited = s.Elapsed, s.wallClock, s.inherited+s.Index
-	for _, slot := range slotsIn(c.Slots) {
-		to.Slots[slot] = s.Slots[slot]
-		to.Slots[slot].Epoch = c.Epoch
-		s.Slots[slot] = Slot{Ownership: store.Ownership{Epoch: c.Epoch, MovedTo: c.NewShard}}
+	to.Revision, to.restored, to.restoring, to.SlotRevisions = s.Revision, s.restored, s.restoring, s.SlotRevisions
+	to.Rows, to.expiring, to.Locks = maps.Clone(s.Rows), maps.Clone(s.expiring), maps.Clone(s.Locks)
+	to.Requests, to.Decisions = maps.Clone(s.Requests), maps.Clone(s.Decisions)
+	for id, d := range s.Decisions {
+		if len(d.Keys) == 0 || !leaving.hasPartOf(id.Slot) || !s.Owned.hasPartOf(id.Slot) {
+			continue
+		}
+		if primary := string(d.Keys[0]); slotOf(primary) == id.Slot && leaving.Has(primary) {
+			delete(s.Decisions, id)
+		} else {
+			delete(to.Decisions, id)
+		}
 	}
-	move(s.Rows, to.Rows, c.Slots, s.SlotOf)
-	move(s.expiring, to.expiring, c.Slots, s.SlotOf)
-	move(s.Locks, to.Locks, c.Slots, s.SlotOf)
-	move(s.Requests, to.Requests, c.Slots, func(id RequestID) store.Slot { return id.Slot })
-	move(s.Decisions, to.Decisions, c.Slots, func(id DecisionID) store.Slot { return id.Slot })
+	s.dropForeign()
+	to.dropForeign()
 	return to
 }
 
-func move[K comparable, V any](from, to map[K]V, slots store.SlotSet, slotOf func(K) store.Slot) {
-	for key, value := range from {
-		if contains(slots, slotOf(key)) {
-			to[key] = value
-			delete(from, key)
+func (s *Shard) dropForeign() {
+	maps.DeleteFunc(s.Rows, func(key string, _ store.Row) bool { return !s.Owned.Has(key) })
+	maps.DeleteFunc(s.expiring, func(key string, _ bool) bool { return !s.Owned.Has(key) })
+	maps.DeleteFunc(s.Locks, func(key string, _ Lock) bool { return !s.Owned.Has(key) })
+	maps.DeleteFunc(s.Requests, func(id RequestID, _ *Request) bool { return !s.Owned.hasPartOf(id.Slot) })
+	maps.DeleteFunc(s.Decisions, func(id DecisionID, _ Decision) bool { return !s.Owned.hasPartOf(id.Slot) })
+	for slot := range s.SlotRevisions {
+		if !s.Owned.hasPartOf(store.Slot(slot)) {
+			s.SlotRevisions[slot] = 0
 		}
 	}
 }
 
 func (s *Shard) releasePart(shard store.Shard) store.Code {
-	if len(s.handedTo(shard)) == 0 {
+	if s.Handovers[shard] == nil {
 		return store.SplitRefused
 	}
 	delete(s.SplitSnapshots, shard)

@@ -17,8 +17,8 @@ const (
 // Table is the slot table with the nodes and tokens.
 type Table struct {
 	Epoch   store.Epoch
-	Version uint64 // counts the commands that changed the table
-	Owners  [slotCount]store.Shard
+	Version uint64  // counts the commands that changed the table
+	Owners  []uint8 // shards by place; replaced as a whole
 	Members map[store.Shard][]store.Member
 	Splits  map[store.Shard]store.Split // by new shard; also finished ones
 	Nodes   map[string]store.Node       // by name
@@ -31,14 +31,14 @@ type Table struct {
 	shardCount store.Shard // with planned ones
 }
 
-func newTable(shardCount uint32) *Table {
+func newTable(id *store.Identity) *Table {
 	t := &Table{
-		Epoch: 1, Version: 1, shardCount: store.Shard(shardCount), Members: map[store.Shard][]store.Member{},
+		Epoch: 1, Version: 1, shardCount: store.Shard(id.ShardCount), Owners: make([]uint8, placeCount), Members: map[store.Shard][]store.Member{},
 		Splits: map[store.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
 		Settings: store.Settings{Replicas: 3, AutoSplit: true}, ReadReplicas: map[store.Shard][]store.Member{},
 	}
-	for slot := range t.Owners {
-		t.Owners[slot] = store.Shard(slot) % t.shardCount
+	for place := range t.Owners {
+		t.Owners[place] = uint8(firstOwner(id, place))
 	}
 	return t
 }
@@ -119,12 +119,11 @@ func (t *Table) registerReadReplicas(shard store.Shard, members []store.Member) 
 	return store.OK
 }
 
-// planSplit gives out the next shard number and epoch. The parent must own the slots, keep at least
-// one, and take part in no unfinished split.
+// planSplit gives out the next shard number and epoch. The parent must own the places, keep at
+// least one, and take part in no unfinished split.
 func (t *Table) planSplit(split store.Split) store.Result {
-	slots := slotsIn(split.Slots)
-	isForeign := func(slot store.Slot) bool { return t.Owners[slot] != split.Parent }
-	isRefused := len(slots) == 0 || slices.ContainsFunc(slots, isForeign) || len(slots)+len(slotsWhere(isForeign)) == slotCount
+	owned := placesWhere(func(place int) bool { return store.Shard(t.Owners[place]) == split.Parent })
+	isRefused := t.shardCount == maxShards || !PlacesIn(split.Places).mayLeave(owned)
 	for _, other := range t.Splits {
 		isRefused = isRefused || other.State != store.SplitDone && (other.Parent == split.Parent || other.NewShard == split.Parent)
 	}
@@ -156,8 +155,11 @@ func (t *Table) advanceSplit(shard store.Shard, state store.SplitState) store.Co
 	}
 	if split.State == store.SplitPlanned && state == store.SplitHandedOver {
 		t.Epoch = max(t.Epoch, split.Epoch)
-		for _, slot := range slotsIn(split.Slots) {
-			t.Owners[slot] = shard
+		t.Owners = slices.Clone(t.Owners)
+		for place, leaves := range PlacesIn(split.Places) {
+			if leaves {
+				t.Owners[place] = uint8(shard)
+			}
 		}
 		_, isRegistered := t.Members[shard]
 		if members, isKnown := t.Members[split.Parent]; isKnown && !isRegistered {

@@ -68,14 +68,14 @@ func (s *Shard) isLocked(key string) bool {
 }
 
 func (s *Shard) decisionID(c *store.Command) DecisionID {
-	return DecisionID{s.SlotOf(string(c.Key)), c.Transaction.ID}
+	return DecisionID{slotOf(string(c.Key)), c.Transaction.ID}
 }
 
 // refusal is about the first key that is in another shard or locked. A prepare may be repeated.
 func (s *Shard) refusal(c *store.Command) (r store.Result, isRefused bool) {
 	for _, key := range UsedKeys(c.Transaction) {
-		if slot := s.SlotOf(string(key)); !s.Slots[slot].Owned {
-			return s.notOwner(slot), true
+		if !s.Owned.Has(string(key)) {
+			return s.notOwner(PlaceOf(string(key))), true
 		}
 		if l, locked := s.Locks[string(key)]; locked && (c.Kind != store.CommandPrepare || l.ID != c.Transaction.ID) {
 			return store.Result{Code: store.Locked}, true
@@ -96,7 +96,7 @@ func (s *Shard) allHold(comparisons []store.Comparison) bool {
 // predictAll returns what operations would give, and how many bytes they read.
 func (s *Shard) predictAll(operations []store.Command) (results []store.OperationResult, readBytes int) {
 	for _, c := range operations {
-		o := store.OperationResult{Result: store.Result{Code: store.OK, Slot: s.SlotOf(string(c.Key))}}
+		o := store.OperationResult{Result: store.Result{Code: store.OK, Slot: slotOf(string(c.Key))}}
 		if c.Kind != store.CommandGet {
 			o.Code, o.Number = s.predict(&c)
 		} else if row, present := s.Rows[string(c.Key)]; present {
@@ -146,7 +146,7 @@ func (s *Shard) executePlan(c *store.Command) store.Result {
 
 func (s *Shard) writeOperation(c *store.Command) store.Result {
 	r := s.write(c)
-	r.Slot, r.Epoch = s.SlotOf(string(c.Key)), s.Epoch
+	r.Slot, r.Epoch = slotOf(string(c.Key)), s.Epoch
 	return r
 }
 
@@ -257,13 +257,13 @@ func (s *Shard) storeDecision(c *store.Command, decision store.Decision, keys []
 // finish unlocks and writes those of the keys that the transaction still holds.
 func (s *Shard) finish(t *store.Transaction) store.Result {
 	for _, key := range t.Keys {
-		if slot := s.SlotOf(string(key)); !s.Slots[slot].Owned {
-			return s.notOwner(slot)
+		if !s.Owned.Has(string(key)) {
+			return s.notOwner(PlaceOf(string(key)))
 		}
 	}
 	done := &store.TransactionResult{Decision: t.Decision}
 	for _, key := range t.Keys {
-		r := store.Result{Code: store.OK, Slot: s.SlotOf(string(key))}
+		r := store.Result{Code: store.OK, Slot: slotOf(string(key))}
 		if l, locked := s.Locks[string(key)]; locked && l.ID == t.ID {
 			delete(s.Locks, string(key))
 			s.effects.Unlocked = append(s.effects.Unlocked, Unlock{l, t.Decision})

@@ -21,9 +21,13 @@ func (c *Cluster) Add() (*Node, error) {
 	return n, n.Start()
 }
 
-// Split starts the split of a shard.
-func (n *Node) Split(ctx context.Context, shard uint32) (split wire.SplitReply, err error) {
-	reply, err := n.change(ctx, http.MethodPost, fmt.Sprintf("/v1/cluster/shards/%d/split", shard))
+// Split starts the split of a shard. by may be "".
+func (n *Node) Split(ctx context.Context, shard uint32, by wire.SplitBy) (split wire.SplitReply, err error) {
+	path := fmt.Sprintf("/v1/cluster/shards/%d/split", shard)
+	if by != "" {
+		path += "?by=" + string(by)
+	}
+	reply, err := n.change(ctx, http.MethodPost, path)
 	if err != nil {
 		return split, err
 	}

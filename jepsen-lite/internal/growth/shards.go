@@ -166,7 +166,7 @@ func splitShards(ctx context.Context, r *run) error {
 // splitAll splits each shard, and waits until all new ones are complete.
 func splitAll(ctx context.Context, n *cluster.Node, shards int) error {
 	for shard := range shards {
-		if _, err := n.Split(ctx, uint32(shard)); err != nil {
+		if _, err := n.Split(ctx, uint32(shard), ""); err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ func upgradeAll(ctx context.Context, r *run) error {
 				return err
 			}
 		}
-		if _, err := c.Nodes[0].Split(ctx, 0); err != nil {
+		if _, err := c.Nodes[0].Split(ctx, 0, ""); err != nil {
 			return err
 		}
 		if err := waitWhole(ctx, c.Nodes[0], firstShards+1); err != nil {

@@ -25,10 +25,13 @@ type grower struct {
 // replicasOfShard is how many replicas each shard should have.
 const replicasOfShard = 3
 
+// Split tries a split by size or load, which may divide a slot, and then one that is never refused.
 func (g grower) Split(ctx context.Context, shard int) (proof string, err error) {
+	by := []wire.SplitBy{wire.BySize, wire.ByLoad, ""}[shard%3]
 	return proof, g.atAny(ctx, fmt.Sprintf("shard %d to be split", shard), func(ctx context.Context, n *cluster.Node) error {
-		split, err := n.Split(ctx, uint32(shard))
-		proof = fmt.Sprintf("shard %d hands %d slots to the new shard %d", shard, split.Slots, split.NewShard)
+		split, err := n.Split(ctx, uint32(shard), by)
+		by = ""
+		proof = fmt.Sprintf("shard %d hands %v to the new shard %d", shard, split.Slots, split.NewShard)
 		return err
 	})
 }
@@ -204,17 +207,28 @@ func (g containerGrower) probeShards(ctx context.Context, status wire.ClusterSta
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for _, shard := range status.Shards {
-		slot := slices.Index(status.Table.Slots, shard.Shard)
-		if slot < 0 {
+		key, found := keyOfShard(&status.Table, shard.Shard)
+		if !found {
 			return nil, fmt.Errorf("shard %d has no slot", shard.Shard)
 		}
-		id, path := "route-"+rand.Text(), fmt.Sprintf("%s%%%02X", cluster.KeyPath("route"), slot)
+		id, path := "route-"+rand.Text(), cluster.KeyPath(key)
 		if _, err := g.of.front.Do(ctx, http.MethodPatch, path, nil, wire.HeaderRequestID, id); err != nil {
 			return nil, err
 		}
 		requests = append(requests, id)
 	}
 	return requests, nil
+}
+
+// keyOfShard tries keys until one belongs to the shard, which may have few buckets of one slot.
+func keyOfShard(table *wire.Table, shard uint32) (key string, found bool) {
+	for n := 0; table.HasKeys(shard); n++ {
+		key = fmt.Sprint("route", n/256) + string([]byte{byte(n)})
+		if owner, _ := wire.ShardOf(table, key); owner == shard {
+			return key, true
+		}
+	}
+	return "", false
 }
 
 // checkRoutes compares each shard with the write for it. A new shard often has the leader of the

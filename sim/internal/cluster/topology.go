@@ -60,7 +60,8 @@ func (t *Topology) ShardOf(o *lin.Operation) int {
 		return int(o.Receipt.Shard)
 	}
 	function, _ := store.ParseSlotFunction(cmp.Or(t.schedule.Flag("slot-function"), "last-byte"))
-	return int(function.Slot([]byte(o.Key))) % t.schedule.Shards
+	place := store.PlaceOf([]byte(o.Key))
+	return slices.IndexFunc(function.FirstPlaces(uint32(t.schedule.Shards)), func(owned store.PlaceSet) bool { return owned.Has(place) })
 }
 
 // Founders are the nodes that create the cluster; the others are spare ones.

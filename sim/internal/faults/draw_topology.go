@@ -41,7 +41,7 @@ func DrawTopology(d *schedule.Drawer, grow bool) (list []schedule.Fault) {
 
 func drawSplits(d *schedule.Drawer) (list []schedule.Fault) {
 	for range oneOf(d, 1, 2, 3, 5) {
-		f := schedule.Fault{ID: "split", At: d.Share(0.2, 0.85), Mode: d.Of(busyShard, busyShard, newestShard, d.ShardName()), For: actionTime}
+		f := schedule.Fault{ID: "split", At: d.Share(0.2, 0.85), Mode: d.Of(busyShard, busyShard, newestShard, d.ShardName()), Amount: drawSplitBy(d), For: actionTime}
 		if on := drawHeldRequest(d); on != nil && d.IntN(2) == 0 { // it arrives after its shard has split
 			f.On, f.Mode, f.At = on, eventShard, d.Share(0.2, 0.7)
 			list = append(list, f)

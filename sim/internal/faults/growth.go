@@ -15,13 +15,14 @@ func growth() map[string]class {
 	return map[string]class{
 		Fill: fillClass(), AutoSplitOff: autoSplitOffClass(),
 		"split": {
-			line: "an administrator splits a shard in two",
+			line: "an administrator splits a shard in two; with the amount 1 by size, with 2 by load",
 			tier: Tolerated,
 			draw: func(d *schedule.Drawer) schedule.Fault {
-				return schedule.Fault{Mode: d.ShardName(), For: schedule.Duration(6 * time.Second)}
+				return schedule.Fault{Mode: d.ShardName(), Amount: drawSplitBy(d), For: schedule.Duration(6 * time.Second)}
 			},
 			inject: func(inj *injection) func() {
-				return inj.adminAction(fmt.Sprint("split ", inj.shardNamed(inj.fault.Mode)), inj.Topology.Present(), true)
+				by := map[float64]string{1: " size", 2: " load"}[inj.fault.Amount]
+				return inj.adminAction(fmt.Sprint("split ", inj.shardNamed(inj.fault.Mode), by), inj.Topology.Present(), true)
 			},
 		},
 		"new-node": {
@@ -76,6 +77,10 @@ func growth() map[string]class {
 		},
 	}
 }
+
+// drawSplitBy returns the amount of a split. After one by size or load, the others divide all
+// slots of their shards.
+func drawSplitBy(d *schedule.Drawer) float64 { return oneOf(d, 0., 0, 0, 1, 1, 2) }
 
 // replaceSoon lets the cluster replace an unreachable node within a run. This also affects nodes
 // that are only down or cut off for a while, and then come back.

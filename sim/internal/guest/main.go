@@ -43,7 +43,7 @@ func main() {
 	flag.DurationVar(&c.ShortAttemptTimeout, "short-timeout", 300*time.Millisecond, "how long one client in four waits for each reply; 0: as long as the others")
 	flag.DurationVar(&lifetime, "for", time.Minute, "duration")
 	flag.DurationVar(&catchUp, "catch-up", 0, "how long the watchers of the applications may take to see the last writes")
-	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, split SHARD, fill SHARD BYTES, auto-split on|off, drain NODE, undrain NODE, remove NODE, plan, status")
+	flag.StringVar(&action, "action", "", "run one action instead of operations: init, applications FEATURES, read-all, write-all, put-expiring, transfer SHARD [NODE], replicas N, leader-zone ZONE, snapshot SHARD, split SHARD [size|load], fill SHARD BYTES, auto-split on|off, drain NODE, undrain NODE, remove NODE, plan, status")
 	flag.Func("secret", "the cluster's secret, in hexadecimal", func(text string) (err error) {
 		c.Credentials, err = credentialsOf(text)
 		return err
@@ -139,22 +139,25 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	if _, err := fmt.Sscan(about, &number); err != nil {
 		return nil, fmt.Errorf("action %q: %w", name, err)
 	}
-	_, nodes, _ := strings.Cut(about, " ")
+	_, rest, _ := strings.Cut(about, " ")
 	switch name {
 	case "replicas":
 		return cl.ChangeSettings(ctx, wire.SettingsChange{Replicas: &number})
 	case "fill":
-		bytes, err := strconv.Atoi(nodes)
+		bytes, err := strconv.Atoi(rest)
 		if err != nil {
 			return nil, fmt.Errorf("action %q: %w", name, err)
 		}
 		return struct{}{}, fill(ctx, cl, number, bytes)
 	case "transfer":
-		return cl.TransferLeader(ctx, number, nodes)
+		return cl.TransferLeader(ctx, number, rest)
 	case "snapshot":
 		return cl.Snapshot(ctx, number)
 	case "split":
-		return cl.SplitShard(ctx, number)
+		if rest == "" {
+			return cl.SplitShard(ctx, number)
+		}
+		return cl.SplitShardBy(ctx, number, wire.SplitBy(rest))
 	}
 	return nil, fmt.Errorf("no action %q", name)
 }

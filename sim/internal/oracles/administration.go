@@ -105,7 +105,7 @@ func (ad *administration) contradictedAction(table wire.Table, automaticSplits i
 		if a.words[0] == "split" && a.outcome != wire.NotApplied {
 			most++
 		}
-		if a.newShard > 0 && !slices.Contains(table.Slots, a.newShard) {
+		if a.newShard > 0 && !table.HasKeys(a.newShard) {
 			return fmt.Sprintf("a split into shard %d was acknowledged, and that shard has no slot", a.newShard)
 		}
 	}

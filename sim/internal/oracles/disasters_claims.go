@@ -85,20 +85,27 @@ func (r *recovered) check(d *disaster, logs CommittedLogs, reach func(probe stri
 	return nil
 }
 
-// checkSlots checks that each slot is reported as missing or stale, or has all committed entries.
+// checkSlots checks that each place is reported as missing or stale, or has all committed entries.
 func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
+	var taken []*model.Places
+	for _, s := range r.Shards {
+		taken = append(taken, takenPlaces(s))
+	}
 	for _, owner := range slices.Sorted(maps.Keys(d.committed)) {
 		index := d.committed[owner]
 		state, term := logs.stateAt(owner, index)
-		for _, slot := range state.OwnedSlots() {
-			at := slices.IndexFunc(r.Shards, func(s archive.Shard) bool { return takenSlots(s).Has(slot) })
+		for place, isOwned := range state.Owned {
+			if !isOwned {
+				continue
+			}
+			slot, at := place/store.BucketCount, slices.IndexFunc(taken, func(p *model.Places) bool { return p[place] })
 			if at < 0 {
-				if d.isAll || len(r.Shards) > 0 && !slices.Contains(r.Loss.MissingSlots, int(slot)) {
+				if d.isAll || len(r.Shards) > 0 && !slices.Contains(r.Loss.MissingSlots, slot) {
 					return fmt.Errorf("slot %d of shard %d is missing", slot, owner)
 				}
 				continue
 			}
-			s := r.Shards[at] // a shard with a higher number has got the slot later
+			s := r.Shards[at] // a shard with a higher number has got the place later
 			isBehind := s.Shard < owner || s.Shard == owner && (s.Index < index || s.Term < term)
 			if isBehind && (d.isAll || !slices.Contains(r.Loss.StaleShards, s.Shard)) {
 				return fmt.Errorf("slot %d was committed up to entry %d of shard %d, and is taken from entry %d of shard %d", slot, index, owner, s.Index, s.Shard)
@@ -108,9 +115,9 @@ func (r *recovered) checkSlots(d *disaster, logs CommittedLogs) error {
 	return nil
 }
 
-func takenSlots(s archive.Shard) store.SlotSet {
-	slots, _ := store.ParseSlotSet(s.Slots) // without them, checkSlots fails
-	return slots
+func takenPlaces(s archive.Shard) *model.Places {
+	places, _ := store.ParsePlaceSet(s.Slots) // without them, checkSlots fails
+	return model.PlacesIn(places)
 }
 
 // finishOpenTransactions executes the decisions in the states. A locked key whose decision would be
@@ -147,10 +154,10 @@ func finishOpenTransactions(states []*model.Shard, uncertain map[string]bool, re
 
 // checkRows checks that all keys of a shard, except uncertain ones, have the values of the model.
 func (r *recovered) checkRows(s archive.Shard, want *model.Shard, uncertain map[string]bool) error {
-	slots, keys := takenSlots(s), slices.Sorted(maps.Keys(r.rows))
+	places, keys := takenPlaces(s), slices.Sorted(maps.Keys(r.rows))
 	keys = append(keys, slices.Sorted(maps.Keys(want.Rows))...)
 	for _, key := range keys {
-		if uncertain[key] || !slots.Has(want.SlotOf(key)) {
+		if uncertain[key] || !places.Has(key) {
 			continue
 		}
 		row, present := want.Get(key)

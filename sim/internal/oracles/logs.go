@@ -61,7 +61,7 @@ func (logs CommittedLogs) proposed(shard uint32, index uint64) int64 {
 // and with store.
 func (lc *LogChecker) Replay() (logs CommittedLogs) {
 	parts, haveSent := map[uint32]*commitlog.SplitSnapshot{}, lc.Topology.ShardNumbers()
-	for shard := range uint32(store.SlotCount) { // a new shard has a higher number than its parent
+	for shard := range uint32(store.MaxShards) { // a new shard has a higher number than its parent
 		log, _ := lc.logs.of(shard)
 		if slices.Contains(haveSent, int(shard)) {
 			log.Sent = lc.Tap.Committed(shard)
@@ -112,6 +112,7 @@ func (lc *LogChecker) Check(logs CommittedLogs) (all []lin.Commit) {
 		commits := workload.WithoutApplications(log.Commits)
 		lc.reachedByCommits(commits, log)
 		lc.reachedByTransactions(log.Steps)
+		lc.reachedBySplits(log)
 		all, replays = append(all, commits...), append(replays, log.Replay)
 	}
 	if err := commitlog.CheckSplits(replays); err != nil {
@@ -177,7 +178,7 @@ func fastStopwatch(entries []tap.Entry) (at timeline.Time, reason string) {
 	return 0, ""
 }
 
-// checkOwnership compares the replies to clients with the owners of the slots in the model.
+// checkOwnership compares the replies to clients with the owners of the keys in the model.
 func (lc *LogChecker) checkOwnership(logs CommittedLogs) {
 	for i := range lc.History.Ops {
 		if op := &lc.History.Ops[i]; !logs.mayAnswer(op) {
@@ -196,9 +197,8 @@ func (logs CommittedLogs) mayAnswer(op *lin.Operation) bool {
 	if !exists {
 		return false
 	}
-	slot := log.Final.Slots[log.Final.SlotOf(op.Key)]
-	if split := log.SplitSnapshots[uint32(slot.MovedTo)]; split != nil {
+	if split := log.SplitThatMoved(op.Key); split != nil {
 		return op.Receipt.Index < split.Index || op.Receipt.Index == split.Index && op.Kind != lin.Get
 	}
-	return slot.Owned // no slot is added to a shard later
+	return log.Final.Owned.Has(op.Key) // no key is added to a shard later
 }

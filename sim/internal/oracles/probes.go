@@ -23,6 +23,19 @@ func (lc *LogChecker) reachedByTransactions(steps []commitlog.Step) {
 	}
 }
 
+func (lc *LogChecker) reachedBySplits(log CommittedLog) {
+	for _, step := range log.Steps {
+		for _, split := range step.SplitSnapshots {
+			if split.Divides {
+				lc.Journal.Reach("slot divided")
+			}
+			if split.Divides && len(split.First.UnfinishedKeys()) > 0 {
+				lc.Journal.Reach("slot divided during a transaction")
+			}
+		}
+	}
+}
+
 // reachedByCommits counts the situations that the committed log of a shard shows.
 func (lc *LogChecker) reachedByCommits(commits []lin.Commit, log CommittedLog) {
 	// term in which a write was executed, by key and idempotency key

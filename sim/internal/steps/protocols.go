@@ -104,6 +104,7 @@ func ofTopology() []Protocol {
 		Protocol{Name: "split", UsedBy: []string{"split"}}.with(
 			call("plan", "POST /v1/shard/plan-split", "", ""), entry("plan-split", ""),
 			call("preparation", "POST /v1/node/replica", "", "child"),
+			call("division", "POST /v1/shard/prepare-split", "", "parent"),
 			call("split", "POST /v1/shard/split", "", "parent"), entry("split", "parent"),
 			logged("child made", "made a replica of a new shard", "child"),
 			entry("advance-split", ""),

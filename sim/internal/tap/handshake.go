@@ -34,7 +34,7 @@ func frame(b []byte, want byte) (payload []byte, size int, ok bool, err error) {
 	if len(b) < frameHead {
 		return nil, 0, false, nil
 	}
-	if b[4] != 1 || b[5] != want {
+	if b[5] != want { // the nodes compare their versions
 		return nil, 0, false, errHandshake
 	}
 	size = frameHead + int(binary.BigEndian.Uint16(b[6:]))

@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+)
+
+// traffic counts the reads and writes of single keys that this replica has answered.
+type traffic struct {
+	bySlot  [store.SlotCount]atomic.Uint64
+	byPlace atomic.Pointer[placeCounts] // nil except during measure, as it needs a hash of each key
+}
+
+type placeCounts [store.PlaceCount]atomic.Uint32
+
+func (t *traffic) count(key []byte) {
+	t.bySlot[store.SlotOf(key)].Add(1)
+	if counts := t.byPlace.Load(); counts != nil {
+		counts[store.PlaceOf(key)].Add(1)
+	}
+}
+
+// countTransaction counts the operations of a step that executes or locks them.
+func (t *traffic) countTransaction(c *store.Command) {
+	if c.Kind == store.CommandTransact || c.Kind == store.CommandPrepare || c.Kind == store.CommandCommit {
+		for i := range c.Transaction.Then {
+			t.count(c.Transaction.Then[i].Key)
+		}
+	}
+}
+
+// measure counts by place for some time. A call that overlaps with an earlier one shares its
+// counts.
+func (t *traffic) measure(ctx context.Context, during time.Duration) (kv.Weights, error) {
+	counts := new(placeCounts)
+	for !t.byPlace.CompareAndSwap(nil, counts) {
+		if shared := t.byPlace.Load(); shared != nil {
+			return shared.after(ctx, during)
+		}
+	}
+	defer t.byPlace.Store(nil)
+	return counts.after(ctx, during)
+}
+
+// after returns the counts after some time.
+func (c *placeCounts) after(ctx context.Context, wait time.Duration) (kv.Weights, error) {
+	select {
+	case <-time.After(wait):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	weights := kv.Weights{}
+	for p := range c {
+		if n, place := c[p].Load(), store.Place(p); n > 0 {
+			if weights[place.Slot()] == nil {
+				weights[place.Slot()] = make([]uint64, store.BucketCount)
+			}
+			weights[place.Slot()][place.Bucket()] = uint64(n)
+		}
+	}
+	return weights, nil
+}

@@ -1,0 +1,95 @@
+package store
+
+import "slices"
+
+// Ownership says which keys a state machine reads and writes. It is immutable.
+type Ownership struct {
+	places    PlaceSet
+	since     Epoch           // a shard only loses places, so it has had all of them since it was made
+	handovers []handover      // in their order
+	isWhole   [SlotCount]bool // saves hashing the keys of these slots
+}
+
+// handover is what a shard has handed to a new one, which may have split again since. It stays
+// known for ever, so that a split is executed only once.
+type handover struct {
+	NewShard Shard
+	Places   PlaceSet
+}
+
+func newOwnership(places PlaceSet, since Epoch, handovers []handover) *Ownership {
+	o := &Ownership{places: places, since: since, handovers: handovers}
+	for first, last := range places.Ranges {
+		o.isWhole[first.Slot()] = last-first == BucketCount-1
+	}
+	return o
+}
+
+func (o *Ownership) owns(key []byte) bool {
+	return o.isWhole[SlotOf(key)] || o.places.Has(PlaceOf(key))
+}
+
+// Since returns the epoch since which the shard owns its places.
+func (o *Ownership) Since() Epoch { return o.since }
+
+// after returns the ownership after a handover.
+func (o *Ownership) after(h handover) *Ownership {
+	return newOwnership(o.places.Without(h.Places), o.since, append(slices.Clone(o.handovers), h))
+}
+
+// HandedTo returns the places that went to a shard.
+func (o *Ownership) HandedTo(shard Shard) PlaceSet {
+	for _, h := range o.handovers {
+		if h.NewShard == shard {
+			return h.Places
+		}
+	}
+	return ""
+}
+
+// MovedTo returns the shard that got a place from this one; 0 if there is none.
+func (o *Ownership) MovedTo(p Place) Shard {
+	for _, h := range o.handovers {
+		if h.Places.Has(p) {
+			return h.NewShard
+		}
+	}
+	return 0
+}
+
+// notOwner is the result of a command for a place of another shard.
+func (o *Ownership) notOwner(p Place, epoch Epoch) Result {
+	return Result{Code: NotOwner, Slot: p.Slot(), Shard: o.MovedTo(p), Epoch: epoch}
+}
+
+// Owns reports whether a key is this shard's. Check it in the view from which you read: the keys of
+// other shards look absent.
+func (v *View) Owns(key []byte) bool { return v.ownership.owns(key) }
+
+// Places returns the places that the shard owns.
+func (v *View) Places() PlaceSet { return v.ownership.places }
+
+// Ownership returns what the shard owns and has owned. It is never nil.
+func (v *View) Ownership() *Ownership { return v.ownership }
+
+func (f *frameWriter) ownership(o *Ownership) {
+	f.places(o.places)
+	f.numbers(uint64(o.since), uint64(len(o.handovers)))
+	for _, h := range o.handovers {
+		f.numbers(uint64(h.NewShard))
+		f.places(h.Places)
+	}
+}
+
+func readOwnership(c *cursor) *Ownership {
+	places, since := c.places(), Epoch(c.uvarint())
+	var handovers []handover
+	for n, all := c.count(2+rangeBytes), places; len(handovers) < n; {
+		h := handover{Shard(c.uvarint32()), c.places()}
+		if h.NewShard == 0 || h.Places == "" || all.Intersection(h.Places) != "" || n >= MaxShards {
+			c.fail()
+		}
+		handovers, all = append(handovers, h), all.Union(h.Places)
+	}
+	return newOwnership(places, since, handovers)
+}

@@ -1,0 +1,85 @@
+package store
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// interval is the slots or buckets from first to last.
+type interval struct{ first, last uint8 }
+
+func allBuckets() interval { return interval{0, BucketCount - 1} }
+
+func (i interval) String() string {
+	if i.first == i.last {
+		return strconv.Itoa(int(i.first))
+	}
+	return fmt.Sprintf("%d-%d", i.first, i.last)
+}
+
+func parseInterval(text string) (i interval, ok bool) {
+	from, to, isRange := strings.Cut(text, "-")
+	if !isRange {
+		to = from
+	}
+	first, errFirst := strconv.ParseUint(from, 10, 8)
+	last, errLast := strconv.ParseUint(to, 10, 8)
+	return interval{uint8(first), uint8(last)}, errFirst == nil && errLast == nil && first <= last
+}
+
+// String lists the slots in ascending order, with their buckets unless these are all. For example
+// "3,9-11,101:0-127" has four whole slots and half of slot 101.
+func (set PlaceSet) String() string {
+	type item struct{ slots, buckets interval }
+	var items []item
+	for first, last := range set.Ranges {
+		slot, buckets := uint8(first.Slot()), interval{first.Bucket(), last.Bucket()}
+		if n := len(items) - 1; n >= 0 && items[n].buckets == buckets && items[n].slots.last+1 == slot {
+			items[n].slots.last = slot
+		} else {
+			items = append(items, item{interval{slot, slot}, buckets})
+		}
+	}
+	texts := make([]string, len(items))
+	for i, item := range items {
+		if texts[i] = item.slots.String(); item.buckets != allBuckets() {
+			texts[i] += ":" + item.buckets.String()
+		}
+	}
+	return strings.Join(texts, ",")
+}
+
+// ParsePlaceSet reads what String returns.
+func ParsePlaceSet(text string) (PlaceSet, error) {
+	if text == "" {
+		return "", nil
+	}
+	var set PlaceSetBuilder
+	next := 0 // the lowest place that may follow
+	for item := range strings.SplitSeq(text, ",") {
+		slotText, bucketText, isPart := strings.Cut(item, ":")
+		slots, ok := parseInterval(slotText)
+		buckets := allBuckets()
+		if ok && isPart {
+			buckets, ok = parseInterval(bucketText)
+		}
+		if !ok || int(Slot(slots.first).Place(buckets.first)) < next {
+			return "", fmt.Errorf("%.40q is not in an ascending list of slots such as 3,9-11,101:0-127", item)
+		}
+		for s := int(slots.first); s <= int(slots.last); s++ {
+			set.Add(Slot(s).Place(buckets.first), Slot(s).Place(buckets.last))
+		}
+		next = int(Slot(slots.last).Place(buckets.last)) + 1
+	}
+	return set.Set(), nil
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (set PlaceSet) MarshalText() ([]byte, error) { return []byte(set.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (set *PlaceSet) UnmarshalText(text []byte) (err error) {
+	*set, err = ParsePlaceSet(string(text))
+	return err
+}
