@@ -88,7 +88,15 @@ func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Clust
 		"redis":    cluster.Redis(o.redis),
 		"bare":     cluster.BareHTTP(o.bare),
 	}
-	return cluster.Start(ctx, systems[d.system], d.layout, o.work, filepath.Join(o.out, "logs", s.name+"-"+d.name()))
+	c, err := cluster.Start(ctx, systems[d.system], d.layout, o.work, filepath.Join(o.out, "logs", s.name+"-"+d.name()))
+	if err != nil {
+		return nil, err
+	}
+	if err := c.KeepShards(ctx); err != nil && d.system != "baseline" { // an older program never splits
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 func (o *options) profiles(d side) bool {

@@ -130,6 +130,7 @@ func (o *options) scenarios() []scenario {
 		o.overloadScenario(), o.refusalScenario(),
 		{"memory", oneByOne(measureMemory), large.againstEtcd("redis")},
 		{"idle", oneByOne(measureIdle), o.side(load.Get, o.sizes.IdleConnections).withKeys(int(load.Batch)).on("kvorum", "secure", "bare")},
+		o.largeClusterScenario(),
 		o.keyScenario(5), o.keyScenario(6), o.keyScenario(7),
 	}
 }

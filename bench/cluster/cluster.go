@@ -129,7 +129,7 @@ func (c *Cluster) CheckAlive() (err error) {
 func (c *Cluster) CPU() (sum time.Duration) {
 	for _, n := range c.processes() {
 		if n.process != nil {
-			sum += ProcessCPU(n.process.Pid)
+			sum += n.CPU()
 		}
 	}
 	return sum

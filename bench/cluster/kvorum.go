@@ -52,6 +52,16 @@ func (c *Cluster) kvorumReady(ctx context.Context) error {
 	return nil
 }
 
+// KeepShards turns kvorum's automatic splits off, so that all rounds measure the same cluster. For
+// other systems it does nothing.
+func (c *Cluster) KeepShards(ctx context.Context) error {
+	if len(c.admins) == 0 {
+		return nil
+	}
+	_, err := c.admins[0].ChangeSettings(ctx, wire.SettingsChange{AutoSplit: new(false)})
+	return err
+}
+
 // kvorumLeaders returns the leader of each slot, once each shard has its voters and no node has more
 // than its share of leaders or replicas. Until then the cluster would still change by itself.
 func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error) {

@@ -87,6 +87,9 @@ func (n *Node) OpenFiles() (int, error) {
 	return len(files), err
 }
 
+// CPU returns the CPU time of the running process.
+func (n *Node) CPU() time.Duration { return ProcessCPU(n.process.Pid) }
+
 // ProcessCPU returns the CPU time of a process, in the kernel too; 0 if it has ended.
 func ProcessCPU(pid int) time.Duration {
 	// The clock of clock_getcpuclockid(3). /proc counts in steps of 10 ms, too coarse for a round.

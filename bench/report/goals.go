@@ -114,6 +114,15 @@ func nodeRows() (rows []row) {
 	return rows
 }
 
+func largeClusterRows() []row {
+	small := reference{"kvorum-3", "3 nodes with 6 shards"}
+	return []row{
+		{"median node", "large-cluster", "-30", IdleNode, small, atMost(2)},
+		{"busiest node that does not lead shard 0", "large-cluster", "-30", BusiestIdleNode, small, atMost(2)},
+		{"leader of shard 0", "large-cluster", "-30", IdleManager, small, goal{}},
+	}
+}
+
 func (r *Results) sizeRows() []row {
 	keys, clients := whole(r.Sizes.ManyKeys)+" keys: ", whole(r.Sizes.ManyClients)+" clients: "
 	without, peak := reference{"kvorum-calm", "without"}, reference{"kvorum-peak", "peak"}

@@ -36,7 +36,8 @@ func (r *Results) Write(directory string) error {
 func (r *Results) Table() string {
 	text := r.Setup + "\n" + r.section("default settings (3 shards)", r.defaultRows()) +
 		r.section("1 shard", slices.Concat(speedRows(), r.sizeRows(), keyRows())) + r.section("many shards", manyShardsRows()) +
-		r.section("60 ms between nodes, 1 shard", regionRows()) + r.section("9 nodes, each with 12 % of a core", nodeRows())
+		r.section("60 ms between nodes, 1 shard", regionRows()) + r.section("9 nodes, each with 12 % of a core", nodeRows()) +
+		r.section("30 nodes with 60 shards, idle: CPU time in a second", largeClusterRows())
 	for _, failure := range r.Failed {
 		text += "\n**Failed:** " + failure + "\n"
 	}
@@ -116,6 +117,7 @@ func (r Round) String() string {
 		{"", Rate}, {"median ", Median}, {"p99 ", P99}, {"servers ", ServerCPU}, {"generator ", GeneratorCPU}, {"others ", Others},
 		{"refused ", Refused}, {"", Resident}, {"restarted ", Restarted}, {"ready after ", Ready},
 		{"loaded in ", Loading}, {"stall ", Stall}, {"connected after ", Connecting}, {"each connection ", Connection},
+		{"idle node ", IdleNode}, {"at most ", BusiestIdleNode}, {"leader of shard 0 ", IdleManager},
 	} {
 		if value, measured := r.Values[v.metric]; measured {
 			parts = append(parts, v.label+v.metric.Format(value))

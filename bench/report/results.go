@@ -34,6 +34,11 @@ const (
 	Stall              Metric = "stall_s" // the slowest request while keys were loaded
 	Ready              Metric = "ready_s"
 	Connection         Metric = "connection_kb"
+	// CPU time in a second without requests: the median and the highest of the nodes that do not
+	// lead shard 0, and that of the one that does.
+	IdleNode        Metric = "idle_node_ms"
+	BusiestIdleNode Metric = "busiest_idle_node_ms"
+	IdleManager     Metric = "idle_leader_of_shard_0_ms"
 )
 
 // Round is one measurement.
