@@ -7,7 +7,7 @@ BENCH    ?= .
 PACKAGES ?= ./...
 
 # The release before this one. There is none yet, so it is an earlier commit.
-PREVIOUS ?= 704503eb
+PREVIOUS ?= c6b08ac8
 
 SEED     ?= 1
 SEEDS    ?= +200
