@@ -170,7 +170,7 @@ func TestInvalidPatchesAreRefused(t *testing.T) {
 	for name, want := range map[string]struct{ text, said string }{
 		"elsewhere.patch": {head + "-package elsewhere\n+package store\n", "does not apply"},
 		"broken.patch":    {head + "-package store\n+package store; var x int = \"\"\n", "does not build"},
-		"nothing.patch":   {"--- a/CHANGELOG.md\n+++ b/CHANGELOG.md\n@@ -1 +1 @@\n-# Changelog\n+# Changes\n", "changes nothing that the machines run"},
+		"nothing.patch":   {"--- a/CHANGELOG.md\n+++ b/CHANGELOG.md\n@@ -1 +1 @@\n-# Changelog\n+# Changes\n", "changes nothing that the VMs run"},
 	} {
 		patch := file(t, directory, name, want.text)
 		if last, said := c.kvsim(exitUsage, "hunt", "--patch", patch, "--seeds", "1"); last != nil || !strings.Contains(said, patch+" "+want.said) {

@@ -52,7 +52,7 @@ func TestPatchMustTouchTheBuild(t *testing.T) {
 	d := diffs{t, root}
 	for name, c := range map[string]struct{ patch, refused string }{
 		"a comment":                 {d.edit("store/table.go", "package store // here"), ""},
-		"a page":                    {d.edit("CHANGELOG.md", "# Changes"), "changes nothing that the machines run: none of CHANGELOG.md is compiled into ./cmd/kvorum"},
+		"a page":                    {d.edit("CHANGELOG.md", "# Changes"), "changes nothing that the VMs run: none of CHANGELOG.md is compiled into ./cmd/kvorum"},
 		"a test":                    {d.edit("store/entry_test.go", "package store // here"), "changes nothing"},
 		"another command":           {d.edit("cmd/kvsim/main.go", "// Another."), "changes nothing"},
 		"a page and a comment":      {d.edit("CHANGELOG.md", "# Changes") + d.edit("store/table.go", "package store // here"), ""},
