@@ -76,11 +76,15 @@ func measureMemory(ctx context.Context, t trial) (values, error) {
 	if err := t.cluster.StartNodes(ctx); err != nil {
 		return nil, err
 	}
-	err = withClients(ctx, t.cluster, 1, func(clients []load.Client) error {
-		first := load.Verify(ctx, clients[0], t.data, 1)
-		v[report.Ready] = time.Since(start).Seconds()
-		return errors.Join(first, load.Verify(ctx, clients[0], t.data, 500))
-	})
+	// Not at the leaders: finding them includes the wait until they are spread over the nodes.
+	pool, err := t.cluster.Direct(t.cluster.AnyOf(t.cluster.Nodes...), 1)
+	if err != nil {
+		return nil, err
+	}
+	defer pool.Close()
+	first := load.Verify(ctx, pool.Clients[0], t.data, 1)
+	v[report.Ready] = time.Since(start).Seconds()
+	err = errors.Join(first, load.Verify(ctx, pool.Clients[0], t.data, 500))
 	if err == nil {
 		v[report.Restarted], _, err = t.settledMegabytes(ctx)
 	}
