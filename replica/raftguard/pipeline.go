@@ -49,8 +49,10 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if err := cmp.Or(p.t.checkDisk(), p.t.checkOldEntries(args)); err != nil {
 		return nil, err
 	}
-	if count := len(args.Entries); count > 0 {
-		shorten(args)
+	count := len(args.Entries)
+	shorten(args)
+	// A transfer of leadership asks for one message after the other, and an error would end it.
+	if count > 0 && p.t.traffic.transfers.Load() == 0 {
 		isFull := count == p.t.cfg.Raft.MaxAppendEntries || len(args.Entries) < count
 		if last := args.Entries[len(args.Entries)-1].Index; isFull && last < p.t.logEnd() {
 			return nil, fmt.Errorf("%s has fallen behind at entry %d: raft brings it up outside the pipeline", p.to, last)
