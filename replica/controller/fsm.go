@@ -79,7 +79,7 @@ func (f *fsm) apply(l *raft.Log) applyResponse {
 	}
 	response.results, response.err = f.machine.Step(l.Index, l.Term, l.Data)
 	if response.err != nil {
-		f.life.fail(fmt.Errorf("log entry %d cannot be applied (%w): a newer kvorum wrote it, or memory is damaged; start a version that knows it", l.Index, response.err))
+		f.life.fail(fmt.Errorf("log entry %d cannot be applied (%w): another version of kvorum wrote it, or memory is damaged; start a version that knows it", l.Index, response.err))
 	}
 	return response
 }
