@@ -18,6 +18,7 @@ type Item struct {
 	ExpiresIn time.Duration
 	ExpiresAt time.Time // its deadline; zero if it has none, or ExpiresIn is 0
 	Receipt   Receipt   // zero in listings
+	IsPrefix  bool      // Key is a common prefix, and all else is zero: see ListOptions.Delimiter
 }
 
 // Written is the result of a write.

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,12 +21,23 @@ import (
 
 var errCut = errors.New("the stream ended without its last line")
 
-// ListOptions choose what List yields.
+// ListOptions choose what List yields. The zero value is all keys, with their values.
 type ListOptions struct {
-	Prefix   string // only keys that begin so
-	Limit    int    // at most so many in all; 0: no limit
-	PageSize int    // keys per request, at most wire.MaxListLimit; 0: 1000
-	// "": the client's default. Each page is read for itself: a listing is no snapshot
+	Prefix   string // only keys that begin so; a token needs the right for it
+	Start    string // only keys from this one on, also with Reverse
+	End      string // only keys below this one, also with Reverse; "": no bound
+	Reverse  bool   // the greatest key first
+	KeysOnly bool   // without values
+	// Keys that have Delimiter after Prefix come as one Item with IsPrefix. Its Key ends with the
+	// first such delimiter.
+	Delimiter string
+	Limit     int // at most so many items in all; 0: no limit
+	PageSize  int // items per request, at most wire.MaxListLimit; 0: 1000
+	// Snapshot reads all shards at one moment, in one request. List then keeps the whole reply in
+	// memory, and yields either all items or an error: ErrTooLarge for more than wire.MaxListLimit.
+	// Without it each shard and each page is read at its own moment.
+	Snapshot bool
+	// "": the client's default, or with Snapshot wire.Linearizable
 	Consistency wire.Consistency
 	MaxStale    time.Duration // for wire.Bounded
 }
@@ -35,10 +47,58 @@ type ListOptions struct {
 func (c *Client) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		l := lister{c: c, options: o, yield: yield, left: o.Limit}
-		if err := l.run(ctx); err != nil {
+		run := l.run
+		if o.Snapshot {
+			run = l.runSnapshot
+		}
+		if err := run(ctx); err != nil {
 			yield(Item{}, err)
 		}
 	}
+}
+
+// Count returns the number of keys that Prefix, Start and End select, and fetches none. With Limit,
+// Reverse, KeysOnly or Delimiter it fails with ErrInvalidRequest.
+func (c *Client) Count(ctx context.Context, o ListOptions) (int, error) {
+	query := url.Values{"count": {"true"}}
+	if o.Limit > 0 {
+		query.Set("limit", strconv.Itoa(o.Limit))
+	}
+	r, refused := o.request(c, "count", query)
+	if refused != nil {
+		return 0, refused
+	}
+	var end wire.End
+	r.consume = func(response *http.Response, silence *watchdog.Watchdog) (err error) {
+		_, end, err = readPage(response.Body, silence)
+		return err
+	}
+	if _, failure := c.do(ctx, r); failure != nil {
+		return 0, failure
+	}
+	return end.Count, nil
+}
+
+// request adds the options to a query, except for the limit.
+func (o ListOptions) request(c *Client, operation string, query url.Values) (*request, *Error) {
+	for name, text := range map[string]string{"prefix": o.Prefix, "start": o.Start, "end": o.End, "delimiter": o.Delimiter} {
+		if text != "" {
+			query.Set(name, text)
+		}
+	}
+	for name, is := range map[string]bool{"reverse": o.Reverse, "keys_only": o.KeysOnly, "snapshot": o.Snapshot} {
+		if is {
+			query.Set(name, "true")
+		}
+	}
+	reads := c.optionsOf(nil)
+	if o.Consistency != "" || o.Snapshot {
+		reads.consistency, reads.maxStale = cmp.Or(o.Consistency, wire.Linearizable), o.MaxStale
+	}
+	if err := reads.readQuery(query); err != nil {
+		return nil, refuse(operation, o.Prefix, wire.CodeInvalidRequest, err.Error())
+	}
+	return &request{operation: operation, key: o.Prefix, method: http.MethodGet, path: "/v1/kv", query: query.Encode()}, nil
 }
 
 type lister struct {
@@ -59,6 +119,7 @@ func (l *lister) run(ctx context.Context) error {
 		if refused != nil {
 			return refused
 		}
+		r.consume = l.consume
 		if err := l.fetch(ctx, r); err != nil {
 			return err
 		}
@@ -67,6 +128,54 @@ func (l *lister) run(ctx context.Context) error {
 		}
 		l.cursor, l.next = l.next, ""
 	}
+}
+
+// runSnapshot reads one page. Each attempt begins anew, as it is of another moment.
+func (l *lister) runSnapshot(ctx context.Context) error {
+	l.options.PageSize = wire.MaxListLimit
+	r, refused := l.page()
+	if refused != nil {
+		return refused
+	}
+	var items []Item
+	var end wire.End
+	r.consume = func(response *http.Response, silence *watchdog.Watchdog) (err error) {
+		items, end, err = readPage(response.Body, silence)
+		return err
+	}
+	if _, failure := l.c.do(ctx, r); failure != nil {
+		return failure
+	}
+	if end.Cursor != "" && len(items) != l.options.Limit {
+		return refuse("list", l.options.Prefix, wire.CodeValueTooLarge, fmt.Sprintf("a snapshot has at most %d keys: list a narrower range, or take a backup", wire.MaxListLimit))
+	}
+	for _, item := range items {
+		if !l.yield(item, nil) {
+			break
+		}
+	}
+	return nil
+}
+
+// readPage reads a whole reply. It fails unless that is complete.
+func readPage(body io.Reader, silence *watchdog.Watchdog) (items []Item, end wire.End, err error) {
+	err = eachLine(body, silence, func(line []byte) (isEnd bool, err error) {
+		if end, isEnd, err = parseEnd(line); isEnd {
+			return true, err
+		}
+		item, err := parseItem(line)
+		items = append(items, item)
+		return false, err
+	})
+	return items, end, err
+}
+
+func parseItem(line []byte) (Item, error) {
+	var e wire.Entry
+	if err := json.Unmarshal(line, &e); err != nil {
+		return Item{}, fmt.Errorf("line of a listing: %w", err)
+	}
+	return Item{Key: string(e.Key), Value: e.Value, Revision: e.Revision, ExpiresIn: wire.TimeLeft(e.TTL, e.ExpiresAt), ExpiresAt: e.ExpiresAt, IsPrefix: e.Kind == wire.CommonPrefix}, nil
 }
 
 // fetch reads one page. Config.Timeout begins anew whenever a key has arrived, since a long listing
@@ -92,20 +201,10 @@ func (l *lister) page() (*request, *Error) {
 		size = min(size, l.left)
 	}
 	query := url.Values{"limit": {strconv.Itoa(min(size, wire.MaxListLimit))}}
-	if l.options.Prefix != "" {
-		query.Set("prefix", l.options.Prefix)
-	}
 	if l.cursor != "" {
 		query.Set("cursor", l.cursor)
 	}
-	reads := l.c.optionsOf(nil)
-	if l.options.Consistency != "" {
-		reads.consistency, reads.maxStale = l.options.Consistency, l.options.MaxStale
-	}
-	if err := reads.readQuery(query); err != nil {
-		return nil, refuse("list", l.options.Prefix, wire.CodeInvalidRequest, err.Error())
-	}
-	return &request{operation: "list", key: l.options.Prefix, method: http.MethodGet, path: "/v1/kv", query: query.Encode(), consume: l.consume}, nil
+	return l.options.request(l.c, "list", query)
 }
 
 // consume yields the keys of one reply, except those that an earlier attempt at this page has
@@ -122,24 +221,27 @@ func (l *lister) consume(response *http.Response, silence *watchdog.Watchdog) er
 			l.next = end.Cursor
 			return true, err
 		}
-		var entry wire.Entry
-		if err := json.Unmarshal(line, &entry); err != nil {
-			return false, fmt.Errorf("line of a listing: %w", err)
+		item, err := parseItem(line)
+		if err != nil || l.hasYielded(item.Key) {
+			return false, err
 		}
-		key := string(entry.Key)
-		if key <= l.last {
-			return false, nil
-		}
-		l.last = key
+		l.last = item.Key
 		silence.Stop() // the caller may take its time
 		l.progress.Stop()
-		more := l.yield(Item{Key: key, Value: entry.Value, Revision: entry.Revision, ExpiresIn: wire.TimeLeft(entry.TTL, entry.ExpiresAt), ExpiresAt: entry.ExpiresAt}, nil)
+		more := l.yield(item, nil)
 		silence.Start()
 		l.progress.Start()
 		l.left--
 		l.stopped = !more || (l.options.Limit > 0 && l.left <= 0)
 		return l.stopped, nil
 	})
+}
+
+func (l *lister) hasYielded(key string) bool {
+	if l.options.Reverse {
+		return l.last != "" && key >= l.last
+	}
+	return key <= l.last
 }
 
 // eachLine calls f for each line until it says done. A stream that ends before is an error.

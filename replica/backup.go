@@ -23,7 +23,7 @@ func (r *Replica) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpH
 		return nil, kv.DumpHeader{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	table, _ := TableOf(view)
-	header := kv.DumpHeader{Index: view.Index(), Places: view.Places(), Keys: view.VisibleKeys(), HighestRevision: uint64(view.Revision()), Tokens: table.Tokens, Locks: view.Locks()}
+	header := kv.DumpHeader{Index: view.Index(), Places: view.Places(), Keys: view.Count(store.KeyRange{}), HighestRevision: uint64(view.Revision()), Tokens: table.Tokens, Locks: view.Locks()}
 	return r.rowsOf(view, kv.ShardScan{Limit: math.MaxInt}), header, nil
 }
 
@@ -37,11 +37,11 @@ func (a *Admin) Summary(ctx context.Context) (kv.ShardSummary, error) {
 }
 
 // HoldWrites implements kv.ReplicaAdmin.
-func (a *Admin) HoldWrites(ctx context.Context, id string) error {
-	if id == "" {
+func (a *Admin) HoldWrites(ctx context.Context, hold kv.Hold) error {
+	if hold.ID == "" {
 		return wire.Invalid("id is missing")
 	}
-	return a.controller.HoldWrites(ctx, id)
+	return a.controller.HoldWrites(ctx, hold)
 }
 
 // ReleaseWrites implements kv.ReplicaAdmin.

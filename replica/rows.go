@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"bytes"
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,23 +12,23 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// viewRows iterates over the rows of one immutable view, in key order. It ends early with an error
+// viewRows iterates over the rows of one immutable view, in order. It ends early with an error
 // if the client reads slowly and the store needs the memory of the view.
 type viewRows struct {
-	view   atomic.Pointer[store.View] // nil once it was taken away
-	reply  *slowReply
-	prefix []byte
+	view     atomic.Pointer[store.View] // nil once it was taken away
+	reply    *slowReply
+	keys     store.Selection // After is the last key that was taken
+	keysOnly bool
 	// see Controller.ExpiresIn
 	expiresIn func(expires uint64) time.Duration
 	chunk     []wire.Entry // rows that were taken from the view
 	next      int          // position in chunk of the row that Next returns next
-	after     []byte       // the last key that was taken
 	left      int          // how many rows may still be taken
 	done      bool         // the view has no more rows
 }
 
-// How much is taken from the view at once: so many rows, or fewer once their values have so many
-// bytes. The values are not copied.
+// How much is taken from the view at once: so many rows, or fewer once they have so many bytes.
+// The values are not copied.
 const (
 	rowsChunk      = 256
 	rowsChunkBytes = 64 << 10
@@ -36,22 +36,49 @@ const (
 
 // Scan implements kv.Replica.
 func (r *Replica) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
+	keys := query.Range()
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
 		Consistency: query.Consistency, MaxStale: query.MaxStale, MinIndex: query.MinIndex,
-	}, func(key []byte) bool {
-		return bytes.HasPrefix(key, query.Prefix) && bytes.Compare(key, query.After) > 0
-	})
+	}, func(key []byte) bool { return !query.NoWait && keys.Has(key) })
 	if err != nil {
 		return nil, kv.ScanHeader{}, err
 	}
 	if _, known := view.Identity(); !known {
 		return nil, kv.ScanHeader{}, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
-	return r.rowsOf(view, query), kv.ScanHeader{Index: read.Index, Places: view.Places(), Revision: view.Revision()}, nil
+	header := kv.ScanHeader{Index: read.Index, Places: view.Places(), Revision: view.Revision()}
+	if query.CountOnly {
+		header.Count = view.Count(keys)
+	}
+	return r.rowsOf(view, query), header, nil
+}
+
+// Recheck implements kv.ReplicaAdmin.
+func (a *Admin) Recheck(ctx context.Context, query kv.Recheck) (found kv.Rechecked, err error) {
+	view, _, err := a.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable, MinIndex: query.Since.Index})
+	if err != nil {
+		return found, err
+	}
+	found.Written = view.Index() != query.Since.Index
+	if found.Written && (view.Places() != query.Since.Places || view.MayHaveChanged(query.Keys, query.Since.Revision)) {
+		return kv.Rechecked{Changed: true}, nil
+	}
+	keys := query.Keys.Range()
+	for _, lock := range view.Locks() {
+		if keys.Has(lock.Key) && !slices.Contains(found.Locking, lock.ID) {
+			found.Locking = append(found.Locking, lock.ID)
+		}
+	}
+	for _, t := range view.Decided() {
+		if t.Decision != store.Abort && slices.ContainsFunc(t.Keys, keys.Has) {
+			found.Committed = append(found.Committed, t.ID)
+		}
+	}
+	return found, nil
 }
 
 func (r *Replica) rowsOf(view *store.View, query kv.ShardScan) *viewRows {
-	rows := &viewRows{prefix: query.Prefix, expiresIn: r.controller.ExpiresIn, left: query.Limit, after: query.After}
+	rows := &viewRows{keys: query.Selection, keysOnly: query.KeysOnly, expiresIn: r.controller.ExpiresIn, left: query.Limit, done: query.CountOnly}
 	rows.view.Store(view)
 	rows.reply = r.slow.begin(&slowReply{view: view, drop: func() { rows.view.Store(nil) }})
 	return rows
@@ -84,20 +111,31 @@ func (s *viewRows) fill() error {
 	}
 	want, size := min(rowsChunk, s.left), 0
 	s.done = true
-	view.Scan(s.prefix, s.after, func(key []byte, row store.Row) bool {
-		entry := wire.Entry{Key: key, Value: row.Value, Revision: uint64(row.Revision), ExpiresAt: wire.DeadlineAt(row.Deadline)}
-		if row.Expires > 0 {
-			entry.TTL = uint64(s.expiresIn(row.Expires).Milliseconds())
-		}
+	view.Scan(s.keys, func(key []byte, row store.Row) bool {
+		entry := s.entryOf(key, row)
 		s.chunk = append(s.chunk, entry)
-		size += len(row.Value)
+		size += len(key) + len(entry.Value)
 		// The scan goes on while this is true. If it then finds no more rows, it stays true.
 		s.done = len(s.chunk) < want && size < rowsChunkBytes
 		return s.done
 	})
 	s.left -= len(s.chunk)
 	if len(s.chunk) > 0 {
-		s.after = s.chunk[len(s.chunk)-1].Key
+		s.keys.After = s.chunk[len(s.chunk)-1].Key
 	}
 	return nil
+}
+
+func (s *viewRows) entryOf(key []byte, row store.Row) wire.Entry {
+	if s.keys.CommonPrefix(key) != nil {
+		return wire.Entry{Key: key, Kind: wire.CommonPrefix}
+	}
+	entry := wire.Entry{Key: key, Value: row.Value, Revision: uint64(row.Revision), ExpiresAt: wire.DeadlineAt(row.Deadline)}
+	if row.Expires > 0 {
+		entry.TTL = uint64(s.expiresIn(row.Expires).Milliseconds())
+	}
+	if s.keysOnly {
+		entry.Value, entry.Kind = nil, wire.KeyOnly
+	}
+	return entry
 }

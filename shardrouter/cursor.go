@@ -3,6 +3,7 @@ package shardrouter
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 	"math/bits"
 	"slices"
@@ -31,6 +32,15 @@ const (
 type cursorScope struct {
 	cluster wire.ClusterFingerprint
 	keys    uint32
+}
+
+// checksumOf returns cursorScope.keys for a listing. For a prefix alone it is what older nodes
+// expect, so that their cursors work during an upgrade.
+func checksumOf(s store.Selection) uint32 {
+	if len(s.Start)+len(s.End)+len(s.Delimiter) == 0 && !s.Reverse {
+		return crc32.ChecksumIEEE(s.Prefix)
+	}
+	return crc32.ChecksumIEEE(fmt.Appendf(nil, "%x %x %x %x %t", s.Prefix, s.Start, s.End, s.Delimiter, s.Reverse))
 }
 
 // encode may append to payload.
@@ -67,7 +77,7 @@ func (s cursorScope) parseCursor(given string) ([]byte, error) {
 	case !s.cluster.Matches(of.cluster):
 		return nil, wire.Invalid("cursor is of another cluster: leave it out to start over")
 	case s.keys != of.keys:
-		return nil, wire.Invalid("cursor is of a listing with another prefix: give the same prefix again, or leave the cursor out to start over")
+		return nil, wire.Invalid("cursor is of a listing with another prefix, start, end, reverse or delimiter: give the same ones again, or leave the cursor out to start over")
 	}
 	return key, nil
 }

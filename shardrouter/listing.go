@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"container/heap"
 	"context"
-	"hash/crc32"
 	"math"
 
 	"github.com/kvorum/kvorum/internal/await"
@@ -16,7 +15,7 @@ import (
 // Scan implements kv.Service.
 func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, error) {
 	routing := r.dir.Routing()
-	page := &listing{scope: cursorScope{routing.Fingerprint, crc32.ChecksumIEEE(query.Prefix)}, left: query.Limit, session: query.Session}
+	page := &listing{scope: cursorScope{routing.Fingerprint, checksumOf(query.Selection)}, left: query.Limit, session: query.Session}
 	after, err := page.scope.parseCursor(query.Cursor)
 	if err != nil {
 		return nil, err
@@ -29,20 +28,33 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
-	// One row more than the client wants shows whether a next page exists.
-	scan := kv.ShardScan{Prefix: query.Prefix, After: after, Limit: min(query.Limit, math.MaxInt-1) + 1, Consistency: query.Consistency, MaxStale: query.MaxStale}
-	err = r.shards.WhileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
-		page.rows, err = openMerge(ctx, r.shards, shards, scan, query.Session)
-		if err != nil || page.rows.coversAllPlaces() {
-			return true, err
-		}
-		page.Close()
-		return false, nil
-	})
+	scan := kv.ShardScan{
+		Selection: query.Selection, KeysOnly: query.KeysOnly, CountOnly: query.CountOnly, Consistency: query.Consistency, MaxStale: query.MaxStale,
+		Limit: min(query.Limit, math.MaxInt-1) + 1, // one more row shows whether a next page exists
+	}
+	scan.After = after
+	if query.Snapshot {
+		page.rows, err = openSnapshot(ctx, r.shards, scan, query.Session)
+	} else {
+		page.rows, err = openAllPlaces(ctx, r.shards, scan, query.Session)
+	}
 	if err != nil {
-		return nil, err
+		return nil, kv.ReadError(err)
 	}
 	return page, nil
+}
+
+// openAllPlaces is openMerge for all shards. During a split it waits for the new one.
+func openAllPlaces(ctx context.Context, s *Shards, scan kv.ShardScan, session kv.Session) (rows *merge, err error) {
+	err = s.WhileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
+		rows, err = openMerge(ctx, s, shards, scan, session)
+		if err != nil || rows.coversAllPlaces() {
+			return true, err
+		}
+		rows.close()
+		return false, nil
+	})
+	return rows, err
 }
 
 // listing implements kv.Listing.
@@ -80,9 +92,16 @@ func (l *listing) Session() kv.Session {
 	return session
 }
 
+func (l *listing) Count() (keys uint64) {
+	for _, source := range l.rows.sources {
+		keys += source.header.Count
+	}
+	return keys
+}
+
 func (l *listing) Close() { l.rows.close() }
 
-// merge returns the rows of several shards in key order.
+// merge returns the rows of several shards in order.
 type merge struct {
 	sources []rowSource
 	heads   sourceHeap // those that have a next row
@@ -99,7 +118,7 @@ type rowSource struct {
 
 // openMerge scans these shards at once, each at any replica, and reads the first row of each.
 func openMerge(ctx context.Context, s *Shards, shards []uint32, scan kv.ShardScan, session kv.Session) (*merge, error) {
-	m := &merge{sources: make([]rowSource, len(shards))}
+	m := &merge{sources: make([]rowSource, len(shards)), heads: sourceHeap{reverse: scan.Reverse}}
 	options := readOptions{spread: scan.Consistency != wire.Linearizable}
 	err := await.All(shards, func(i int, shard uint32) error {
 		source, scan := &m.sources[i], scan
@@ -138,20 +157,27 @@ func (m *merge) pull(source *rowSource) error {
 	return err
 }
 
-// next returns the row with the smallest key, and false after the last one. Its source is read only
-// by the next call, as a row of another node counts in the memory budget only until then.
+// next returns the next row, and false after the last one. Its source is read only by the next
+// call, as a row of another node counts in the memory budget only until then.
 func (m *merge) next() (wire.Entry, bool, error) {
-	if m.taken != nil {
-		if err := m.pull(m.taken); err != nil {
-			return wire.Entry{}, false, kv.ReadError(err)
+	for {
+		var last wire.Entry
+		if m.taken != nil {
+			last = m.taken.head
+			if err := m.pull(m.taken); err != nil {
+				return wire.Entry{}, false, kv.ReadError(err)
+			}
+			m.taken = nil
 		}
-		m.taken = nil
+		if m.heads.Len() == 0 {
+			return wire.Entry{}, false, nil
+		}
+		m.taken = heap.Pop(&m.heads).(*rowSource)
+		// Several shards may have keys with one common prefix.
+		if last.Kind != wire.CommonPrefix || !bytes.Equal(m.taken.head.Key, last.Key) {
+			return m.taken.head, true, nil
+		}
 	}
-	if len(m.heads) == 0 {
-		return wire.Entry{}, false, nil
-	}
-	m.taken = heap.Pop(&m.heads).(*rowSource)
-	return m.taken.head, true, nil
 }
 
 func (m *merge) close() {
@@ -162,15 +188,24 @@ func (m *merge) close() {
 	}
 }
 
-// sourceHeap has the source with the least key first.
-type sourceHeap []*rowSource
+// sourceHeap has the source with the least key first; with reverse, the greatest.
+type sourceHeap struct {
+	sources []*rowSource
+	reverse bool
+}
 
-func (h sourceHeap) Len() int           { return len(h) }
-func (h sourceHeap) Less(i, j int) bool { return bytes.Compare(h[i].head.Key, h[j].head.Key) < 0 }
-func (h sourceHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *sourceHeap) Push(x any)        { *h = append(*h, x.(*rowSource)) }
+func (h *sourceHeap) Less(i, j int) bool {
+	if h.reverse {
+		i, j = j, i
+	}
+	return bytes.Compare(h.sources[i].head.Key, h.sources[j].head.Key) < 0
+}
+
+func (h *sourceHeap) Len() int      { return len(h.sources) }
+func (h *sourceHeap) Swap(i, j int) { h.sources[i], h.sources[j] = h.sources[j], h.sources[i] }
+func (h *sourceHeap) Push(x any)    { h.sources = append(h.sources, x.(*rowSource)) }
 func (h *sourceHeap) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
+	last := h.sources[len(h.sources)-1]
+	h.sources = h.sources[:len(h.sources)-1]
 	return last
 }

@@ -76,7 +76,7 @@ func (k *keyWatch) begin(query kv.WatchQuery) (err error) {
 func (k *keyWatch) openRows() error {
 	ctx, cancel := context.WithTimeout(k.ctx, k.timeout)
 	defer cancel()
-	scan := kv.ShardScan{Prefix: k.keys.Start, Limit: math.MaxInt, Consistency: wire.Linearizable}
+	scan := kv.ShardScan{Selection: store.Selection{Prefix: k.keys.Start}, Limit: math.MaxInt, Consistency: wire.Linearizable}
 	if !k.keys.IsPrefix {
 		scan.Limit = 1 // of all keys with this prefix it is the first one
 	}

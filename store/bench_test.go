@@ -139,7 +139,7 @@ func BenchmarkScan(b *testing.B) {
 			for b.Loop() {
 				i++
 				n := 0
-				v.Scan([]byte("user:"), benchmarkKey(nil, i%1000), func([]byte, Row) bool { n++; return n < limit })
+				v.Scan(Selection{Prefix: []byte("user:"), After: benchmarkKey(nil, i%1000)}, func([]byte, Row) bool { n++; return n < limit })
 			}
 		})
 	}

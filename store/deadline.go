@@ -126,19 +126,18 @@ func (v *View) hides(r row) bool {
 	return v.hiddenUpTo > 0 && r.isDue(v.hiddenUpTo) && !v.slot(SlotOf(r.key())).isLocked(r.key())
 }
 
-// VisibleKeys returns the number of keys that Scan finds. Keys also counts those that are past
-// their deadline and not yet removed. It takes time in proportion to their number.
-func (v *View) VisibleKeys() uint64 {
-	keys := v.keys
-	for s := range SlotCount {
-		for _, deadline := range v.slot(Slot(s)).deadlinesAfter(0) {
+// hiddenKeys yields the keys of the rows that the view hides.
+func (v *View) hiddenKeys(yield func(key []byte) bool) {
+	for s := 0; s < SlotCount && v.HasHiddenRows(); s++ {
+		for key, deadline := range v.slot(Slot(s)).deadlinesAfter(0) {
 			if deadline > v.hiddenUpTo {
 				break
 			}
-			keys--
+			if !yield(key) {
+				return
+			}
 		}
 	}
-	return keys
 }
 
 // NextDeadlineBound returns a time, in ms since 1970, that is not later than the deadline of any

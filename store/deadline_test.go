@@ -15,7 +15,7 @@ func everyKey([]byte) bool { return true }
 
 func visibleDeadlines(v *View) map[string]uint64 {
 	found := map[string]uint64{}
-	v.Scan(nil, nil, func(key []byte, row Row) bool {
+	v.Scan(Selection{}, func(key []byte, row Row) bool {
 		found[string(key)] = row.Deadline
 		return true
 	})
@@ -39,7 +39,7 @@ func TestHiddenRowsStayAbsentAfterASplit(t *testing.T) {
 		v := m.View()
 		_, found := v.Get(create.Key)
 		if _, refused := v.DryRun(&create); found || refused || len(visibleDeadlines(v)) != 1 || v.ShowsDueRowWhere(299, everyKey) || !v.ShowsDueRowWhere(300, everyKey) {
-			t.Errorf("before %d: found %v, refused %v, %d keys", clock, found, refused, v.VisibleKeys())
+			t.Errorf("before %d: found %v, refused %v, %d keys", clock, found, refused, v.Count(KeyRange{}))
 		}
 		do(t, m, clock)
 	}

@@ -78,17 +78,17 @@ func (st *state) locksKeyOf(d *PrefixDeletion, last string) (found bool) {
 // firstRows returns the first rows that a deletion means, at most limit, in the order of their
 // keys.
 func (st *state) firstRows(d *PrefixDeletion, limit int) (found []row) {
-	prefix := []byte(d.Prefix)
-	h := mergeRows(prefix, []byte(max(d.Prefix, d.Above)), func(yield func(*rowTree) bool) {
+	keys := Selection{Prefix: []byte(d.Prefix), After: []byte(d.Above)}
+	m := mergeRows(keys.Range(), false, func(yield func(*rowTree) bool) {
 		for slot := range d.Places.Slots {
 			if !yield(&st.slots[slot].rows) {
 				return
 			}
 		}
 	})
-	for ; len(h) > 0 && len(found) < limit; h = h.advance(prefix) {
-		if d.includes(h[0].key) {
-			found = append(found, h[0].row)
+	for ; len(m.heap) > 0 && len(found) < limit; m.advance() {
+		if d.includes(m.heap[0].key) {
+			found = append(found, m.heap[0].row)
 		}
 	}
 	return found

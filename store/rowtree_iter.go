@@ -1,6 +1,8 @@
 package store
 
-// rowIter iterates over the rows of a tree in ascending order of the keys. The tree must not change
+import "slices"
+
+// rowIter iterates over the rows of a tree in the order of the keys. The tree must not change
 // meanwhile.
 type rowIter struct {
 	root *rowNode
@@ -18,16 +20,59 @@ func (t *rowTree) iter() rowIter { return rowIter{root: t.root} }
 
 // seek moves to the first row whose key is not less than start. It reports false if there is none.
 func (it *rowIter) seek(start []byte) bool {
-	n := it.root
-	if n == nil {
+	if it.root == nil {
 		return false
 	}
-	for it.path = it.path[:0]; !n.isLeaf(); {
-		i := n.bounds.search(start)
+	it.descend(start, false)
+	it.path[len(it.path)-1].i--
+	return it.next()
+}
+
+// seekBelow moves to the last row whose key is less than end; with nil, to the last of all. It
+// reports false if there is none.
+func (it *rowIter) seekBelow(end []byte) bool {
+	if it.root == nil {
+		return false
+	}
+	it.descend(end, end == nil)
+	return it.previous()
+}
+
+// usualDepth is enough for some 100,000 rows in one slot.
+const usualDepth = 5
+
+// descend sets the path to where key is or would be, or with toEnd after the last row.
+func (it *rowIter) descend(key []byte, toEnd bool) {
+	n := it.root
+	for it.path = slices.Grow(it.path[:0], usualDepth); !n.isLeaf(); {
+		i := n.count - 1
+		if !toEnd {
+			i = n.bounds.search(key)
+		}
 		it.path, n = append(it.path, rowStep{n, i}), n.children[i]
 	}
-	it.path = append(it.path, rowStep{n, n.search(start) - 1})
-	return it.next()
+	i := n.count
+	if !toEnd {
+		i = n.search(key)
+	}
+	it.path = append(it.path, rowStep{n, i})
+}
+
+// previous moves to the row before. It reports false if there is none.
+func (it *rowIter) previous() bool {
+	level := len(it.path) - 1
+	for it.path[level].i == 0 {
+		if level--; level < 0 {
+			return false
+		}
+	}
+	for it.path[level].i--; level+1 < len(it.path); level++ {
+		n := it.path[level].n.children[it.path[level].i]
+		if it.path[level+1] = (rowStep{n, n.count - 1}); n.isLeaf() {
+			n.prefetch()
+		}
+	}
+	return true
 }
 
 // next moves to the next row. It reports false if there is none.
@@ -47,7 +92,7 @@ func (it *rowIter) next() bool {
 	return true
 }
 
-// row returns the current row. The last seek or next must have returned true.
+// row returns the current row. The last move must have returned true.
 func (it *rowIter) row() row {
 	at := it.path[len(it.path)-1]
 	return at.n.rows[at.i]
@@ -61,4 +106,39 @@ func (t *rowTree) scan(fn func(row) bool) {
 			return
 		}
 	}
+}
+
+// count returns the number of rows in a range.
+func (t *rowTree) count(keys KeyRange) int {
+	if t.root == nil || len(keys.start) == 0 && keys.end == nil {
+		return t.Len()
+	}
+	return t.root.countRows(keys)
+}
+
+func (n *rowNode) countRows(keys KeyRange) (count int) {
+	if n.isLeaf() {
+		if count = n.count; keys.end != nil {
+			count = n.search(keys.end)
+		}
+		if keys.start != nil {
+			count -= n.search(keys.start)
+		}
+		return max(count, 0)
+	}
+	first, last := n.bounds.search(keys.start), n.count-1
+	if keys.end != nil {
+		last = n.bounds.search(keys.end)
+	}
+	for i := first; i <= last; i++ {
+		var inChild KeyRange // the children in between need no search
+		if i == first {
+			inChild.start = keys.start
+		}
+		if i == last {
+			inChild.end = keys.end
+		}
+		count += n.children[i].countRows(inChild)
+	}
+	return count
 }

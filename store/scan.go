@@ -1,33 +1,61 @@
 package store
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
-// Scan calls fn for each row whose key starts with prefix and is greater than after, in ascending
-// order of the keys, until fn returns false. It covers all keys that this shard owns. With
-// after nil it starts at the first key. fn can keep the key; the value is read only.
-func (v *View) Scan(prefix, after []byte, fn func(key []byte, row Row) bool) {
-	start := prefix
-	if bytes.Compare(after, start) > 0 {
-		start = after
-	}
-	h := mergeRows(prefix, start, func(yield func(*rowTree) bool) {
-		for s := range SlotCount {
-			if !yield(&v.slot(Slot(s)).rows) {
+// Scan calls fn for each selected row of this shard, in order, until fn returns false. For a common
+// prefix it passes the zero Row, and does not read the other keys with that prefix. fn can keep the
+// key; the value is read only.
+func (v *View) Scan(s Selection, fn func(key []byte, row Row) bool) {
+	m := mergeRows(s.Range(), s.Reverse, func(yield func(*rowTree) bool) {
+		for slot := range SlotCount {
+			if rows := &v.slot(Slot(slot)).rows; rows.Len() > 0 && !yield(rows) {
 				return
 			}
 		}
 	})
-	if after != nil {
-		for len(h) > 0 && bytes.Compare(h[0].key, after) <= 0 {
-			h = h.advance(prefix)
+	for more := true; more && len(m.heap) > 0; {
+		first := m.heap[0]
+		switch common := s.CommonPrefix(first.key); {
+		case v.hides(first.row):
+			m.advance()
+		case common != nil:
+			more, s.After = fn(bytes.Clone(common), Row{}), common
+			m.skipTo(s.Range())
+		default:
+			more = fn(bytes.Clone(first.key), first.row.public())
+			m.advance()
 		}
 	}
-	for len(h) > 0 {
-		if !v.hides(h[0].row) && !fn(bytes.Clone(h[0].key), h[0].row.public()) {
-			return
-		}
-		h = h.advance(prefix)
+}
+
+// Count returns the number of keys that Scan finds in a range. Keys also counts those that are past
+// their deadline and not yet removed. Of the other rows, Count reads only those at the two ends.
+func (v *View) Count(keys KeyRange) (count uint64) {
+	for s := range SlotCount {
+		count += uint64(v.slot(Slot(s)).rows.count(keys))
 	}
+	for key := range v.hiddenKeys {
+		if keys.Has(key) {
+			count--
+		}
+	}
+	return count
+}
+
+// MayHaveChanged reports false only if no selected key was stored, removed or hidden after a
+// revision of this shard. It covers the places that the shard owns now.
+func (v *View) MayHaveChanged(s Selection, after Revision) bool {
+	keys := s.Range()
+	for key := range v.hiddenKeys { // they count as changes only when they are removed
+		if keys.Has(key) {
+			return true
+		}
+	}
+	changes, complete := v.ChangesSince(after, Keys{Start: s.Prefix, IsPrefix: true}, v.Places())
+	return !complete || slices.ContainsFunc(changes, func(c *Change) bool { return keys.Has(c.Key()) })
 }
 
 // scanner is the position of a scan in one slot.
@@ -37,54 +65,79 @@ type scanner struct {
 	iter rowIter
 }
 
-// load takes the current row of the iterator. It reports false if its key does not have the prefix.
-func (s *scanner) load(prefix []byte) bool {
-	s.row = s.iter.row()
-	s.key = s.row.key()
-	return bytes.HasPrefix(s.key, prefix)
+// merge yields the rows of several slots in order. A key is in one slot only.
+type merge struct {
+	keys    KeyRange
+	reverse bool
+	heap    []*scanner // a binary heap of those that have a row, the next one first
 }
 
-// merge is a binary heap of scanners, the smallest key first. A key is in one slot only.
-type merge []*scanner
-
-// mergeRows begins at the first key that has the prefix and is not less than start.
-func mergeRows(prefix, start []byte, trees func(yield func(*rowTree) bool)) merge {
-	var h merge
+func mergeRows(keys KeyRange, reverse bool, trees func(yield func(*rowTree) bool)) *merge {
+	m := &merge{keys: keys, reverse: reverse}
 	for rows := range trees {
-		sc := &scanner{iter: rows.iter()}
-		if sc.iter.seek(start) && sc.load(prefix) {
-			h = append(h, sc)
+		if sc := (&scanner{iter: rows.iter()}); m.seek(sc) {
+			m.heap = append(m.heap, sc)
 		}
 	}
-	for i := len(h)/2 - 1; i >= 0; i-- {
-		h.down(i)
+	for i := len(m.heap)/2 - 1; i >= 0; i-- {
+		m.down(i)
 	}
-	return h
+	return m
 }
 
-// advance moves the first scanner to its next row, or removes it if there is none.
-func (h merge) advance(prefix []byte) merge {
-	if !h[0].iter.next() || !h[0].load(prefix) {
-		last := len(h) - 1
-		h[0] = h[last]
-		h = h[:last]
+// seek moves a scanner to its first row. It reports false if there is none.
+func (m *merge) seek(sc *scanner) bool {
+	if m.reverse {
+		return sc.iter.seekBelow(m.keys.end) && m.load(sc)
 	}
-	h.down(0)
-	return h
+	return sc.iter.seek(m.keys.start) && m.load(sc)
 }
 
-func (h merge) down(i int) {
-	for {
-		least := i
+// load takes the current row of the iterator. It reports false if it is outside the range.
+func (m *merge) load(sc *scanner) bool {
+	sc.row = sc.iter.row()
+	sc.key = sc.row.key()
+	return m.keys.Has(sc.key)
+}
+
+// advance moves on by one row.
+func (m *merge) advance() {
+	if first := m.heap[0]; m.reverse {
+		m.reorder(first.iter.previous() && m.load(first))
+	} else {
+		m.reorder(first.iter.next() && m.load(first))
+	}
+}
+
+// skipTo continues with a later part of the range. Only the slots that are before it seek.
+func (m *merge) skipTo(rest KeyRange) {
+	for m.keys = rest; len(m.heap) > 0 && !rest.Has(m.heap[0].key); {
+		m.reorder(m.seek(m.heap[0]))
+	}
+}
+
+// reorder restores the heap after its first scanner has moved.
+func (m *merge) reorder(hasRow bool) {
+	if !hasRow {
+		last := len(m.heap) - 1
+		m.heap[0] = m.heap[last]
+		m.heap = m.heap[:last]
+	}
+	m.down(0)
+}
+
+func (m *merge) down(i int) {
+	for h := m.heap; ; {
+		first := i
 		for child := 2*i + 1; child <= 2*i+2 && child < len(h); child++ {
-			if bytes.Compare(h[child].key, h[least].key) < 0 {
-				least = child
+			if (bytes.Compare(h[child].key, h[first].key) < 0) != m.reverse {
+				first = child
 			}
 		}
-		if least == i {
+		if first == i {
 			return
 		}
-		h[i], h[least] = h[least], h[i]
-		i = least
+		h[i], h[first] = h[first], h[i]
+		i = first
 	}
 }

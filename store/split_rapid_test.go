@@ -324,7 +324,7 @@ func (c *splitCluster) check(t *rapid.T) {
 		}
 		v := g.replicas[0].View()
 		keys += int(v.Keys())
-		v.Scan(nil, nil, func(key []byte, got Row) bool {
+		v.Scan(Selection{}, func(key []byte, got Row) bool {
 			if want, ok := c.rows[string(key)]; !ok || !bytes.Equal(got.Value, want.Value) || got.Revision != want.Revision {
 				t.Fatalf("shard %d has %q as %+v, want %+v", s, key, got, want)
 			}

@@ -112,7 +112,7 @@ func TestOwnershipDecidesReadsAndWrites(t *testing.T) {
 	for range 2 {
 		v, rows := m.View(), 0
 		_, found := v.Get([]byte("ka"))
-		v.Scan(nil, nil, func([]byte, Row) bool { rows++; return true })
+		v.Scan(Selection{}, func([]byte, Row) bool { rows++; return true })
 		if found || rows != 1 || v.Owns([]byte("ka")) || v.Ownership().MovedTo(PlaceOf([]byte("ka"))) != 7 || !v.Owns([]byte("kb")) {
 			t.Errorf("found %v, %d rows, it owns %v", found, rows, v.Places())
 		}
@@ -240,7 +240,7 @@ func TestMachineKeepsNoReferenceToEntries(t *testing.T) {
 		t.Errorf("members: %+v", table.Shards[0])
 	}
 	// the caller may change the key
-	v.Scan(nil, nil, func(key []byte, _ Row) bool { key[0] = 'X'; return true })
+	v.Scan(Selection{}, func(key []byte, _ Row) bool { key[0] = 'X'; return true })
 	if _, ok := v.Get([]byte("key")); !ok {
 		t.Error("Scan gave away the machine's own key")
 	}
@@ -303,7 +303,7 @@ func TestViewsShowWholeEntries(t *testing.T) {
 				v := m.View()
 				want := fmt.Sprint(v.Index() - 2)
 				n := 0
-				v.Scan(nil, nil, func(key []byte, row Row) bool {
+				v.Scan(Selection{}, func(key []byte, row Row) bool {
 					n++
 					if string(row.Value) != want || fmt.Sprint(row.Modified) != want {
 						t.Errorf("index %d shows %s of entry %s", v.Index(), key, row.Value)

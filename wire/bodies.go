@@ -17,7 +17,17 @@ type Entry struct {
 	TTL uint64
 	// ExpiresAt is the deadline of a key that has one in place of a TTL; else the zero time.
 	ExpiresAt time.Time
+	Kind      EntryKind
 }
+
+// EntryKind says which fields an Entry has.
+type EntryKind uint8
+
+const (
+	KeyAndValue  EntryKind = iota
+	KeyOnly                // all but Value: in a listing with keys_only
+	CommonPrefix           // only Key, which stands in prefix or prefix_base64: in a listing with a delimiter
+)
 
 // End is the last line of every NDJSON reply. A stream without it was cut.
 type End struct {

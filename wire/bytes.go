@@ -45,22 +45,42 @@ type entryJSON struct {
 	ExpiresAt   *string `json:"expires_at,omitempty"`
 }
 
+// listedJSON is an entry of any kind.
+type listedJSON struct {
+	entryJSON
+	Prefix       *string `json:"prefix,omitempty"`
+	PrefixBase64 *string `json:"prefix_base64,omitempty"`
+}
+
 // MarshalJSON writes text where it can, base64 where it must.
 func (e Entry) MarshalJSON() ([]byte, error) {
-	j := e.withoutBytes()
-	j.Key, j.KeyBase64 = textOrBase64(e.Key)
-	j.Value, j.ValueBase64 = textOrBase64(e.Value)
+	j := listedJSON{entryJSON: e.withoutBytes()}
+	if e.Kind == CommonPrefix {
+		j.Prefix, j.PrefixBase64 = textOrBase64(e.Key)
+	} else {
+		j.Key, j.KeyBase64 = textOrBase64(e.Key)
+	}
+	if e.Kind == KeyAndValue {
+		j.Value, j.ValueBase64 = textOrBase64(e.Value)
+	}
 	return json.Marshal(j)
 }
 
 // UnmarshalJSON is the inverse of MarshalJSON.
 func (e *Entry) UnmarshalJSON(b []byte) error {
-	var j entryJSON
+	var j listedJSON
 	err := json.Unmarshal(b, &j)
 	if err != nil {
 		return err
 	}
-	*e, err = j.entry()
+	if j.Prefix != nil || j.PrefixBase64 != nil {
+		*e = Entry{Kind: CommonPrefix}
+		e.Key, err = joinBytes("prefix", j.Prefix, j.PrefixBase64)
+		return err
+	}
+	if *e, err = j.entry(); j.Value == nil && j.ValueBase64 == nil {
+		e.Kind = KeyOnly
+	}
 	return err
 }
 

@@ -342,7 +342,8 @@ paths:
       tags: [keys]
       summary: List keys with their values, in the order of their bytes, across all shards
       description: |
-        NDJSON: one `Entry` per line, then one `End`. A stream without `End` was cut. The rows of one shard are of one moment;
+        NDJSON: one `Entry` per line, then one `End`. A stream without `End` was cut. With `Accept: application/json`
+        the reply is one `Listing`: let a generated client send that header. The rows of one shard are of one moment; without `snapshot`,
         different shards are read at different moments. When the limit cut the listing, `End` carries a `cursor` to go on with.
         Where a client reads slowly while much is written, the nodes may have no memory for the old rows any more: then `End`
         says `complete: false`, why, and has the `cursor` to go on with, from later moments.
@@ -353,13 +354,43 @@ paths:
           in: query
           description: Only keys that begin with these bytes (percent-encoded)
           schema: {type: string}
+        - name: start
+          in: query
+          description: Only keys from this one on, also with reverse. A whole key, of at most 1025 bytes; not above end
+          schema: {type: string}
+        - name: end
+          in: query
+          description: Only keys below this one, also with reverse. A whole key, of at most 1025 bytes; empty means no bound
+          schema: {type: string}
+        - name: reverse
+          in: query
+          description: The greatest key first
+          schema: {type: boolean, default: false}
+        - name: keys_only
+          in: query
+          description: Entries have no value
+          schema: {type: boolean, default: false}
+        - name: delimiter
+          in: query
+          description: Keys that have these bytes (at most 1025) after the prefix come as one `CommonPrefix`, which counts as one row
+          schema: {type: string}
+        - name: count
+          in: query
+          description: No rows; `count` is the number of all keys of prefix, start and end. Not with limit, cursor, delimiter, reverse or keys_only
+          schema: {type: boolean, default: false}
+        - name: snapshot
+          in: query
+          description: |
+            This reply is the state of all shards at one moment. Only linearizable, and not with cursor: a cursor in the reply says that
+            the limit was too low for all keys. If the keys keep changing, it may fail with 503 `snapshot-disturbed`
+          schema: {type: boolean, default: false}
         - name: limit
           in: query
           description: Rows at most
           schema: {type: integer, minimum: 1, maximum: 100000, default: 1000}
         - name: cursor
           in: query
-          description: The cursor of the last listing's End, with the same prefix. Opaque; one that was cut or changed gets 400
+          description: The cursor of the last listing's End, with the same prefix, start, end, reverse and delimiter. Opaque; one that was cut or changed gets 400
           schema: {type: string, minLength: 1}
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/MaxStale'
@@ -376,7 +407,10 @@ paths:
               schema:
                 oneOf:
                   - $ref: '#/components/schemas/Entry'
+                  - $ref: '#/components/schemas/CommonPrefix'
                   - $ref: '#/components/schemas/End'
+            application/json:
+              schema: {$ref: '#/components/schemas/Listing'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
@@ -1420,6 +1454,7 @@ components:
             - disk-full
             - memory-quota
             - backup-disturbed
+            - snapshot-disturbed
             - locked
             - transaction-conflict
             - watch-gap
@@ -1451,6 +1486,30 @@ components:
         revision: {type: integer, minimum: 1}
         ttl_ms: {type: integer, minimum: 1, description: 'How long the key still lives, in ms, if it has a time to live'}
         expires_at: {type: string, format: date-time, description: 'The deadline of the key, if it has one'}
+    CommonPrefix:
+      type: object
+      description: Stands for all keys that begin so. It ends with the delimiter, and is in base64 if it is not valid UTF-8
+      additionalProperties: false
+      minProperties: 1
+      properties:
+        prefix: {type: string}
+        prefix_base64: {type: string, format: byte}
+    Listing:
+      type: object
+      description: The rows of a listing, and the fields of its End
+      additionalProperties: false
+      required: [items, complete, count]
+      properties:
+        items:
+          type: array
+          items:
+            oneOf:
+              - $ref: '#/components/schemas/Entry'
+              - $ref: '#/components/schemas/CommonPrefix'
+        complete: {type: boolean}
+        count: {type: integer, minimum: 0}
+        cursor: {type: string}
+        problem: {$ref: '#/components/schemas/Problem'}
     KeyEvent:
       type: object
       description: 'An Entry. Without a value the key is gone'

@@ -47,6 +47,7 @@ const (
 	CodeLengthRequired      Code = "length-required"
 	CodeMemoryQuota         Code = "memory-quota"
 	CodeBackupDisturbed     Code = "backup-disturbed"
+	CodeSnapshotDisturbed   Code = "snapshot-disturbed"
 	CodeWatchGap            Code = "watch-gap"
 	CodeWatchSlow           Code = "watch-too-slow"
 	CodeLocked              Code = "locked"
@@ -103,12 +104,13 @@ var Codes = map[Code]CodeRow{
 	CodeForeignPage:         {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
 	CodeForeignHost:         {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
 	// a read: says applied
-	CodeRange:           {http.StatusRequestedRangeNotSatisfiable, NotApplied, "The value has no such part", 0},
-	CodeContent:         {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not taken", 0},
-	CodeLengthRequired:  {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
-	CodeNotImplemented:  {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
-	CodeBackupDisturbed: {http.StatusServiceUnavailable, NotApplied, "Writes came between when the backup began", 1},
-	CodeWatchGap:        {http.StatusGone, NotApplied, "The changes since this position are not kept", 0},
+	CodeRange:             {http.StatusRequestedRangeNotSatisfiable, NotApplied, "The value has no such part", 0},
+	CodeContent:           {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not taken", 0},
+	CodeLengthRequired:    {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
+	CodeNotImplemented:    {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
+	CodeBackupDisturbed:   {http.StatusServiceUnavailable, NotApplied, "Writes came between when the backup began", 1},
+	CodeSnapshotDisturbed: {http.StatusServiceUnavailable, NotApplied, "The keys of the snapshot kept changing", 1},
+	CodeWatchGap:          {http.StatusGone, NotApplied, "The changes since this position are not kept", 0},
 	// only at the end of a stream
 	CodeWatchSlow:           {http.StatusServiceUnavailable, NotApplied, "The changes were read too slowly", 0},
 	CodeLocked:              {http.StatusServiceUnavailable, NotApplied, "A transaction holds the key", 1},

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -151,58 +150,4 @@ func entryOf(item client.Item) wire.Entry {
 		entry.TTL = uint64(item.ExpiresIn.Milliseconds())
 	}
 	return entry
-}
-
-type listCmd struct {
-	Prefix     string `empty:"" placeholder:"KEY" help:"Only keys with this prefix."`
-	Quoted     bool   `help:"A prefix in double quotes is written as this command prints keys: \"a\\x00\"."`
-	Limit      int    `placeholder:"N" help:"Maximum number of keys."`
-	KeysOnly   bool   `help:"Print no values."`
-	JSON       bool   `name:"json" help:"Print a line of JSON per key, which 'kvorum import' can read."`
-	reading    `embed:""`
-	connection `embed:""`
-}
-
-// Run lists keys, one per line. Keys that would break a line are quoted.
-func (c *listCmd) Run(p *program) error {
-	if c.Limit < 0 {
-		return cli.Usagef("--limit %d is negative", c.Limit)
-	}
-	kv, err := c.openReader(c.reading)
-	if err != nil {
-		return err
-	}
-	defer kv.Close()
-	out := bufio.NewWriter(p.stdout)
-	if err := c.print(p, kv, out); err != nil {
-		_ = out.Flush() // what was read before the failure is still of use
-		return err
-	}
-	return out.Flush()
-}
-
-func (c *listCmd) print(p *program, kv *client.Client, out *bufio.Writer) error {
-	prefix, err := asQuoted(c.Prefix, c.Quoted)
-	if err != nil {
-		return err
-	}
-	encoder := json.NewEncoder(out)
-	encoder.SetEscapeHTML(false)
-	for item, err := range kv.List(p.ctx, client.ListOptions{Prefix: prefix, Limit: c.Limit}) {
-		if err != nil {
-			return err
-		}
-		switch {
-		case c.JSON:
-			err = encoder.Encode(entryOf(item))
-		case c.KeysOnly:
-			_, err = fmt.Fprintln(out, p.printable(item.Key))
-		default:
-			_, err = fmt.Fprintf(out, "%s\t%s\n", p.printable(item.Key), p.printable(string(item.Value)))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -19,7 +19,8 @@ func importRules() map[string]importRule {
 	none := []string{}
 	return map[string]importRule{
 		"wire":                     {none, none},
-		"internal/backup":          {[]string{"internal/archive", "internal/await", "internal/kv", "store", "wire"}, none},
+		"internal/backup":          {[]string{"internal/archive", "internal/await", "internal/collect", "internal/kv", "store", "wire"}, none},
+		"internal/collect":         {[]string{"internal/await", "internal/kv", "wire"}, none},
 		"internal/archive":         {[]string{"wire"}, none},
 		"internal/network":         {none, none},
 		"internal/access":          {none, none},
@@ -37,7 +38,7 @@ func importRules() map[string]importRule {
 		"replica":                  {[]string{"internal/budget", "internal/kv", "replica/controller", "store", "wire"}, none},
 		"internal/await":           {none, none},
 		"replica/rpc":              {[]string{"internal/budget", "internal/httpio", "internal/kv", "internal/peer", "internal/watchdog", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus/client_golang"}},
-		"shardrouter":              {[]string{"internal/await", "internal/budget", "internal/kv", "shardrouter/txn", "store", "wire"}, []string{"github.com/prometheus/client_golang"}},
+		"shardrouter":              {[]string{"internal/await", "internal/budget", "internal/collect", "internal/kv", "shardrouter/txn", "store", "wire"}, []string{"github.com/prometheus/client_golang"}},
 		"shardrouter/proxysync":    {[]string{"shardrouter", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang"}},
 		"internal/manager":         {[]string{"internal/await", "internal/diagnosis", "internal/kv", "internal/placement", "store", "wire"}, none},
 		"internal/membership":      {[]string{"internal/peer", "internal/placement", "replica/raftstore", "store", "wire"}, none},

@@ -2,12 +2,10 @@ package backup
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
-	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/collect"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -34,13 +32,8 @@ type Coordinator struct {
 	ReadAttempt    time.Duration // of a read at one replica
 }
 
-const (
-	maxAttempts = 8
-	// Transactions that have begun end during a hold. After them the shards are at rest.
-	collectsInOneHold = 3
-	firstPause        = 10 * time.Millisecond // after the first failed attempt; doubles each time
-	holdTimeout       = time.Second           // for all leaders to hold writes, or to let them go on
-)
+// transactionsEnd is how long a partial backup waits for the transactions that need no lost shard.
+const transactionsEnd = 500 * time.Millisecond
 
 // Open takes a backup. With partial it leaves out the shards that do not answer. It fails with
 // wire.CodeBackupDisturbed if it finds no moment without writes. The result must be closed.
@@ -65,78 +58,58 @@ func (c *Coordinator) openDumps(ctx context.Context, partial bool) (_ []dump, er
 			return nil, err
 		}
 	}
-	pause := firstPause
-	for attempt := 1; ; attempt++ {
-		scope.routing, scope.acceptsUnfinished = c.Directory.Routing(), scope.isPartial() && attempt > maxAttempts/2
-		dumps, err := c.attempt(ctx, scope)
-		if err == nil {
-			return dumps, nil
+	var views dumpViews
+	err = collect.Retry(ctx, func(attempt int) error {
+		scope.routing, scope.acceptsUnfinished = c.Directory.Routing(), scope.isPartial() && attempt > collect.MaxAttempts/2
+		views = dumpViews{reader: c, scope: scope}
+		held := collect.HoldWrites(ctx, c.Shards, scope.shards(), false)
+		defer held.Release()
+		if scope.acceptsUnfinished {
+			await.Sleep(ctx, transactionsEnd)
 		}
-		code := wire.AsError(err).Code
-		again := code == wire.CodeBackupDisturbed || code == wire.CodeOverloaded
-		if !again || attempt == maxAttempts || ctx.Err() != nil {
-			return nil, err
-		}
-		await.Sleep(ctx, pause)
-		pause *= 2
-	}
+		return held.Collect(ctx, &views)
+	})
+	return views.dumps, err
 }
 
 func errWritten() error {
 	return wire.Errorf(wire.CodeBackupDisturbed, "something was written at each attempt to read all shards at one moment: try again, or when less is written")
 }
 
-// attempt holds writes and collects the dumps. The hold only helps to succeed: nothing depends on
-// it.
-func (c *Coordinator) attempt(ctx context.Context, scope backupScope) ([]dump, error) {
-	held := c.holdWrites(ctx, scope.shards())
-	defer held.release()
-	if scope.acceptsUnfinished { // transactions that need no lost shard end meanwhile
-		await.Sleep(ctx, holdTimeout/2)
-	}
-	for collects, begun := 1, time.Now(); ; collects++ {
-		dumps, err := c.collect(ctx, scope)
-		isDisturbed := err != nil && wire.AsError(err).Code == wire.CodeBackupDisturbed
-		if !isDisturbed || collects == collectsInOneHold || time.Since(begun) > holdTimeout/4 {
-			return dumps, err
-		}
-	}
+// dumpViews implements collect.Views.
+type dumpViews struct {
+	reader *Coordinator
+	scope  backupScope
+	dumps  []dump
 }
 
-// collect opens a view of each shard. When all are open, it reads the index of each shard again. If
-// none has changed, the views are the state at every moment in between.
-func (c *Coordinator) collect(ctx context.Context, scope backupScope) ([]dump, error) {
-	shards := scope.shards()
-	dumps := make([]dump, len(shards))
+func (v *dumpViews) Open(ctx context.Context) error {
+	shards := v.scope.shards()
+	v.dumps = make([]dump, len(shards))
 	err := await.All(shards, func(i int, shard uint32) (err error) {
-		dumps[i], err = c.openDump(ctx, shard, scope.isPartial())
+		v.dumps[i], err = v.reader.openDump(ctx, shard, v.scope.isPartial())
 		return err
 	})
 	if err == nil {
-		if err = scope.check(dumps); err != nil {
-			c.Directory.Refresh()
+		if err = v.scope.check(v.dumps); err != nil {
+			v.reader.Directory.Refresh()
 		}
 	}
-	if err == nil {
-		err = c.checkUnchanged(ctx, shards, dumps)
-	}
-	if err != nil {
-		closeDumps(dumps)
-		return nil, err
-	}
-	return dumps, nil
+	return err
 }
 
-// checkUnchanged returns an error if a shard was written to after its view was opened.
-func (c *Coordinator) checkUnchanged(ctx context.Context, shards []uint32, dumps []dump) error {
-	return await.All(shards, func(i int, shard uint32) error {
-		now, err := c.summary(ctx, shard)
-		if err == nil && now.Index != dumps[i].header.Index {
+// Recheck compares log indexes, as a backup also has the tokens, which are no keys.
+func (v *dumpViews) Recheck(ctx context.Context) error {
+	return await.All(v.dumps, func(_ int, d dump) error {
+		now, err := v.reader.summary(ctx, d.shard)
+		if err == nil && now.Index != d.header.Index {
 			err = errWritten()
 		}
 		return err
 	})
 }
+
+func (v *dumpViews) Close() { closeDumps(v.dumps) }
 
 // read calls any replica of a shard, each for ReadAttempt at most.
 func (c *Coordinator) read(ctx context.Context, shard uint32, try kv.Attempt) error {
@@ -162,43 +135,4 @@ func (c *Coordinator) summary(ctx context.Context, shard uint32) (summary kv.Sha
 		return err
 	})
 	return summary, err
-}
-
-// writeHold says which leaders hold writes for a backup.
-type writeHold struct {
-	id string
-	by []kv.ReplicaAdmin // by position of the shard; nil: none
-}
-
-// holdWrites has the leaders of all shards hold new writes. Where that fails, the backup goes on:
-// it finds out by itself whether something was written. release must follow.
-func (c *Coordinator) holdWrites(ctx context.Context, shards []uint32) writeHold {
-	deadline := time.Now().Add(holdTimeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	held := writeHold{id: rand.Text(), by: make([]kv.ReplicaAdmin, len(shards))}
-	_ = await.All(shards, func(i int, shard uint32) error {
-		return c.Shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) error {
-			held.by[i] = to.Admin // also after an error: the reply may be lost, and the writes held
-			err := to.Admin.HoldWrites(ctx, held.id)
-			if errors.As(err, new(*kv.TransportError)) && !time.Now().Before(deadline) {
-				held.by[i] = nil // it may hang, and a hold ends by itself about now
-			}
-			return err
-		})
-	})
-	return held
-}
-
-// release lets the writes go on. Where that fails, they do so by themselves.
-func (h writeHold) release() {
-	ctx, cancel := context.WithTimeout(context.Background(), holdTimeout)
-	defer cancel()
-	var running sync.WaitGroup
-	for _, leader := range h.by {
-		if leader != nil {
-			running.Go(func() { _ = leader.ReleaseWrites(ctx, h.id) })
-		}
-	}
-	running.Wait()
 }

@@ -43,8 +43,8 @@ func (s *fakeShard) Dump(context.Context, bool) (kv.Rows, kv.DumpHeader, error) 
 func (s *fakeShard) Summary(context.Context) (kv.ShardSummary, error)     { return s.summary, nil }
 func (s *fakeShard) PrepareRestore(context.Context, store.Revision) error { return s.prepare() }
 
-func (s *fakeShard) HoldWrites(_ context.Context, id string) error {
-	s.holds[id] = true
+func (s *fakeShard) HoldWrites(_ context.Context, hold kv.Hold) error {
+	s.holds[hold.ID] = true
 	return nil
 }
 

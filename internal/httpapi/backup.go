@@ -25,9 +25,9 @@ func (h backupHandlers) backup(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	partial := query.Get("partial") == "true"
-	if query.Has("partial") && !partial && query.Get("partial") != "false" {
-		return wire.Invalid("partial must be true or false")
+	partial, err := httpio.ParseBool(query, "partial")
+	if err != nil {
+		return err
 	}
 	held := h.budget.Holder()
 	defer held.Close()

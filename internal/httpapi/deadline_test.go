@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -75,7 +76,7 @@ func testNoRequestSeesAKeyPastItsDeadline(t *testing.T) {
 			time.Sleep(time.Second) // virtual time, for the next hold
 			deadline := time.Now().Add(100 * time.Millisecond)
 			put := c.do(t, request{method: "PUT", base: base, path: path + "?expires_at=" + wire.FormatDeadline(deadline), body: []byte("secret")})
-			if err := leader.Controller().HoldWrites(t.Context(), "test"); err != nil || put.status >= 300 {
+			if err := leader.Controller().HoldWrites(t.Context(), kv.Hold{ID: "test"}); err != nil || put.status >= 300 {
 				t.Fatal(put.status, err)
 			}
 			time.AfterFunc(200*time.Millisecond, func() { leader.Controller().ReleaseWrites("test") })
@@ -95,7 +96,7 @@ func TestListingOfOtherKeysNeedsNoEntryAtADeadline(t *testing.T) {
 		leader := c.leader(t, 0)
 		base, deadline := c.base(leader), time.Now().Add(100*time.Millisecond)
 		wantStatus(t, c.do(t, request{method: "PUT", base: base, path: keyPath("code") + "?expires_at=" + wire.FormatDeadline(deadline)}), 201, wire.Applied)
-		if err := leader.Controller().HoldWrites(t.Context(), "test"); err != nil {
+		if err := leader.Controller().HoldWrites(t.Context(), kv.Hold{ID: "test"}); err != nil {
 			t.Fatal(err)
 		}
 		defer leader.Controller().ReleaseWrites("test")

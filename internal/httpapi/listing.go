@@ -1,8 +1,13 @@
 package httpapi
 
 import (
+	"bytes"
+	"cmp"
+	"mime"
 	"net/http"
+	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/budget"
@@ -16,6 +21,7 @@ type listingHandler struct {
 	auth     *auth.Authorizer
 	budget   *budget.Budget
 	sessions sessions
+	streams  *httpio.StreamPool
 }
 
 // serve sends a page of rows. A failure before the first line is an ordinary reply; a later one is
@@ -43,28 +49,77 @@ func (h listingHandler) serve(w http.ResponseWriter, req *http.Request) error {
 	}
 	defer listing.Close()
 	h.sessions.write(w, listing.Session())
-	stream := httpio.NewStream(w)
+	stream := h.streams.Get(w)
+	defer h.streams.Put(stream)
+	w.Header().Add("Vary", "Accept")
+	if quality(req, "application/json") > quality(req, "application/x-ndjson") {
+		stream.AsDocument()
+	}
 	end := stream.Rows(listing)
 	end.Cursor = listing.Cursor()
+	if query.CountOnly {
+		end.Count = int(listing.Count())
+	}
 	_ = stream.End(end) // an error: the client has disconnected
 	return nil
 }
 
+// quality returns the weight that Accept gives a media type by its name; 0 if it does not name it.
+func quality(req *http.Request, mediaType string) float64 {
+	for accepted := range strings.SplitSeq(strings.Join(req.Header["Accept"], ","), ",") {
+		if name, parameters, _ := mime.ParseMediaType(accepted); name == mediaType {
+			q, _ := strconv.ParseFloat(cmp.Or(parameters["q"], "1"), 64) // malformed: 0
+			return q
+		}
+	}
+	return 0
+}
+
 func parseListing(req *http.Request) (query kv.ScanQuery, err error) {
-	values, err := httpio.ParseQuery(req.URL.RawQuery, "a listing", "prefix", "limit", "cursor", "consistency", "max_stale")
+	values, err := httpio.ParseQuery(req.URL.RawQuery, "a listing",
+		"prefix", "limit", "cursor", "consistency", "max_stale", "start", "end", "reverse", "delimiter", "keys_only", "count", "snapshot")
 	if err != nil {
 		return query, err
 	}
-	query = kv.ScanQuery{Prefix: []byte(values.Get("prefix")), Cursor: values.Get("cursor"), Limit: wire.DefaultListLimit}
+	flag := func(name string) bool {
+		is, invalid := httpio.ParseBool(values, name)
+		err = cmp.Or(err, invalid)
+		return is
+	}
+	query.Consistency, query.MaxStale, err = parseConsistency(values)
+	query.Reverse, query.KeysOnly, query.CountOnly, query.Snapshot = flag("reverse"), flag("keys_only"), flag("count"), flag("snapshot")
+	if err != nil {
+		return query, err
+	}
+	query.Prefix, query.Delimiter = []byte(values.Get("prefix")), []byte(values.Get("delimiter"))
+	query.Start, query.End = []byte(values.Get("start")), []byte(values.Get("end"))
+	query.Cursor, query.Limit = values.Get("cursor"), wire.DefaultListLimit
 	if values.Has("limit") {
 		query.Limit, err = strconv.Atoi(values.Get("limit"))
 	}
-	switch {
-	case err != nil || query.Limit < 1 || query.Limit > wire.MaxListLimit:
+	if err != nil || query.Limit < 1 || query.Limit > wire.MaxListLimit {
 		return query, wire.Invalid("limit %s is not a number from 1 to %d", kv.Quote(values.Get("limit")), wire.MaxListLimit)
-	case values.Has("cursor") && query.Cursor == "":
-		return query, wire.Invalid("cursor is empty: leave it out to begin a listing; the last line of a listing that is complete has none")
 	}
-	query.Consistency, query.MaxStale, err = parseConsistency(values)
-	return query, err
+	return query, checkListing(&query, values)
+}
+
+// maxBoundBytes leaves room for the bound just above a key: that key and a zero byte.
+const maxBoundBytes = wire.MaxKeyBytes + 1
+
+func checkListing(q *kv.ScanQuery, given url.Values) error {
+	switch {
+	case given.Has("cursor") && q.Cursor == "":
+		return wire.Invalid("cursor is empty: leave it out to begin a listing; the last line of a listing that is complete has none")
+	case max(len(q.Start), len(q.End), len(q.Delimiter)) > maxBoundBytes:
+		return wire.Invalid("start, end and delimiter have at most %d bytes each", maxBoundBytes)
+	case len(q.End) > 0 && bytes.Compare(q.Start, q.End) > 0:
+		return wire.Invalid("start is above end: exchange them; start is the lower bound, also with reverse")
+	case q.CountOnly && (given.Has("limit") || q.Cursor != "" || len(q.Delimiter) > 0 || q.Reverse || q.KeysOnly):
+		return wire.Invalid("count counts all keys of prefix, start and end: leave out limit, cursor, delimiter, reverse and keys_only")
+	case q.Snapshot && q.Cursor != "":
+		return wire.Invalid("a snapshot is one reply, and takes no cursor: raise limit (up to %d), or list a narrower range", wire.MaxListLimit)
+	case q.Snapshot && q.Consistency != wire.Linearizable:
+		return wire.Invalid("a snapshot is linearizable: leave out consistency and max_stale")
+	}
+	return nil
 }

@@ -3,6 +3,8 @@ package httpapi_test
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/kv"
@@ -59,5 +61,92 @@ func testListingNeedsAllSlots(t *testing.T) {
 	}
 	if r := list(owned.Without(store.PlaceRange(300, 300))); r.status != 503 {
 		t.Errorf("without one bucket: %d %s", r.status, r.body)
+	}
+}
+
+func TestListingOptions(t *testing.T) {
+	c := sharedCluster(t)
+	c.putAll(t, map[string]string{"tree/a": "1", "tree/b/": "2", "tree/b/0": "3", "tree/b/1": "4", "tree/c": "5", "tree/\xff/x": "6"})
+	for _, base := range c.bases() {
+		for query, want := range map[string]string{
+			"start=tree/b/1&end=tree/c":                      "b/1=4",
+			"end=tree/c&reverse=true&limit=2":                "b/1=4 b/0=3 ...",
+			"start=a&end=tree/b&keys_only=true":              "a",
+			"start=u":                                        "",
+			"delimiter=/&reverse=false":                      "a=1 b/* c=5 \xff/*",
+			"delimiter=/&reverse=true&limit=3&snapshot=true": "\xff/* c=5 b/* ...",
+		} {
+			var document struct {
+				Items []wire.Entry
+				wire.End
+			}
+			r := c.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=tree/&" + query, header: map[string]string{"Accept": "application/json, */*"}})
+			err := json.Unmarshal(r.body, &document)
+			if lines := shortListing(c.list(t, base, "prefix=tree/&"+query)); err != nil || lines != want || shortListing(document.Items, document.End) != want {
+				t.Errorf("%s: %q and %s (%v), want %q", query, lines, r.body, err, want)
+			}
+		}
+		r := c.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=tree/&start=tree/b&count=true", header: map[string]string{"Accept": "application/json;q=0.5, " + ndjson}})
+		if string(r.body) != `{"complete":true,"count":5}`+"\n" {
+			t.Errorf("count: %s", r.body)
+		}
+	}
+	_, first := c.list(t, c.front(), "prefix=tree/&limit=1")
+	for _, query := range []string{
+		"reverse=1", "start=b&end=a", "end=" + strings.Repeat("a", 1026), "count=true&limit=1", "count=true&delimiter=/", "snapshot=true&consistency=stale",
+		"snapshot=true&cursor=" + first.Cursor, "reverse=true&cursor=" + first.Cursor, "delimiter=/&cursor=" + first.Cursor,
+	} {
+		wantStatus(t, c.do(t, request{method: "GET", base: c.front(), path: "/v1/kv?prefix=tree/&" + query}), 400, wire.NotApplied)
+	}
+}
+
+func shortListing(entries []wire.Entry, end wire.End) string {
+	var words []string
+	for _, e := range entries {
+		mark := map[wire.EntryKind]string{wire.KeyAndValue: "=", wire.CommonPrefix: "*"}[e.Kind]
+		words = append(words, strings.TrimPrefix(string(e.Key), "tree/")+mark+string(e.Value))
+	}
+	if end.Cursor != "" {
+		words = append(words, "...")
+	}
+	return strings.Join(words, " ")
+}
+
+func TestSnapshotHoldsWritesOnlyIfItsKeysChange(t *testing.T) {
+	for name, test := range map[string]struct {
+		changes     int32 // how many second reads find one
+		lacksInHold store.PlaceSet
+		status      int
+		holds       int32 // 2: several
+	}{
+		"at rest":                {0, "", 200, 0},
+		"changing":               {3, "", 200, 1},
+		"never at rest":          {1000, "", 503, 2},
+		"split during each hold": {8, store.WholeSlots(1), 503, 2},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			f := newFakeCluster(t, 1, nil)
+			f.lead(0)
+			var rechecks, holds, releases atomic.Int32
+			f.nodes[0].set(func() {
+				routes := f.nodes[0].other
+				routes["/v1/shard/hold-for-listing"] = func(http.ResponseWriter, *http.Request) { holds.Add(1) }
+				routes["/v1/shard/release-writes"] = func(http.ResponseWriter, *http.Request) { releases.Add(1) }
+				routes["/v1/shard/recheck"] = func(w http.ResponseWriter, _ *http.Request) {
+					_ = json.NewEncoder(w).Encode(kv.Rechecked{Written: true, Changed: rechecks.Add(1) <= test.changes})
+				}
+				routes["/v1/shard/scan"] = func(w http.ResponseWriter, _ *http.Request) {
+					places := store.AllPlaces()
+					if holds.Load() > releases.Load() {
+						places = places.Without(test.lacksInHold)
+					}
+					_ = json.NewEncoder(w).Encode(kv.ScanHeader{Places: places})
+					_ = json.NewEncoder(w).Encode(wire.End{Complete: true})
+				}
+			})
+			if r := f.do(t, "GET", "/v1/kv?snapshot=true", nil); r.status != test.status || min(holds.Load(), 2) != test.holds || releases.Load() != holds.Load() {
+				t.Errorf("%d %s after %d holds and %d releases", r.status, r.body, holds.Load(), releases.Load())
+			}
+		})
 	}
 }

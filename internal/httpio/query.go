@@ -31,3 +31,12 @@ func ParseQuery(raw, what string, known ...string) (url.Values, error) {
 	}
 	return values, nil
 }
+
+// ParseBool reads a parameter that is true or false. One that is not given is false.
+func ParseBool(values url.Values, name string) (bool, error) {
+	given := values.Get(name)
+	if values.Has(name) && given != "true" && given != "false" {
+		return false, wire.Invalid("%s must be true or false", name)
+	}
+	return given == "true", nil
+}

@@ -28,8 +28,9 @@ const StreamBytes = streamBuffer + 32<<10
 // Stream writes NDJSON with bounded memory. Its first line begins the reply, with status 200.
 type Stream struct {
 	Buffer
-	encoder *json.Encoder
-	results wire.ResultEncoder
+	encoder    *json.Encoder
+	results    wire.ResultEncoder
+	isDocument bool
 }
 
 // NewStream prepares the headers; nothing is sent yet.
@@ -64,6 +65,14 @@ func newStream(w http.ResponseWriter, buffer Buffer) *Stream {
 	return s
 }
 
+// AsDocument makes Rows and End write one JSON object: the rows as "items", and the fields of the
+// last line. Call it before them.
+func (s *Stream) AsDocument() {
+	s.sink.w.Header().Set("Content-Type", "application/json"+wire.CharsetUTF8)
+	s.isDocument = true
+	_, _ = s.WriteString(`{"items":[`) // the buffer keeps an error for the next write
+}
+
 // Line writes one line. An error means that the client has disconnected. A large value is encoded
 // piece by piece, so that a client that does not read makes this process hold one buffer and not
 // the whole line.
@@ -95,6 +104,9 @@ func (s *Stream) Rows(rows kv.Rows) (end wire.End) {
 	for ; ; end.Count++ {
 		row, more, err := rows.Next()
 		if more {
+			if s.isDocument && end.Count > 0 {
+				_ = s.WriteByte(',')
+			}
 			err = s.Line(row)
 		}
 		if err != nil {
@@ -109,8 +121,13 @@ func (s *Stream) Rows(rows kv.Rows) (end wire.End) {
 
 // End writes the last line and sends everything.
 func (s *Stream) End(end wire.End) error {
-	if err := s.Line(end); err != nil {
+	line, err := json.Marshal(end)
+	if err != nil {
 		return err
 	}
+	if s.isDocument {
+		line = append([]byte("],"), line[1:]...)
+	}
+	_, _ = s.Write(append(line, '\n')) // Flush returns the error
 	return s.Flush()
 }

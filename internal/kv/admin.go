@@ -44,9 +44,11 @@ type ReplicaAdmin interface {
 
 	// Summary is a linearizable read: it includes each write that was acknowledged before the call.
 	Summary(context.Context) (ShardSummary, error)
+	// Recheck is a linearizable read, too. It waits for no lock.
+	Recheck(context.Context, Recheck) (Rechecked, error)
 	// HoldWrites makes the leader keep new writes waiting, until ReleaseWrites with the same id or
 	// for a second.
-	HoldWrites(ctx context.Context, id string) error
+	HoldWrites(context.Context, Hold) error
 	ReleaseWrites(ctx context.Context, id string) error
 	// PrepareRestore makes the leader propose store.CommandPrepareRestore.
 	PrepareRestore(ctx context.Context, slotRevision store.Revision) error

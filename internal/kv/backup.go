@@ -23,3 +23,11 @@ type ShardSummary struct {
 	InUse           bool           `json:"in_use,omitempty"`    // it has keys or locks
 	Restoring       store.Revision `json:"restoring,omitempty"` // see store.View.RestoreRevision
 }
+
+// Hold asks a leader to keep new writes waiting.
+type Hold struct {
+	ID string
+	// ForListing: each client that may read some keys can cause this hold, so it gets less time
+	// than that of a backup.
+	ForListing bool
+}

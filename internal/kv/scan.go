@@ -9,16 +9,19 @@ import (
 
 // ScanQuery selects the rows of a listing.
 type ScanQuery struct {
-	Prefix      []byte
-	Cursor      string // of the previous page; "": from the first key
-	Limit       int    // rows at most; at least 1
-	Consistency wire.Consistency
-	MaxStale    time.Duration
-	Session     Session
+	store.Selection // without After, which comes from Cursor
+	KeysOnly        bool
+	CountOnly       bool   // no rows, only Listing.Count
+	Snapshot        bool   // all shards at one moment; needs wire.Linearizable
+	Cursor          string // of the previous page; "": from the first key
+	Limit           int    // rows at most; at least 1
+	Consistency     wire.Consistency
+	MaxStale        time.Duration
+	Session         Session
 }
 
-// Rows iterates over rows in key order. The context of the call that returned it does not limit
-// the iteration.
+// Rows iterates over rows in order. The context of the call that returned it does not limit the
+// iteration.
 type Rows interface {
 	// Next returns the next row, or false after the last one. The row's slices are read only. Do
 	// not call it again after an error.
@@ -35,21 +38,46 @@ type Listing interface {
 	Cursor() string
 	// Session is that of the query, with the views of this page added.
 	Session() Session
+	// Count is the number of selected keys if the query has CountOnly.
+	Count() uint64
 }
 
 // ShardScan selects rows of one shard.
 type ShardScan struct {
-	Prefix      []byte           `json:"prefix,omitempty"`
-	After       []byte           `json:"after,omitempty"` // only keys above it; nil: from the first
-	Limit       int              `json:"limit"`           // rows at most
+	store.Selection
+	KeysOnly    bool             `json:"keys_only,omitempty"`
+	CountOnly   bool             `json:"count_only,omitempty"`
+	Limit       int              `json:"limit"` // rows at most
 	Consistency wire.Consistency `json:"consistency"`
 	MaxStale    time.Duration    `json:"max_stale,omitempty"`
 	MinIndex    uint64           `json:"min_index,omitempty"` // the view must contain this log entry
+	// NoWait takes the view as it is, with locks and with rows that have just become due. While
+	// writes are held, these may stay. A Recheck must follow.
+	NoWait bool `json:"no_wait,omitempty"`
 }
 
 // ScanHeader describes the view from which the rows of a ShardScan come.
 type ScanHeader struct {
-	Index    uint64         `json:"index"`    // of the last log entry in it
-	Places   store.PlaceSet `json:"places"`   // that the shard owned
-	Revision store.Revision `json:"revision"` // of the last change in it
+	Index    uint64         `json:"index"`           // of the last log entry in it
+	Places   store.PlaceSet `json:"places"`          // that the shard owned
+	Revision store.Revision `json:"revision"`        // of the last change in it
+	Count    uint64         `json:"count,omitempty"` // with CountOnly
+}
+
+// Recheck asks what has happened to some keys since a scan of them was opened.
+type Recheck struct {
+	Keys  store.Selection `json:"keys"`
+	Since ScanHeader      `json:"since"`
+}
+
+// Rechecked answers a Recheck from one linearizable view.
+type Rechecked struct {
+	Written bool `json:"written,omitempty"` // the shard has applied an entry, for any key
+	// Changed: one of the keys may have changed or moved. The other fields are then empty.
+	Changed bool `json:"changed,omitempty"`
+	// Locking are the transactions that hold one of the keys in this shard.
+	Locking []store.TransactionID `json:"locking,omitempty"`
+	// Committed are the transactions that this shard has decided to execute, and that may still
+	// hold one of the keys in any shard.
+	Committed []store.TransactionID `json:"committed,omitempty"`
 }

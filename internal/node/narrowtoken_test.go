@@ -71,7 +71,7 @@ func outsideOf(n *Node, prefix string) map[string]any {
 	table, _ := n.router.Directory().Table()
 	all := map[string]any{"": table.Tokens} // no key is empty
 	for _, r := range n.replicas.All() {
-		r.Controller().View().Scan(nil, nil, func(key []byte, row store.Row) bool {
+		r.Controller().View().Scan(store.Selection{}, func(key []byte, row store.Row) bool {
 			if !bytes.HasPrefix(key, []byte(prefix)) {
 				all[string(key)] = row
 			}

@@ -64,18 +64,19 @@ func (c *Controller) Age(since uint64) time.Duration {
 
 // HoldWrites keeps new writes waiting until ReleaseWrites is called with the same id, or for
 // MaxHold, and returns when none is in flight. This replica must lead. Between two holds writes go
-// on for at least as long as they were held: so nobody can stop them for good.
-func (c *Controller) HoldWrites(ctx context.Context, id string) error {
+// on for at least as long as they were held: so nobody can stop them for good. Listings get
+// less: see listingShare.
+func (c *Controller) HoldWrites(ctx context.Context, hold kv.Hold) error {
 	if r := c.guard.Raft(); r == nil || r.State() != raft.Leader {
 		return c.role.misdirected()
 	}
 	ctx, cancel := context.WithTimeout(ctx, MaxHold)
 	defer cancel()
-	if !c.queue.hold(id) {
-		return newError(wire.CodeOverloaded, "writes of shard "+c.shardText+" were held for another backup a moment ago: try again")
+	if !c.queue.hold(hold) {
+		return newError(wire.CodeOverloaded, "writes of shard "+c.shardText+" were held for a backup or listing a moment ago: try again")
 	}
 	if !c.queue.awaitIdle(ctx) {
-		c.queue.release(id)
+		c.queue.release(hold.ID)
 		return newError(wire.CodeOverloaded, "the writes of shard "+c.shardText+" that are under way take too long: try again")
 	}
 	return nil

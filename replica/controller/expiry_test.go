@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 )
@@ -286,8 +287,8 @@ func TestDeadlinesPassWhileTheShardIsStopped(t *testing.T) {
 		c = s.nodes[s.leader()]
 		v, _, err := c.Read(t.Context(), ReadOptions{})
 		must(t, err)
-		if _, held := v.Get(lock.Key); !held || v.VisibleKeys() != 1 || !v.HasHiddenRows() {
-			t.Errorf("the first read sees %d of %d rows, want only the lock while the others are removed", v.VisibleKeys(), v.Keys())
+		if _, held := v.Get(lock.Key); !held || v.Count(store.KeyRange{}) != 1 || !v.HasHiddenRows() {
+			t.Errorf("the first read sees %d of %d rows, want only the lock while the others are removed", v.Count(store.KeyRange{}), v.Keys())
 		}
 		eventually(t, "the memory to be free", func() bool { return c.View().Keys() == 1 })
 	})
@@ -316,7 +317,7 @@ func TestReadAfterTickAndConditionWaitForTheLeader(t *testing.T) {
 			command := putUntil("k", time.Now().Add(50*time.Millisecond))
 			_, err := leader.Propose(t.Context(), command)
 			must(t, err)
-			must(t, leader.HoldWrites(t.Context(), "test"))
+			must(t, leader.HoldWrites(t.Context(), kv.Hold{ID: "test"}))
 			time.AfterFunc(200*time.Millisecond, func() { leader.ReleaseWrites("test") })
 			time.Sleep(100 * time.Millisecond)
 			if command.Condition = store.IfAbsent; leader.IsNoOp(&command) {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/store"
@@ -225,13 +226,13 @@ func TestHeldWritesWait(t *testing.T) {
 		for _, release := range []bool{true, false} {
 			s.mustPut("a", "before")
 			before := c.View().Index()
-			eventually(t, "writes are held", func() bool { return c.HoldWrites(ctx, "backup") == nil })
+			eventually(t, "writes are held", func() bool { return c.HoldWrites(ctx, kv.Hold{ID: "backup"}) == nil })
 			held := time.Now()
 			waiting := c.Start(put("a", "during"))
 			if queued, _ := c.queue.queued(); queued != 1 || c.View().Index() != before {
 				t.Errorf("%d writes wait, and the index went from %d to %d", queued, before, c.View().Index())
 			}
-			if err := c.HoldWrites(ctx, "another"); wire.AsError(err).Code != wire.CodeOverloaded {
+			if err := c.HoldWrites(ctx, kv.Hold{ID: "another"}); wire.AsError(err).Code != wire.CodeOverloaded {
 				t.Errorf("a second hold: %v", err)
 			}
 			c.ReleaseWrites("another")
@@ -248,10 +249,33 @@ func TestHeldWritesWait(t *testing.T) {
 				t.Errorf("released: %v; the write was applied after %v", release, took)
 			}
 		}
-		if err := c.HoldWrites(ctx, "backup"); err == nil {
+		if err := c.HoldWrites(ctx, kv.Hold{ID: "backup"}); err == nil {
 			t.Error("a hold began right after one of a second")
 		}
 	})
+}
+
+// A reader asks for holds without pause, and keeps each for some time.
+func TestListingsHoldWritesForATenthOfTheTime(t *testing.T) {
+	for _, each := range []time.Duration{10 * time.Millisecond, MaxHold} {
+		memnet.Run(t, each.String(), func(t *testing.T) {
+			q, held := newQueue(), time.Duration(0)
+			for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+				if q.hold(kv.Hold{ID: "listing", ForListing: true}) {
+					time.Sleep(each)
+					q.release("listing")
+					held += each
+				}
+			}
+			if held < 6*time.Second || held > 6*time.Second+listingBurst+each {
+				t.Errorf("writes were held for %v of a minute", held)
+			}
+			if time.Sleep(each); !q.hold(kv.Hold{ID: "backup"}) {
+				t.Error("a backup must wait for the share of listings")
+			}
+			q.release("backup")
+		})
+	}
 }
 
 // TestForgettingWaitsForABackup: other ends of transactions go on during a hold. This one comes
@@ -261,7 +285,7 @@ func TestForgettingWaitsForABackup(t *testing.T) {
 		s := newTestShard(t, 1, nil)
 		s.allReady()
 		c := s.nodes[0]
-		must(t, c.HoldWrites(t.Context(), "backup"))
+		must(t, c.HoldWrites(t.Context(), kv.Hold{ID: "backup"}))
 		defer c.ReleaseWrites("backup")
 		c.Start(store.Command{Kind: store.CommandForget, Key: []byte("a"), Transaction: &store.Transaction{}})
 		if queued, _ := c.queue.queued(); queued != 1 {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -193,25 +194,38 @@ func (q *proposalQueue) close() {
 // MaxHold is how long writes are held at most.
 const MaxHold = time.Second
 
-// hold keeps writes in the proposer's queue for a moment, so that a backup finds the shard at rest.
+// The holds of all listings together take one part in listingShare of the time. They may be ahead
+// of that by listingBurst. This is a token bucket.
+const (
+	listingShare = 10
+	listingBurst = 200 * time.Millisecond
+)
+
+// hold keeps writes in the proposer's queue for a moment, so that a reader finds the shard at rest.
 type hold struct {
-	id    string // of the backup that holds the writes; "": they are not held
+	id    string // of the backup or listing that holds the writes; "": they are not held
 	since time.Time
 	next  time.Time // no other hold begins before
 	timer *time.Timer
 	idle  await.Broadcast // fires when no entry is in flight any more
+
+	forListing bool
+	repaid     time.Time // when listings will be back at their share of the time
 }
 
 // hold begins a hold, unless another one is under way or ended a moment ago.
-func (q *proposalQueue) hold(id string) bool {
+func (q *proposalQueue) hold(wanted kv.Hold) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	h, now := &q.mu.hold, time.Now()
 	if h.id != "" || now.Before(h.next) {
 		return false
 	}
-	h.id, h.since = id, now
-	h.timer = time.AfterFunc(MaxHold, func() { q.release(id) })
+	if wanted.ForListing && h.repaid.Sub(now) > listingShare*listingBurst {
+		return false
+	}
+	h.id, h.forListing, h.since = wanted.ID, wanted.ForListing, now
+	h.timer = time.AfterFunc(MaxHold, func() { q.release(wanted.ID) })
 	return true
 }
 
@@ -225,6 +239,9 @@ func (q *proposalQueue) release(id string) {
 	h.timer.Stop()
 	now := time.Now()
 	h.id, h.next = "", now.Add(now.Sub(h.since))
+	if h.forListing {
+		h.repaid = h.since.Add(max(h.repaid.Sub(h.since), 0) + listingShare*now.Sub(h.since))
+	}
 	q.signal()
 }
 

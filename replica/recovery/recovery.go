@@ -74,7 +74,7 @@ func (b *Backup) describeCopy(c *shardCopy) {
 		h.Time = c.written.UTC().Truncate(time.Millisecond)
 	}
 	h.HighestRevision = max(h.HighestRevision, uint64(view.Revision()))
-	view.Scan(nil, nil, func(key []byte, _ store.Row) bool {
+	view.Scan(store.Selection{}, func(key []byte, _ store.Row) bool {
 		if b.sources.of(key) == c {
 			h.Keys++
 		}
@@ -132,7 +132,7 @@ func (b *Backup) Write(ctx context.Context, to io.Writer) error {
 	}
 	for _, c := range b.sources.copies() {
 		view := c.machine.View()
-		view.Scan(nil, nil, func(key []byte, row store.Row) bool {
+		view.Scan(store.Selection{}, func(key []byte, row store.Row) bool {
 			if err = ctx.Err(); err == nil && b.sources.of(key) == c {
 				err = out.Row(entryOf(view, key, row))
 			}

@@ -168,13 +168,13 @@ func (c *shardCopy) publish() {
 // uncertainKeys returns the keys in some places that have changed after the commit index (rule 4).
 func (c *shardCopy) uncertainKeys(places store.PlaceSet) (keys [][]byte) {
 	last := c.machine.View()
-	last.Scan(nil, nil, func(key []byte, row store.Row) bool {
+	last.Scan(store.Selection{}, func(key []byte, row store.Row) bool {
 		if before, _ := c.committed.Get(key); before.Revision != row.Revision && places.Has(store.PlaceOf(key)) {
 			keys = append(keys, key)
 		}
 		return true
 	})
-	c.committed.Scan(nil, nil, func(key []byte, _ store.Row) bool {
+	c.committed.Scan(store.Selection{}, func(key []byte, _ store.Row) bool {
 		if _, present := last.Get(key); !present && places.Has(store.PlaceOf(key)) {
 			keys = append(keys, key)
 		}

@@ -30,10 +30,12 @@ func (s *replicaServer) rowRoutes() {
 }
 
 func (c replicaClient) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
-	// A longer prefix matches no key either, and may not fit into the request.
-	query.Prefix = query.Prefix[:min(len(query.Prefix), wire.MaxKeyBytes+1)]
+	query.Prefix = boundedPrefix(query.Prefix)
 	return openRows[kv.ScanHeader](ctx, c.endpoint, pathScan, query)
 }
+
+// boundedPrefix cuts a prefix that matches no key, and may not fit into a request.
+func boundedPrefix(prefix []byte) []byte { return prefix[:min(len(prefix), wire.MaxKeyBytes+1)] }
 
 func (c replicaClient) Dump(ctx context.Context, acceptLocks bool) (kv.Rows, kv.DumpHeader, error) {
 	return openRows[kv.DumpHeader](ctx, c.endpoint, pathDump, acceptLocks)

@@ -70,11 +70,11 @@ func compareRows(got *store.View, want *model.Shard) error {
 			visible = append(visible, keyAndRow{key, row})
 		}
 	}
-	got.Scan(nil, nil, func(key []byte, row store.Row) bool {
+	got.Scan(store.Selection{}, func(key []byte, row store.Row) bool {
 		listed = append(listed, keyAndRow{string(key), row})
 		return true
 	})
-	return cmp.Or(differ("listing", listed, visible), differ("number of visible keys", int(got.VisibleKeys()), len(visible)))
+	return cmp.Or(differ("listing", listed, visible), differ("number of visible keys", int(got.Count(store.KeyRange{})), len(visible)))
 }
 
 func compareRequests(got *store.View, want *model.Shard) error {

@@ -50,6 +50,11 @@ func exactFeatures() []Feature {
 			(*owner).repeatOne, (*owner).sendSequenced, (*owner).transact, (*owner).transact)},
 		{Name: "listings", Weight: 5, Needs: []Success{Listed}, programs: owners(0, (*owner).list, (*owner).list, (*owner).listByHTTP, (*owner).readWeakly,
 			(*owner).deletePrefix, (*owner).backUp, (*owner).sendBatch)},
+		{Name: "ranges", Weight: 3, Needs: []Success{RangeListed}, programs: always((*application).listRanges, (*application).listRanges)},
+		{Name: "snapshot-listings", Weight: 4, SpansShards: true, Needs: []Success{Transferred, SnapshotAudited, SeriesListed}, programs: func(*sharedState) []program {
+			series := new(keySeries)
+			return []program{(*application).transfer, (*application).transfer, (*application).auditSnapshots, series.write, series.read}
+		}},
 		{Name: "races", Weight: 6, SpansShards: true, Needs: []Success{TransactionModeled, Raced}, programs: owners(1, (*owner).transact, (*owner).race)},
 		{Name: FeatureEvents, Weight: 7, Needs: []Success{ChangeModeled}, programs: owners(3, (*owner).writeOne, (*owner).writeOne, (*owner).writeOne, (*owner).sendBatch,
 			(*owner).transact, (*owner).deletePrefix, (*owner).pauseWatch, (*owner).pauseWatch)},

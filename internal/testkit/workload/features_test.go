@@ -54,6 +54,8 @@ func TestWrongRepliesBreakTheirPromise(t *testing.T) {
 		{"batches", `"status":201`, `"status":200`, BatchOrder},
 		{"repeats", "Replayed: true", "Replayed: none", ExactlyOnce},
 		{"listings", `"cursor":`, `"curses":`, ListingExact},
+		{"ranges", `"prefix":`, `"key"   :`, ListingRange},
+		{"snapshot-listings", "series/000000002", "series/000000003", ListingSnapshot},
 		{"races", `"succeeded":false`, `"succeeded":true `, TransactionIsolation},
 		{"events", "event: deleted", "event: expired", WatchEvent},
 		{"events", "event: deleted", "other: deleted", WatchOrder},

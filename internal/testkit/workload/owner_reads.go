@@ -81,12 +81,9 @@ func (o *owner) list() {
 
 // checkListing reports what is wrong with a listing. It returns the error of the request.
 func (o *owner) checkListing(options client.ListOptions) error {
-	var items []client.Item
-	for item, err := range o.own.List(context.Background(), options) {
-		if err != nil {
-			return err
-		}
-		items = append(items, item)
+	items, err := listItems(o.own, options)
+	if err != nil {
+		return err
 	}
 	promise := ListingExact
 	if options.Consistency != wire.Linearizable {
@@ -158,5 +155,5 @@ func (p *application) takeBackup(prefix string) (header archive.Header, items []
 }
 
 func itemOf(e wire.Entry) client.Item {
-	return client.Item{Key: string(e.Key), Value: slices.Clone(e.Value), Revision: e.Revision, ExpiresIn: time.Duration(e.TTL) * time.Millisecond, ExpiresAt: e.ExpiresAt}
+	return client.Item{Key: string(e.Key), Value: slices.Clone(e.Value), Revision: e.Revision, ExpiresIn: time.Duration(e.TTL) * time.Millisecond, ExpiresAt: e.ExpiresAt, IsPrefix: e.Kind == wire.CommonPrefix}
 }

@@ -35,6 +35,8 @@ const (
 	BoundedRead           Promise = "bounded-read"
 	AutoBatchResult       Promise = "auto-batch-result"
 	ListingExact          Promise = "listing"
+	ListingRange          Promise = "listing-range"
+	ListingSnapshot       Promise = "listing-snapshot"
 	TransactionIsolation  Promise = "transaction-isolation"
 	IdempotencyReuse      Promise = "idempotency-reuse"
 	OperationLookup       Promise = "operation-lookup"
@@ -79,6 +81,8 @@ func Promises() map[Promise]string {
 		BoundedRead:           "a bounded read shows a write that is just older than its bound, unless a clock has stood still",
 		AutoBatchResult:       "calls that share a request get the same results as alone",
 		ListingExact:          "a listing has exactly the present keys with its prefix, once and in order, over all pages and up to its limit",
+		ListingRange:          "a listing or count has exactly what its bounds, direction and delimiter select, with values unless they are left out",
+		ListingSnapshot:       "a snapshot listing has no part of a transaction without the rest, and no write without all earlier ones",
 		TransactionIsolation:  "a write on the keys of a running transaction takes effect before or after it",
 		IdempotencyReuse:      "another request under a used idempotency key is refused",
 		OperationLookup:       "an answered write is found by its idempotency key, with its result",

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -63,14 +64,17 @@ func (p *application) audit() {
 func (p *application) auditBackups() {
 	for p.sleep(2*p.Pause) && p.next() {
 		_, items, ok := p.takeBackup(applicationPrefix + "account-")
-		sum := 0
-		for _, item := range items {
-			n, _ := strconv.Atoi(string(item.Value)) // only increments write them
-			sum += n
-		}
-		if ok && sum != 0 {
+		if sum := balanceOf(items); ok && sum != 0 {
 			p.Broken(BackupContents.errorf("the accounts have %d together in a backup, want 0", sum))
 		}
 		p.succeededIf(ok, Audited)
 	}
+}
+
+func balanceOf(accounts []client.Item) (sum int) {
+	for _, item := range accounts {
+		n, _ := strconv.Atoi(string(item.Value)) // only increments write them
+		sum += n
+	}
+	return sum
 }

@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"generatedclient/kvorum"
@@ -97,17 +99,24 @@ func (d *driver) same(operation, have, expect string) {
 	}
 }
 
+func acceptJSON(_ context.Context, req *http.Request) error {
+	req.Header.Set("Accept", "application/json")
+	return nil
+}
+
 // list reads the keys of the batch, two rows at a time.
 func (d *driver) list() {
 	var found []string
 	p := kvorum.ListKeysParams{Prefix: to("many"), Limit: to(2)}
 	for page := 0; page < 10; page++ {
-		r, err := d.c.ListKeysWithResponse(d.ctx, &p)
-		var end kvorum.End
+		r, err := d.c.ListKeysWithResponse(d.ctx, &p, acceptJSON)
+		var end kvorum.Listing
 		d.got("listKeys", r, err, want{status: 200, check: func() (err error) {
-			var entries []kvorum.Entry
-			entries, end, err = rows[kvorum.Entry](r.Body)
-			for _, e := range entries {
+			end = *r.JSON200
+			entries := end.Items
+			for _, item := range entries {
+				e, malformed := item.AsEntry()
+				err = errors.Join(err, malformed)
 				found = append(found, text(e.Key, e.KeyBase64)+"="+text(e.Value, e.ValueBase64))
 			}
 			if len(entries) > 2 || end.Count != len(entries) {

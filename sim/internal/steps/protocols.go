@@ -57,7 +57,7 @@ func ofKeys() []Protocol {
 func ofFeatures() []Protocol {
 	const step = "POST /v1/shard/transaction "
 	return []Protocol{
-		Protocol{Name: "transaction", UsedBy: []string{"transfers", "transactions", "races", "atomic-backups", "leases", "queues", "writes", "repeats"}, Frequent: true}.with(
+		Protocol{Name: "transaction", UsedBy: []string{"transfers", "transactions", "races", "atomic-backups", "snapshot-listings", "leases", "queues", "writes", "repeats"}, Frequent: true}.with(
 			clientCall("POST /v1/txn", "coordinator"),
 			call("prepare", step+"prepare", "coordinator", "participant"), entry("prepare", "participant"),
 			call("commit", step+"commit", "coordinator", "primary"), entry("commit", "primary"),
@@ -88,6 +88,10 @@ func ofFeatures() []Protocol {
 			call("view", "POST /v1/shard/dump", "backup-server", ""),
 			call("index", "GET /v1/shard/summary", "backup-server", ""),
 			call("release", "POST /v1/shard/release-writes", "backup-server", "write-holder"),
+		),
+		Protocol{Name: "snapshot-listing", UsedBy: []string{"snapshot-listings"}}.with(
+			call("hold", "POST /v1/shard/hold-for-listing", "forwarder", "write-holder"),
+			call("release", "POST /v1/shard/release-writes", "forwarder", "write-holder"),
 		),
 		Protocol{Name: "restore", UsedBy: []string{"restore"}}.with(
 			call("begin", "POST /v1/shard/prepare-restore", "forwarder", ""), entry("begin-restore", ""), entry("restore", ""),

@@ -1,0 +1,93 @@
+package shardrouter
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/collect"
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// openSnapshot is openAllPlaces with views of one moment. The rules L1 to L4 are in the README of
+// internal/collect.
+func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, session kv.Session) (*merge, error) {
+	var views scanViews
+	err := collect.Retry(ctx, func(int) error {
+		views = scanViews{shards: s, scan: scan, session: session}
+		if err := collect.Once(ctx, &views); !collect.IsDisturbed(err) { // L3
+			return err
+		}
+		held := collect.HoldWrites(ctx, s, s.dir.Routing().Shards(), true)
+		defer held.Release()
+		views.scan.NoWait = true
+		return held.Collect(ctx, &views)
+	})
+	return views.rows, err
+}
+
+// scanViews implements collect.Views.
+type scanViews struct {
+	shards  *Shards
+	scan    kv.ShardScan
+	session kv.Session
+	rows    *merge // nil: not open
+}
+
+func (v *scanViews) Open(ctx context.Context) (err error) {
+	if !v.scan.NoWait {
+		v.rows, err = openAllPlaces(ctx, v.shards, v.scan, v.session)
+		return err
+	}
+	// A split needs writes to end, so it is not awaited during a hold.
+	v.rows, err = openMerge(ctx, v.shards, v.shards.dir.Routing().Shards(), v.scan, v.session)
+	if err == nil && !v.rows.coversAllPlaces() {
+		return errSnapshotDisturbed()
+	}
+	return err
+}
+
+func (v *scanViews) Recheck(ctx context.Context) error {
+	found := make([]kv.Rechecked, len(v.rows.sources))
+	err := await.All(v.rows.sources, func(i int, source rowSource) error {
+		return v.shards.Read(ctx, uint32(source.shard), func(ctx context.Context, to kv.Target) (err error) {
+			ctx, cancel := context.WithTimeout(ctx, v.shards.readAttempt)
+			defer cancel()
+			found[i], err = to.Admin.Recheck(ctx, kv.Recheck{Keys: v.scan.Selection, Since: source.header})
+			return err
+		})
+	})
+	if err == nil && !isOneMoment(found) {
+		return errSnapshotDisturbed()
+	}
+	return err
+}
+
+func (v *scanViews) Close() {
+	if v.rows != nil {
+		v.rows.close()
+	}
+}
+
+// isOneMoment decides from the second reads of all shards whether their views are a snapshot.
+func isOneMoment(shards []kv.Rechecked) bool {
+	locking := map[store.TransactionID]bool{}
+	for _, shard := range shards {
+		if shard.Changed { // L1
+			return false
+		}
+		for _, id := range shard.Locking {
+			locking[id] = true
+		}
+	}
+	mayHaveCommitted := func(shard kv.Rechecked) bool { // L2
+		return shard.Written || slices.ContainsFunc(shard.Committed, func(id store.TransactionID) bool { return locking[id] })
+	}
+	return len(locking) == 0 || !slices.ContainsFunc(shards, mayHaveCommitted)
+}
+
+func errSnapshotDisturbed() error {
+	return wire.Errorf(wire.CodeSnapshotDisturbed, "the keys changed at each attempt to read all shards at one moment: try again, list a narrower range, or take fewer snapshots")
+}
