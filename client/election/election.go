@@ -4,6 +4,8 @@
 // stop to act as the leader, and a process that was paused may learn of it too late. So protect
 // each write that only the leader may make: with Leadership.Condition in kvorum, and with
 // Leadership.Token elsewhere.
+//
+// The key is named like that of a lock: election:main for main, app:election:main for app:main.
 package election
 
 import (
@@ -14,12 +16,16 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/internal/namespace"
 	"github.com/kvorum/kvorum/client/lock"
 	"github.com/kvorum/kvorum/wire"
 )
 
-// prefix and the name of an election are the key of its lock.
-const prefix = "election:"
+// splitKey returns the key of an election's lock in two parts.
+func splitKey(name string) (prefix, base string) {
+	prefix, base = namespace.Split(name)
+	return prefix + "election:", base
+}
 
 // Leadership is one time as the leader.
 type Leadership struct{ lock *lock.Lock }
@@ -31,7 +37,8 @@ func Campaign(ctx context.Context, c *client.Client, name, value string, ttl tim
 	if value == "" {
 		return nil, fmt.Errorf("election %q: a candidate needs a value that tells who it is", name)
 	}
-	l, err := lock.Acquire(ctx, c, name, lock.Options{TTL: ttl, Value: value, Prefix: prefix})
+	prefix, base := splitKey(name)
+	l, err := lock.Acquire(ctx, c, base, lock.Options{TTL: ttl, Value: value, Prefix: prefix})
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +63,9 @@ func (l *Leadership) Resign(ctx context.Context) error { return l.lock.Release(c
 // or may never have learned that it had it.
 func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
+		prefix, base := splitKey(name)
 		o := observer{yield: yield}
-		for o.follow(c.Watch(ctx, client.WatchOptions{Key: prefix + name})) {
+		for o.follow(c.Watch(ctx, client.WatchOptions{Key: prefix + base})) {
 		}
 	}
 }

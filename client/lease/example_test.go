@@ -23,7 +23,7 @@ func ExampleGrant() {
 	defer c.Close()
 	ctx := context.Background()
 	const ttl = 15 * time.Second
-	l, err := lease.Grant(ctx, c, ttl)
+	l, err := lease.Grant(ctx, c, "", ttl)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -48,6 +48,7 @@ func (e *LostError) Error() string {
 // Lease is the owner's side of a lease. Its methods may be called at the same time.
 type Lease struct {
 	client *client.Client
+	prefix string
 	id     string
 	ttl    time.Duration
 
@@ -55,20 +56,21 @@ type Lease struct {
 	keys map[string]*ownedKey
 }
 
-// Grant begins a lease. It ends after ttl unless KeepAlive is called before.
-func Grant(ctx context.Context, c *client.Client, ttl time.Duration) (*Lease, error) {
+// Grant begins a lease. It ends after ttl unless KeepAlive is called before. prefix, which may be
+// empty, begins the lease's own key: give one that your token may write, such as "app:".
+func Grant(ctx context.Context, c *client.Client, prefix string, ttl time.Duration) (*Lease, error) {
 	if ttl < wire.MinTTL || ttl > wire.MaxTTL {
 		return nil, fmt.Errorf("lease: the time to live is %s: use one from %s to %d days", ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
 	}
-	l := &Lease{client: c, id: rand.Text(), ttl: ttl, keys: map[string]*ownedKey{}}
+	l := &Lease{client: c, prefix: prefix, id: rand.Text(), ttl: ttl, keys: map[string]*ownedKey{}}
 	_, err := c.Create(ctx, l.key(), nil, client.TTL(ttl), client.IdempotencyKey(l.id), client.OnlyThisCall())
 	return l, err
 }
 
-// ID is random. The key "lease:ID" exists as long as the lease.
+// ID is random. The key "lease:ID", after the prefix, exists as long as the lease.
 func (l *Lease) ID() string { return l.id }
 
-func (l *Lease) key() string { return "lease:" + l.id }
+func (l *Lease) key() string { return l.prefix + "lease:" + l.id }
 
 // Put stores a key that belongs to the lease from now on, for the time that the lease has left. It
 // replaces a value that is there, also one of another lease. After a *LostError the value was

@@ -19,7 +19,7 @@ func connect(t *testing.T) *client.Client {
 
 func grant(t *testing.T, c *client.Client) *Lease {
 	t.Helper()
-	l, err := Grant(t.Context(), c, time.Hour)
+	l, err := Grant(t.Context(), c, "", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestKeysGoTogether(t *testing.T) { memnet.Test(t, testKeysGoTogether) }
 func testKeysGoTogether(t *testing.T) {
 	c, ctx := connect(t), t.Context()
 	for _, way := range []string{"end", "expire"} {
-		l, err := Grant(ctx, c, time.Second)
+		l, err := Grant(ctx, c, "", time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func testLeaseIsBounded(t *testing.T) {
 	for item, err := range c.List(ctx, client.ListOptions{}) {
 		t.Errorf("left after the end: %s, %v", item.Key, err)
 	}
-	if _, err := Grant(ctx, c, 0); err == nil {
+	if _, err := Grant(ctx, c, "", 0); err == nil {
 		t.Error("a lease without time was granted")
 	}
 }
@@ -110,7 +110,7 @@ func TestLateKeyDoesNotOutliveTheLease(t *testing.T) {
 
 func testLateKeyDoesNotOutliveTheLease(t *testing.T) {
 	c, ctx := connect(t), t.Context()
-	l, err := Grant(ctx, c, 10*time.Second)
+	l, err := Grant(ctx, c, "", 10*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}

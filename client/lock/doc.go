@@ -4,6 +4,9 @@
 // renews it every third of the TTL. If the holder dies or cannot reach the cluster, the key expires
 // and another one gets the lock.
 //
+// The key is the name with "lock:" inserted after its last ":" or "/". So the lock backup has the
+// key lock:backup, and app:backup has app:lock:backup, which a token for app: may write.
+//
 // The rules:
 //
 //   - Each creation and each renewal counts from the moment before its request was sent. The

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/internal/namespace"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -29,7 +30,8 @@ type Options struct {
 	TTL time.Duration
 	// Value tells others who has the lock, such as a host name. It is valid UTF-8.
 	Value string
-	// Prefix and the name of the lock are its key. Default "lock:".
+	// Prefix, unless empty, and the name of the lock are its key. The package comment has the
+	// default.
 	Prefix string
 	// Unordered ignores the queue of waiters. It saves a listing, for locks that nobody waits for.
 	Unordered bool
@@ -39,9 +41,6 @@ func (o *Options) complete() error {
 	if o.TTL == 0 {
 		o.TTL = DefaultTTL
 	}
-	if o.Prefix == "" {
-		o.Prefix = "lock:"
-	}
 	switch {
 	case o.TTL < MinTTL || o.TTL > wire.MaxTTL:
 		return fmt.Errorf("the TTL is %s: use one from %s to %d days", o.TTL, MinTTL, wire.MaxTTL/(24*time.Hour))
@@ -49,6 +48,14 @@ func (o *Options) complete() error {
 		return errors.New("the value is not valid UTF-8")
 	}
 	return nil
+}
+
+func (o *Options) key(name string) string {
+	if o.Prefix != "" {
+		return o.Prefix + name
+	}
+	prefix, base := namespace.Split(name)
+	return prefix + "lock:" + base
 }
 
 // Lock is a lock that this process has, or had until Lost was closed. Its methods may be called at
@@ -91,7 +98,7 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 	if err := o.complete(); err != nil {
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
-	a := &attempt{Lock: &Lock{client: c, key: o.Prefix + name, ttl: o.TTL, lost: make(chan struct{})}, holder: o.Value, wait: wait}
+	a := &attempt{Lock: &Lock{client: c, key: o.key(name), ttl: o.TTL, lost: make(chan struct{})}, holder: o.Value, wait: wait}
 	a.waiter = newWaiter(c, a.key, o)
 	err := a.create(ctx)
 	for ctx.Err() == nil && (errors.Is(err, errLookAgain) || wait && errors.Is(err, ErrHeld)) {

@@ -244,3 +244,12 @@ func TestShortDeadlineDoesNotSkipTheQueue(t *testing.T) {
 		}
 	})
 }
+
+// TestKeyOfALock: clients in other languages must compute the same keys.
+func TestKeyOfALock(t *testing.T) {
+	for name, want := range map[string]string{"x": "lock:x", "app:x": "app:lock:x", "a/b:c/d": "a/b:c/lock:d", "app:": "app:lock:"} {
+		if got := new(Options).key(name); got != want {
+			t.Errorf("%s has the key %s, want %s", name, got, want)
+		}
+	}
+}

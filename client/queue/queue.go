@@ -12,7 +12,8 @@
 //   - Waiting workers watch the queue, and all try to take a new job at once. So each new job costs
 //     as many requests as there are waiting workers.
 //
-// The keys are queue:NAME:job:ID and, for the locks, queue:NAME:claim:ID.
+// The keys are queue:NAME:job:ID and, for the locks, queue:NAME:claim:ID. As with locks, a name
+// keeps its prefix: the keys of app:mail begin with app:queue:mail:.
 package queue
 
 import (
@@ -24,6 +25,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/internal/namespace"
 	"github.com/kvorum/kvorum/client/lock"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -46,15 +48,17 @@ type Queue struct {
 	visibility time.Duration
 }
 
-// New makes a Queue. Nothing is created in the cluster. A name has no colon.
+// New makes a Queue. Nothing is created in the cluster.
 func New(c *client.Client, name string, o Options) (*Queue, error) {
-	if name == "" || strings.Contains(name, ":") {
-		return nil, fmt.Errorf("queue %q: a name has at least one letter, and no colon", name)
+	prefix, base := namespace.Split(name)
+	if base == "" || strings.Contains(prefix, "queue:") { // its keys could be jobs of another queue
+		return nil, fmt.Errorf(`queue %q: use a name such as mail or app:mail, without "queue:" in it`, name)
 	}
 	if o.Visibility == 0 {
 		o.Visibility = DefaultVisibility
 	}
-	return &Queue{client: c, jobs: "queue:" + name + ":job:", claims: "queue:" + name + ":claim:", visibility: o.Visibility}, nil
+	prefix += "queue:" + base
+	return &Queue{client: c, jobs: prefix + ":job:", claims: prefix + ":claim:", visibility: o.Visibility}, nil
 }
 
 // Add stores a job. If the outcome of an error is

@@ -149,8 +149,8 @@ func testJobOfDeadWorkerComesBack(t *testing.T) {
 	}
 }
 
-func TestNamesWithoutColon(t *testing.T) {
-	for _, name := range []string{"", "a:b"} {
+func TestInvalidNames(t *testing.T) {
+	for _, name := range []string{"", "a:", "queue:a:job:b"} {
 		if _, err := queue.New(nil, name, queue.Options{}); err == nil {
 			t.Errorf("%q is taken", name)
 		}

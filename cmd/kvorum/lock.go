@@ -21,7 +21,7 @@ import (
 )
 
 type lockCmd struct {
-	Name       string         `arg:"" help:"The lock. Its key is lock:NAME."`
+	Name       string         `arg:"" help:"The lock. The key of x is lock:x, that of app:x is app:lock:x."`
 	Command    []string       `arg:"" type:"words" help:"What to run while this program has the lock: a command and its arguments, after --."`
 	TTL        time.Duration  `name:"ttl" default:"15s" help:"How long the lock stays taken if this machine dies (default ${default})."`
 	Wait       *time.Duration `placeholder:"DURATION" help:"Give up if somebody else holds the lock for this long; 0s: at once. Without it, wait until it is free."`

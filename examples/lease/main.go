@@ -54,7 +54,7 @@ func run(ctx context.Context, c *client.Client, args []string, out io.Writer) er
 	if len(args) != 2 {
 		return errors.New("usage: lease SERVICE ADDRESS")
 	}
-	l, err := lease.Grant(ctx, c, ttl)
+	l, err := lease.Grant(ctx, c, "", ttl)
 	if err != nil {
 		return err
 	}

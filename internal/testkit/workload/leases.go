@@ -54,7 +54,7 @@ func (p *application) holdLeases() {
 func (l *heldLease) grant(n int) bool {
 	var err error
 	l.until = time.Now().Add(l.leastLife(l.ttl))
-	l.lease, err = lease.Grant(context.Background(), l.client, l.ttl)
+	l.lease, err = lease.Grant(context.Background(), l.client, "", l.ttl)
 	for i := 0; i < 3 && err == nil; i++ {
 		l.keys = append(l.keys, fmt.Sprintf("%sleased%d-%d-%c", applicationPrefix, l.number, n, 'a'+(n+i)%26))
 		err = l.lease.Put(context.Background(), l.keys[i], []byte("x"))
