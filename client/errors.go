@@ -15,6 +15,7 @@ import (
 var (
 	ErrNotFound            = errors.New("not found")
 	ErrPreconditionFailed  = errors.New("precondition failed")
+	ErrOutOfRange          = errors.New("the sum of an increment is out of range")
 	ErrNotModified         = errors.New("not modified")
 	ErrIdempotencyMismatch = errors.New("idempotency key was used for another request")
 	ErrInvalidRequest      = errors.New("invalid request")
@@ -99,6 +100,8 @@ func (e *Error) Is(target error) bool {
 		return e.Code == wire.CodeNotFound || e.Code == wire.CodeNoSuchOperation
 	case ErrPreconditionFailed:
 		return e.Code == wire.CodePreconditionFailed
+	case ErrOutOfRange:
+		return e.Code == wire.CodeNumberRange
 	case ErrNotModified:
 		return e.Status == http.StatusNotModified && e.Outcome == wire.Applied
 	case ErrIdempotencyMismatch:

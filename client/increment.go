@@ -13,16 +13,23 @@ import (
 // Increment adds by, which may be negative, to the number that is the key's value, and returns the
 // sum. An absent key counts from 0. A present key keeps its expiry: TTL and ExpiresAt are for
 // one that is created.
-// Error.Code is wire.CodeNotANumber if the value is no whole number in decimal digits, and
-// wire.CodeNumberRange if the sum does not fit into 64 bits. Then nothing was changed.
+// Error.Code is wire.CodeNotANumber if the value is no whole number in decimal digits. The error
+// is ErrOutOfRange if the sum is beyond Min, Max or 64 bits. In both cases nothing was changed.
 //
 // Without an idempotency key, or Config.AutoIdempotency, it is not known after a lost connection
 // whether the number was incremented. With one the client repeats it, and gets the first sum.
-// Options: TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
+// Options: Min, Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
 func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Option) (sum int64, written Written, err error) {
 	const operation = "increment"
 	w := keyWrite{operation: operation, method: http.MethodPost, key: key, action: "/increment", query: url.Values{"by": {strconv.FormatInt(by, 10)}}, by: by, needsBody: true}
-	reply, written, failure := c.writeKey(ctx, w, c.optionsOf(list))
+	o := c.optionsOf(list)
+	if o.min != nil {
+		w.query.Set("min", strconv.FormatInt(*o.min, 10))
+	}
+	if o.max != nil {
+		w.query.Set("max", strconv.FormatInt(*o.max, 10))
+	}
+	reply, written, failure := c.writeKey(ctx, w, o)
 	if failure != nil {
 		return 0, Written{}, failure
 	}

@@ -137,7 +137,7 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 
 // line returns the write as a line of a batch; one without Op if it must go alone.
 func (w keyWrite) line(o options) wire.BatchOperation {
-	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, TTL: uint64(o.ttl.Milliseconds()), ExpiresAt: o.deadline,
+	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, Min: o.min, Max: o.max, TTL: uint64(o.ttl.Milliseconds()), ExpiresAt: o.deadline,
 		IfAbsent: o.condition == ifAbsent, IfPresent: o.condition == ifPresent, IdempotencyKey: o.idempotencyKey}
 	if o.condition == ifRevision {
 		line.IfRevision = o.revision
@@ -168,6 +168,8 @@ func (w keyWrite) check(o options) *Error {
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "a delete cannot depend on the key's absence")
 	case isDelete && (o.hasTTL || o.hasDeadline):
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "a delete takes no TTL or ExpiresAt: SetExpiry or SetDeadline makes a key expire")
+	case w.action != "/increment" && (o.min != nil || o.max != nil):
+		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "Min and Max are for Increment: a transaction can compare a number before other writes")
 	case o.condition == ifChanged:
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "IfChanged is for reads: a write takes IfRevision")
 	}

@@ -25,6 +25,7 @@ type options struct {
 	ttl            time.Duration
 	hasDeadline    bool
 	deadline       time.Time
+	min, max       *int64
 }
 
 type condition uint8
@@ -91,6 +92,12 @@ func TTL(d time.Duration) Option { return func(o *options) { o.hasTTL, o.ttl = t
 func ExpiresAt(deadline time.Time) Option {
 	return func(o *options) { o.hasDeadline, o.deadline = true, deadline }
 }
+
+// Min makes an Increment fail with ErrOutOfRange if the sum would be below n.
+func Min(n int64) Option { return func(o *options) { o.min = &n } }
+
+// Max makes an Increment fail with ErrOutOfRange if the sum would be above n.
+func Max(n int64) Option { return func(o *options) { o.max = &n } }
 
 // Consistency chooses the consistency of a read.
 func Consistency(c wire.Consistency) Option { return func(o *options) { o.consistency = c } }

@@ -94,7 +94,8 @@ type Command struct {
 	TTL uint64
 	// Deadline, unless 0, takes the place of TTL: ms since 1970, see deadline.go.
 	Deadline       uint64
-	Step           int64 // increment
+	Step           int64   // increment
+	Bounds         *Bounds // increment; nil: any sum of 64 bits
 	Condition      Condition
 	Revision       Revision // with IfRevision
 	IdempotencyKey string   // "" = none

@@ -97,6 +97,10 @@ func (h *hasher) fingerprint(c *Command) uint64 {
 		b[2] |= flagDeadline // or the deadline could be the start of a value
 		b = binary.BigEndian.AppendUint64(b, c.Deadline)
 	}
+	if c.Bounds != nil {
+		b[2] |= flagBounded
+		b = appendBounds(b, c.Bounds)
+	}
 	h.head = b
 	return binary.BigEndian.Uint64(h.finish(c.Value))
 }

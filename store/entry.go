@@ -97,6 +97,9 @@ func appendWrite(dst []byte, c *Command) []byte {
 	if flags&flagDeadline != 0 {
 		dst = binary.AppendUvarint(dst, c.Deadline)
 	}
+	if flags&flagBounded != 0 {
+		dst = appendBounds(dst, c.Bounds)
+	}
 	dst = appendBytes(dst, c.IdempotencyKey)
 	dst = appendBytes(dst, c.Key)
 	switch c.Kind {
@@ -108,12 +111,17 @@ func appendWrite(dst []byte, c *Command) []byte {
 	return dst
 }
 
+func appendBounds(dst []byte, b *Bounds) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, zigzag(b.Min)), zigzag(b.Max))
+}
+
 // Flags of a write. The lowest two bits of the same byte are the condition.
 const (
 	flagBatched   = 1 << 2
 	flagSequenced = 1 << 3
 	flagExpires   = 1 << 4
 	flagDeadline  = 1 << 5
+	flagBounded   = 1 << 6
 )
 
 func (c *Command) flags() (flags byte) {
@@ -128,6 +136,9 @@ func (c *Command) flags() (flags byte) {
 	}
 	if c.Deadline > 0 && c.Kind != CommandDelete {
 		flags |= flagDeadline
+	}
+	if c.Bounds != nil && c.Kind == CommandIncrement {
+		flags |= flagBounded
 	}
 	return flags
 }
@@ -170,6 +181,9 @@ func appendMembers(dst []byte, members []Member) []byte {
 func (c *Command) EncodedSize() int {
 	const number = binary.MaxVarintLen64
 	n := 2 + 8*number + len(c.IdempotencyKey) + len(c.Key) + len(c.Value) + len(c.Node)
+	if c.Bounds != nil {
+		n += 2 * number
+	}
 	if c.Identity != nil {
 		n += 1 + 4*number + len(c.Identity.Cluster)
 	}
@@ -331,7 +345,7 @@ func decodeWrite(c *cursor, cmd *Command) {
 
 func decodeFlags(c *cursor, cmd *Command) {
 	flags := c.byte()
-	if flags >= flagDeadline<<1 || cmd.Kind == CommandDelete && flags >= flagExpires {
+	if flags >= flagBounded<<1 || cmd.Kind != CommandIncrement && flags >= flagBounded || cmd.Kind == CommandDelete && flags >= flagExpires {
 		c.err = fmt.Errorf("unknown condition or flag %d", flags)
 		return
 	}
@@ -353,6 +367,9 @@ func decodeFlags(c *cursor, cmd *Command) {
 		if cmd.Deadline = c.uvarint(); cmd.Deadline == 0 {
 			c.fail()
 		}
+	}
+	if flags&flagBounded != 0 {
+		cmd.Bounds = &Bounds{Min: unzigzag(c.uvarint()), Max: unzigzag(c.uvarint())}
 	}
 }
 

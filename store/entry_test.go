@@ -132,6 +132,13 @@ func TestEntryFormat(t *testing.T) {
 		ID: TransactionID{1}, Decision: ExecuteElse, Deadline: 200, ReadElsewhere: 201, Keys: [][]byte{[]byte("k")},
 	}}}
 	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" + "00" + "00" + "00" + "01" + "016b")
+	e.Commands = []Command{{Kind: CommandTransact, Key: []byte("k"), Transaction: &Transaction{
+		Compare: []Comparison{{Kind: IsGreater, Key: []byte("k"), Number: -2}, {Kind: IsLess, Key: []byte("k"), Number: 2}},
+		Then:    []Command{{Kind: CommandIncrement, Key: []byte("k"), Step: -2, Bounds: &Bounds{-1, 100}}},
+	}}}
+	check(head + "01" + "30" + "00" + "016b" + "00" + strings.Repeat("00", 16) + "00" +
+		"02" + "05" + "016b" + "03" + "06" + "016b" + "04" +
+		"01" + "13" + "40" + "01" + "c801" + "00" + "016b" + "03" + "00" + "00")
 	e.Commands, e.ExpiryLimit = []Command{{Kind: CommandTick}}, 200
 	check("06" + head[2:] + "c801" + "01" + "03")
 }
@@ -158,6 +165,7 @@ func TestDamagedEntries(t *testing.T) {
 		"expiry limit of 0":      "06" + "00" + "00" + "00" + "00" + "00",
 		"older version":          "04" + "00" + "00" + "00" + "00",
 		"unknown flag":           head + "01" + "11" + "10" + "00" + "00",
+		"bounds of a put":        head + "01" + "10" + "40" + "0000" + "00" + "00" + "00",
 		"sequenced 0":            head + "01" + "11" + "08" + "00" + "00" + "00" + "00",
 		"unknown command":        head + "01" + "0500",
 		"bytes behind":           head + "00" + "00",

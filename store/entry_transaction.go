@@ -27,6 +27,8 @@ func appendTransaction(dst []byte, kind CommandKind, t *Transaction) []byte {
 			dst = appendBytes(dst, c.Value)
 		case AtRevision:
 			dst = binary.AppendUvarint(dst, uint64(c.Revision))
+		case IsGreater, IsLess:
+			dst = binary.AppendUvarint(dst, zigzag(c.Number))
 		}
 	}
 	for _, list := range [][]Command{t.Then, t.Else} {
@@ -82,6 +84,8 @@ func decodeComparison(c *cursor) Comparison {
 		o.Value = c.bytes()
 	case AtRevision:
 		o.Revision = Revision(c.uvarint())
+	case IsGreater, IsLess:
+		o.Number = unzigzag(c.uvarint())
 	default:
 		c.fail()
 	}

@@ -91,6 +91,7 @@ func drawOperation(t *rapid.T, kind CommandKind, key []byte) Command {
 		c.Value = []byte(pick(t, "value", "", "1", "2", "9223372036854775807", strings.Repeat("long", 30)))
 	case CommandIncrement:
 		c.Step = pick[int64](t, "step", 1, 1, 5, -1, 0, math.MinInt64, math.MaxInt64)
+		c.Bounds = pick(t, "bounds", nil, nil, &Bounds{0, math.MaxInt64}, &Bounds{math.MinInt64, 1}, &Bounds{1, 2}, &Bounds{})
 	}
 	switch pick(t, "expiry", "none", "time to live", "deadline") {
 	case "time to live":
@@ -119,10 +120,12 @@ func drawWrite(t *rapid.T, kind CommandKind, key []byte) Command {
 func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]) *Transaction {
 	o := &Transaction{ID: TransactionID{pick[byte](t, "id", 1, 2, 3)}, Decision: pick(t, "decision", ExecuteThen, ExecuteElse, Abort, Undecided)}
 	for range rapid.IntRange(0, 2).Draw(t, "comparisons") {
-		c := Comparison{Kind: pick(t, "kind", IsAbsent, IsPresent, HasValue, AtRevision), Key: keys.Draw(t, "key")}
+		c := Comparison{Kind: pick(t, "kind", IsAbsent, IsPresent, HasValue, AtRevision, IsGreater, IsLess), Key: keys.Draw(t, "key")}
 		switch c.Kind {
 		case HasValue:
 			c.Value = []byte(pick(t, "value", "", "1"))
+		case IsGreater, IsLess:
+			c.Number = pick[int64](t, "number", 0, 1, -1, 2, math.MinInt64, math.MaxInt64)
 		case AtRevision:
 			c.Revision = Revision(rapid.IntRange(0, 9).Draw(t, "revision"))
 		}

@@ -2,17 +2,29 @@ package store
 
 import "strconv"
 
-// sum adds c.Step to the decimal number in the row. An absent row, nil, counts from 0.
+// Bounds are the lowest and the highest sum that an increment may store.
+type Bounds struct{ Min, Max int64 }
+
+// allow reports whether sum is within the bounds, which may be nil.
+func (b *Bounds) allow(sum int64) bool { return b == nil || b.Min <= sum && sum <= b.Max }
+
+// numberIn returns the decimal number in a row. An absent row, nil, counts as 0.
+func numberIn(present row) (number int64, isNumber bool) {
+	if present == nil {
+		return 0, true
+	}
+	number, err := strconv.ParseInt(string(present.value()), 10, 64)
+	return number, err == nil
+}
+
+// sum adds c.Step to the number in the row.
 func (c *Command) sum(present row) (int64, Code) {
-	number := int64(0)
-	if present != nil {
-		var err error
-		if number, err = strconv.ParseInt(string(present.value()), 10, 64); err != nil {
-			return 0, NotANumber
-		}
+	number, isNumber := numberIn(present)
+	if !isNumber {
+		return 0, NotANumber
 	}
 	sum := number + c.Step
-	if c.Step > 0 && sum < number || c.Step < 0 && sum > number {
+	if c.Step > 0 && sum < number || c.Step < 0 && sum > number || !c.Bounds.allow(sum) {
 		return 0, OutOfRange
 	}
 	return sum, Incremented

@@ -32,7 +32,7 @@ const (
 	NodeRemoved Code = 17
 	Incremented Code = 18 // the row has Result.Number now
 	NotANumber  Code = 19 // increment: the row has no decimal number of 64 bits
-	OutOfRange  Code = 20 // increment: the sum does not fit into 64 bits
+	OutOfRange  Code = 20 // increment: the sum is beyond Command.Bounds, or beyond 64 bits
 
 	ExecutedThen Code = 21 // transaction: all comparisons held
 	ExecutedElse Code = 22 // transaction: one did not hold

@@ -38,6 +38,10 @@ const (
 	IsPresent  ComparisonKind = 2
 	HasValue   ComparisonKind = 3 // Comparison.Value
 	AtRevision ComparisonKind = 4 // Comparison.Revision
+	// These two compare with Comparison.Number. An absent row counts as 0. Neither holds for a row
+	// that has no decimal number of 64 bits.
+	IsGreater ComparisonKind = 5
+	IsLess    ComparisonKind = 6
 )
 
 // Comparison is a condition on one row.
@@ -46,6 +50,7 @@ type Comparison struct {
 	Key      []byte
 	Value    []byte
 	Revision Revision
+	Number   int64
 }
 
 // Transaction has the fields of the transaction commands. Each command uses some of them:
@@ -116,6 +121,12 @@ func (c *Comparison) holds(present row) bool {
 		return present != nil && string(present.value()) == string(c.Value)
 	case AtRevision:
 		return present != nil && present.revision() == c.Revision
+	case IsGreater:
+		number, isNumber := numberIn(present)
+		return isNumber && number > c.Number
+	case IsLess:
+		number, isNumber := numberIn(present)
+		return isNumber && number < c.Number
 	}
 	return false
 }

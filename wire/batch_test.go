@@ -33,6 +33,10 @@ func TestBatchOperationRefusesWhatCouldBeMeantOtherwise(t *testing.T) {
 		`{"op":"restore","key":"k","value":"v","revision":3,"slot_revision":9,"if_absent":true}`:      false,
 		`{"op":"restore","key":"k","value":"v","revision":3,"slot_revision":9,"idempotency_key":"i"}`: false,
 		`{"op":"put","key":"k","value":"v","revision":3}`:                                             false,
+		// a bound must not be ignored
+		`{"op":"increment","key":"k","min":0,"max":0}`: true,
+		`{"op":"increment","key":"k","min":null}`:      false,
+		`{"op":"put","key":"k","value":"1","max":0}`:   false,
 		// an empty key is the handler's to refuse
 		`{"op":"get"}`: true,
 		`{}`:           true,
@@ -162,6 +166,21 @@ func BenchmarkBatchOperation(b *testing.B) {
 		var o BatchOperation
 		if err := json.Unmarshal(line, &o); err != nil {
 			b.Fatal(err)
+		}
+	}
+}
+
+func TestNumericComparisons(t *testing.T) {
+	for fields, ok := range map[string]bool{
+		`"greater":0`: true, `"less":0`: true, `"less":-9223372036854775808`: true,
+		`"greater":0,"less":5`: false, `"absent":true,"less":5`: false, `"less":null`: false,
+		`"less":"5"`: false, `"less":1.5`: false, `"greater":9223372036854775808`: false,
+	} {
+		var c Comparison
+		text := `{"key":"k",` + fields + `}`
+		err := json.Unmarshal([]byte(text), &c)
+		if again, _ := json.Marshal(c); (err == nil) != ok || ok && string(again) != text {
+			t.Errorf("%s became %s: %v", text, again, err)
 		}
 	}
 }

@@ -27,6 +27,8 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 	if o.Op == "increment" {
 		line = strconv.AppendInt(append(line, `,"by":`...), o.By, 10)
 	}
+	line = appendUnlessNil(line, `,"min":`, o.Min)
+	line = appendUnlessNil(line, `,"max":`, o.Max)
 	if o.IdempotencyKey != "" {
 		line = appendText(append(line, `,"idempotency_key":`...), o.IdempotencyKey)
 	}
@@ -116,6 +118,13 @@ func appendUnlessZero(line []byte, field string, n uint64) []byte {
 		return line
 	}
 	return strconv.AppendUint(append(line, field...), n, 10)
+}
+
+func appendUnlessNil(line []byte, field string, n *int64) []byte {
+	if n == nil {
+		return line
+	}
+	return strconv.AppendInt(append(line, field...), *n, 10)
 }
 
 func appendDeadline(line []byte, deadline time.Time) []byte {

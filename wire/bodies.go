@@ -49,8 +49,11 @@ type BatchOperation struct {
 	// TTL is how long the key lives, in ms; 0: until it is deleted. Not for get and delete.
 	TTL uint64
 	// ExpiresAt, unless zero, is a deadline in place of a TTL. See CheckDeadline.
-	ExpiresAt      time.Time
-	By             int64 // increment: what to add; 0 changes nothing. Without "by", JSON means 1.
+	ExpiresAt time.Time
+	By        int64 // increment: what to add; 0 changes nothing. Without "by", JSON means 1.
+	// Min and Max, unless nil, are the lowest and the highest sum that an increment may store.
+	// Beyond them it is refused with CodeNumberRange.
+	Min, Max       *int64
 	IdempotencyKey string
 	// IdempotencyNumber, 1 to MaxIdempotencyNumber, makes the write one of many under one
 	// IdempotencyKey; 0 = none. See openapi.yaml.

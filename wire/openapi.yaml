@@ -173,7 +173,7 @@ paths:
         - &timeToLive
           name: ttl
           in: query
-          description: 'How long the key lives from now on: a duration such as 30s, 10m or 24h, from 1ms to 3650 days'
+          description: 'How long the key lives from now on: a duration such as 30s, 10m, 24h or 7d, from 1ms to 3650 days'
           schema: {type: string}
         - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
@@ -262,6 +262,8 @@ paths:
         A repeat under the same `Idempotency-Key` adds nothing, and gets the first sum again.
       parameters:
         - {name: by, in: query, description: What to add; it may be negative, schema: {type: integer, format: int64, default: 1}}
+        - {name: min, in: query, description: 'Refuse the increment if the sum would be below this', schema: {type: integer, format: int64}}
+        - {name: max, in: query, description: 'Refuse the increment if the sum would be above this. Not less than min', schema: {type: integer, format: int64}}
         - {name: ttl, in: query, description: 'How long the key lives, as for PUT, if this request creates it; else it has no effect', schema: {type: string}}
         - $ref: '#/components/parameters/Deadline'
         - $ref: '#/components/parameters/IfMatch'
@@ -278,7 +280,7 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '409':
-          description: The value is not a whole number (not-a-number), or the sum does not fit into 64 bits (number-out-of-range); or session-unknown. Nothing was changed
+          description: The value is not a whole number (not-a-number), or the sum is beyond min, max or 64 bits (number-out-of-range); or session-unknown. Nothing was changed
           headers: &mayBeRefused
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
@@ -1566,6 +1568,8 @@ components:
             the key does not expire, so an expiry without both removes the present one
         expires_at: {type: string, format: date-time, description: 'A deadline in place of ttl_ms, as for PUT'}
         by: {type: integer, format: int64, default: 1, description: 'Increment only: what to add'}
+        min: {type: integer, format: int64, description: 'Increment only: a lower sum is refused with number-out-of-range'}
+        max: {type: integer, format: int64, description: 'Increment only: a higher sum is refused with number-out-of-range'}
         idempotency_key: {type: string, minLength: 1, maxLength: 255}
         idempotency_number:
           type: integer
@@ -1593,7 +1597,9 @@ components:
         else: *operations
     Comparison:
       type: object
-      description: 'A key, and one of absent, present, revision and value'
+      description: |
+        A key, and one of absent, present, revision, value, greater and less. For greater and less an absent key counts as 0.
+        Neither holds for a value that is not a whole number of 64 bits.
       additionalProperties: false
       properties:
         key: {type: string}
@@ -1603,6 +1609,8 @@ components:
         revision: {type: integer, minimum: 1}
         value: {type: string}
         value_base64: {type: string, format: byte}
+        greater: {type: integer, format: int64, description: The number in the key is above this one}
+        less: {type: integer, format: int64, description: The number in the key is below this one}
     TransactionReply:
       type: object
       additionalProperties: false

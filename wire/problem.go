@@ -116,7 +116,7 @@ var Codes = map[Code]CodeRow{
 	CodeLocked:              {http.StatusServiceUnavailable, NotApplied, "A transaction holds the key", 1},
 	CodeTransactionConflict: {http.StatusConflict, NotApplied, "Other transactions hold some of the keys", 0},
 	CodeNotANumber:          {http.StatusConflict, NotApplied, "The value is not a whole number", 0},
-	CodeNumberRange:         {http.StatusConflict, NotApplied, "The sum does not fit into 64 bits", 0},
+	CodeNumberRange:         {http.StatusConflict, NotApplied, "The sum is out of range", 0},
 	CodeMemoryQuota:         {http.StatusInsufficientStorage, NotApplied, "The memory quota is used up", 0},
 	CodeUnauthorized:        {http.StatusUnauthorized, NotApplied, "A valid token is needed", 0},
 	CodeForbidden:           {http.StatusForbidden, NotApplied, "The token does not allow this", 0},

@@ -36,6 +36,9 @@ type Comparison struct {
 	Revision uint64 // 0 = none
 	HasValue bool
 	Value    []byte
+	// Greater and Less, unless nil, hold if the key's number is strictly above or below them. An
+	// absent key counts as 0. Neither holds for a value that is no decimal number of 64 bits.
+	Greater, Less *int64
 }
 
 type comparisonJSON struct {
@@ -46,11 +49,13 @@ type comparisonJSON struct {
 	Revision    *uint64 `json:"revision,omitempty"`
 	Value       *string `json:"value,omitempty"`
 	ValueBase64 *string `json:"value_base64,omitempty"`
+	Greater     *int64  `json:"greater,omitempty"`
+	Less        *int64  `json:"less,omitempty"`
 }
 
 // MarshalJSON writes text where it can, base64 where it must.
 func (c Comparison) MarshalJSON() ([]byte, error) {
-	j := comparisonJSON{Absent: c.Absent, Present: c.Present}
+	j := comparisonJSON{Absent: c.Absent, Present: c.Present, Greater: c.Greater, Less: c.Less}
 	if c.Revision != 0 {
 		j.Revision = &c.Revision
 	}
@@ -64,18 +69,18 @@ func (c Comparison) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON is the inverse of MarshalJSON. Unknown, doubled and empty fields are errors.
 func (c *Comparison) UnmarshalJSON(b []byte) error {
 	var j comparisonJSON
-	if err := readObject(b, &j, []string{"key", "key_base64", "absent", "present", "revision", "value", "value_base64"}); err != nil {
+	if err := readObject(b, &j, []string{"key", "key_base64", "absent", "present", "revision", "value", "value_base64", "greater", "less"}); err != nil {
 		return fmt.Errorf("comparison: %w", err)
 	}
-	*c = Comparison{Absent: j.Absent, Present: j.Present, HasValue: j.Value != nil || j.ValueBase64 != nil}
+	*c = Comparison{Absent: j.Absent, Present: j.Present, HasValue: j.Value != nil || j.ValueBase64 != nil, Greater: j.Greater, Less: j.Less}
 	given := 0
-	for _, is := range []bool{c.Absent, c.Present, j.Revision != nil, c.HasValue} {
+	for _, is := range []bool{c.Absent, c.Present, j.Revision != nil, c.HasValue, c.Greater != nil, c.Less != nil} {
 		if is {
 			given++
 		}
 	}
 	if given != 1 {
-		return errors.New("a comparison needs one of absent, present, revision and value")
+		return errors.New("a comparison needs one of absent, present, revision, value, greater and less: for two conditions on a key write two comparisons")
 	}
 	if j.Revision != nil {
 		if c.Revision = *j.Revision; c.Revision == 0 {

@@ -51,31 +51,17 @@ func balances(ctx context.Context, c *client.Client, names []string) ([]int64, e
 // processes may do so at the same time: no account ever has less than 0, and nobody sees the money
 // in both accounts or in none.
 func move(ctx context.Context, c *client.Client, from, to string, amount int64) error {
-	for {
-		item, err := c.Get(ctx, account(from))
-		if errors.Is(err, client.ErrNotFound) {
-			return errTooLittle
-		}
-		if err != nil {
-			return err
-		}
-		if has, err := strconv.ParseInt(string(item.Value), 10, 64); err != nil {
-			return err
-		} else if has < amount {
-			return errTooLittle
-		}
-		reply, err := c.Transact(ctx, wire.TransactionRequest{
-			Compare: []wire.Comparison{{Key: []byte(account(from)), Revision: item.Revision}},
-			Then: []wire.BatchOperation{
-				{Op: "increment", Key: []byte(account(from)), By: -amount},
-				{Op: "increment", Key: []byte(account(to)), By: amount},
-			},
-		})
-		if err != nil || reply.Succeeded {
-			return err
-		}
-		// the account has changed since it was read
+	reply, err := c.Transact(ctx, wire.TransactionRequest{
+		Compare: []wire.Comparison{{Key: []byte(account(from)), Greater: new(amount - 1)}},
+		Then: []wire.BatchOperation{
+			{Op: "increment", Key: []byte(account(from)), By: -amount},
+			{Op: "increment", Key: []byte(account(to)), By: amount},
+		},
+	})
+	if err == nil && !reply.Succeeded {
+		return errTooLittle
 	}
+	return err
 }
 
 func main() { connect.Main(run) }

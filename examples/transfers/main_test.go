@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
@@ -41,6 +44,33 @@ func TestMoneyIsNeverLostNorMade(t *testing.T) {
 	var out bytes.Buffer
 	if err := run(t.Context(), c, []string{"show", "alice", "nobody"}, &out); err != nil || !strings.HasSuffix(out.String(), "\nnobody 0\n") {
 		t.Errorf("%s%v", &out, err)
+	}
+}
+
+// TestContendedTransfersNeedNoRetry: move sends one transaction. Of 220 transfers from one account,
+// exactly those 200 succeed for which there is money.
+func TestContendedTransfersNeedNoRetry(t *testing.T) {
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, AutoIdempotency: true, Timeout: time.Minute})
+	if _, _, err := c.Increment(t.Context(), account("alice"), 200*3); err != nil {
+		t.Fatal(err)
+	}
+	var moved atomic.Int64
+	var clerks sync.WaitGroup
+	for range 10 {
+		clerks.Go(func() {
+			for range 22 {
+				if err := move(t.Context(), c, "alice", "carl", 3); err == nil {
+					moved.Add(1)
+				} else if !errors.Is(err, errTooLittle) {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	clerks.Wait()
+	all, err := balances(t.Context(), c, []string{"alice", "carl"})
+	if err != nil || moved.Load() != 200 || !slices.Equal(all, []int64{0, 200 * 3}) {
+		t.Errorf("after %d transfers the accounts have %d: %v", moved.Load(), all, err)
 	}
 }
 

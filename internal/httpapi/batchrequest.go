@@ -121,7 +121,11 @@ func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
 			return req, wire.Invalid("%v", err)
 		}
 	}
-	err := batchCondition(op, &req)
+	var err error
+	if req.Bounds, err = boundsOf(op.Min, op.Max); err != nil {
+		return req, err
+	}
+	err = batchCondition(op, &req)
 	return req, err
 }
 

@@ -106,7 +106,7 @@ func TestIncrementsAreCountedOnce(t *testing.T) {
 		if r := increment("?by=5&ttl=9h", "count-a", "6"); expiresIn(t, r) > time.Hour || expiresIn(t, r) == 0 {
 			t.Errorf("an increment changed the expiry: %v", r.header)
 		}
-		increment("?by=-16", "count-b", "-10")
+		increment("?by=-16&min=-10&max=-10", "count-b", "-10")
 		first := increment("?by=5&ttl=9h", "count-a", "6")
 		if first.header.Get(wire.HeaderReplayed) != "true" {
 			t.Errorf("a repeated increment: %v", first.header)
@@ -118,7 +118,7 @@ func TestIncrementsAreCountedOnce(t *testing.T) {
 		wantStatus(t, done, 200, wire.Applied)
 
 		c.do(t, request{method: "PUT", base: base, path: path, body: []byte("9223372036854775800")})
-		for query, code := range map[string]wire.Code{"?by=8": wire.CodeNumberRange, "?by=9223372036854775807": wire.CodeNumberRange} {
+		for query, code := range map[string]wire.Code{"?max=0": wire.CodeNumberRange, "?by=-1&min=9223372036854775800": wire.CodeNumberRange, "?by=8": wire.CodeNumberRange, "?by=9223372036854775807": wire.CodeNumberRange} {
 			r := c.do(t, request{method: "POST", base: base, path: path + "/increment" + query})
 			wantStatus(t, r, 409, wire.NotApplied)
 			if p := problemIn(t, r); p.Code != code {

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -124,7 +123,7 @@ func parseWriteQuery(raw string, req *kv.Request) error {
 	case kv.Put, kv.SetExpiry:
 		known = []string{"ttl", "expires_at"}
 	case kv.Increment:
-		known = []string{"by", "ttl", "expires_at"}
+		known = []string{"by", "min", "max", "ttl", "expires_at"}
 	}
 	values, err := httpio.ParseQuery(raw, "this write of a key", known...)
 	if err != nil {
@@ -133,12 +132,7 @@ func parseWriteQuery(raw string, req *kv.Request) error {
 	if err := parseExpiry(values, req); err != nil {
 		return err
 	}
-	if values.Has("by") {
-		if req.Step, err = strconv.ParseInt(values.Get("by"), 10, 64); err != nil {
-			return wire.Invalid("by %s is not a whole number of 64 bits, such as 5 or -1", kv.Quote(values.Get("by")))
-		}
-	}
-	return nil
+	return parseIncrement(values, req)
 }
 
 // parseExpiry reads the parameters ttl and expires_at.
@@ -163,9 +157,9 @@ func parseExpiry(values url.Values, req *kv.Request) (err error) {
 
 // parseTTL reads a time to live. The state machine counts whole ms, so a part of one is rounded up.
 func parseTTL(text string) (time.Duration, error) {
-	ttl, err := time.ParseDuration(text)
+	ttl, err := wire.ParseDuration(text)
 	if err != nil {
-		return 0, wire.Invalid("ttl %s is not a duration: use one such as 30s, 10m or 24h", kv.Quote(text))
+		return 0, wire.Invalid("ttl %s is not a duration: use one such as 30s, 10m, 24h or 7d", kv.Quote(text))
 	}
 	if err := checkTTL(ttl); err != nil {
 		return 0, err
@@ -200,7 +194,7 @@ func parseConsistency(values url.Values) (wire.Consistency, time.Duration, error
 	if !values.Has("max_stale") {
 		return "", 0, wire.Invalid("consistency=bounded needs max_stale, a duration such as 500ms")
 	}
-	bound, err := time.ParseDuration(values.Get("max_stale"))
+	bound, err := wire.ParseDuration(values.Get("max_stale"))
 	if err != nil || bound <= 0 {
 		return "", 0, wire.Invalid("max_stale %s is not a duration above zero: use one such as 500ms or 2s", kv.Quote(values.Get("max_stale")))
 	}

@@ -90,6 +90,7 @@ func TestExpiryAndIncrementAreParsed(t *testing.T) {
 		"PUT k?ttl=1ms":                 {Operation: kv.Put, TTL: time.Millisecond},
 		"PUT k?ttl=1.5ms":               {Operation: kv.Put, TTL: 2 * time.Millisecond},
 		"PUT k?ttl=87600h":              {Operation: kv.Put, TTL: 3650 * day},
+		"PUT k?ttl=7d":                  {Operation: kv.Put, TTL: 7 * day},
 		"POST k/expiry":                 {},
 		"POST k/expiry?ttl=":            {},
 		"POST k/expiry?ttl=none":        {Operation: kv.SetExpiry},
@@ -101,6 +102,7 @@ func TestExpiryAndIncrementAreParsed(t *testing.T) {
 		"PUT k?ttl=0s":                  {}, "PUT k?ttl=-1s": {}, "PUT k?ttl=999us": {}, "PUT k?ttl=87601h": {}, "PUT k?ttl=30": {}, "PUT k?ttl=none": {}, "PUT k?ttl=": {},
 		"PUT k?ttl=1s&ttl=2s": {}, "PUT k?by=1": {}, "DELETE k?ttl=1s": {}, "GET k?ttl=1s": {},
 		"POST k/increment?by=": {}, "POST k/increment?by=1e3": {}, "POST k/increment?by=-9223372036854775809": {}, "POST k/increment?ttl=none": {},
+		"POST k/increment?min=2&max=1": {}, "POST k/increment?min=": {}, "POST k/increment?max=1.5": {}, "PUT k?max=1": {}, "PUT k?ttl=3651d": {},
 		"POST k/expiry?ttl=1s&by=1": {}, "POST k": {}, "POST k/incr": {}, "POST k/increment/": {}, "POST increment": {}, "POST /increment?by=1": {},
 	} {
 		method, path, _ := strings.Cut(text, " ")

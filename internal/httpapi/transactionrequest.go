@@ -91,6 +91,10 @@ func comparison(c wire.Comparison) store.Comparison {
 		o.Kind = store.IsPresent
 	case c.HasValue:
 		o.Kind = store.HasValue
+	case c.Greater != nil:
+		o.Kind, o.Number = store.IsGreater, *c.Greater
+	case c.Less != nil:
+		o.Kind, o.Number = store.IsLess, *c.Less
 	default:
 		o.Kind = store.AtRevision
 	}

@@ -20,6 +20,8 @@ func (r *Request) Check(maxValue int64) error {
 		field = "operation"
 	case len(r.Value) > 0 && r.Operation != Put && r.Operation != Restore:
 		field = "value"
+	case r.Bounds != nil && (r.Operation != Increment || r.Bounds.Min > r.Bounds.Max):
+		field = "min or max"
 	case !r.hasValidCondition():
 		field = "condition"
 	case !r.hasValidExpiry():

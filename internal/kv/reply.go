@@ -158,7 +158,7 @@ func writeDetail(req *Request, result store.Result) string {
 	case store.NotANumber:
 		return "the value is not a whole number of 64 bits in decimal digits: store one, or increment another key"
 	case store.OutOfRange:
-		return "the sum would be below -9223372036854775808 or above 9223372036854775807: nothing was changed"
+		return "the sum would be below min, above max, or beyond 64 bits: nothing was changed"
 	case store.ReadsTooMuch:
 		return fmt.Sprintf("the values that the transaction reads have more than %d bytes together, and nothing was executed: read fewer keys at once", store.MaxTransactionReads)
 	case store.PreconditionFailed:

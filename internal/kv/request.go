@@ -38,8 +38,9 @@ type Request struct {
 	// TTL is how long the key lives: put, restore, increment if it creates the key, and set expiry.
 	// 0: until it is deleted.
 	TTL       time.Duration
-	ExpiresAt time.Time // unless zero: a deadline in place of TTL
-	Step      int64     // increment
+	ExpiresAt time.Time     // unless zero: a deadline in place of TTL
+	Step      int64         // increment
+	Bounds    *store.Bounds // increment; nil: none
 
 	Conditions Conditions // of the headers; lines of a batch have none
 	// Condition and Revision are what the state machine checks when it writes: the Conditions of
@@ -81,7 +82,7 @@ func (r *Request) Command() store.Command {
 	}
 	return store.Command{
 		Kind: kind, Key: r.Key, Value: r.Value, TTL: uint64(r.TTL.Milliseconds()), Step: r.Step, Condition: r.Condition, Revision: r.Revision, SlotRevision: r.SlotRevision,
-		IdempotencyKey: r.IdempotencyKey, Number: r.IdempotencyNumber, Deadline: wire.DeadlineMilliseconds(r.ExpiresAt),
+		IdempotencyKey: r.IdempotencyKey, Number: r.IdempotencyNumber, Deadline: wire.DeadlineMilliseconds(r.ExpiresAt), Bounds: r.Bounds,
 	}
 }
 

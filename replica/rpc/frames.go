@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -35,6 +36,21 @@ func (c *codec) request(id *uint64, r *kv.Request) {
 	number(c, &r.Step)
 	text(c, &r.IdempotencyKey)
 	number(c, &r.IdempotencyNumber)
+	if r.Operation == kv.Increment {
+		c.bounds(&r.Bounds)
+	}
+}
+
+// bounds take the place of the value, which an increment does not have. So a node that does not
+// know them refuses the request, and understands increments without them.
+func (c *codec) bounds(field **store.Bounds) {
+	if c.decoding && len(c.data) > 0 {
+		*field = new(store.Bounds)
+	}
+	if b := *field; b != nil {
+		number(c, &b.Min)
+		number(c, &b.Max)
+	}
 }
 
 func (c *codec) tags(field **kv.Tags) {

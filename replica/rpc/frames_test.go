@@ -56,6 +56,11 @@ func TestRequestsSurviveARoundTrip(t *testing.T) {
 		if want.Operation.Reads() {
 			unused = "Condition Revision SlotRevision NeedsRead TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
 		}
+		if want.Operation == kv.Increment {
+			unused, want.Value = unused+" Value", []byte{}
+		} else {
+			unused += " Bounds"
+		}
 		fill(t, reflect.ValueOf(&want).Elem(), strings.Fields("Operation "+unused)...)
 		content, _, _ := cutFrame(append(appendRequest(nil, 300, &want), want.Value...))
 		if id, got, _ := decodeRequest(content, 10); id != 300 || !reflect.DeepEqual(got, want) {

@@ -71,7 +71,7 @@ func (s *Shard) eachRecord(visit func(record)) {
 // record holds bytes to be hashed. Its methods append to it.
 type record []byte
 
-const hasTTL, hasDeadline = 1 << 4, 1 << 5
+const hasTTL, hasDeadline, hasBounds = 1 << 4, 1 << 5, 1 << 6
 
 // fixed appends big-endian numbers of so many bytes.
 func (r record) fixed(size int, numbers ...uint64) record {
@@ -113,7 +113,7 @@ func (r record) write(c *store.Command) record {
 		r[flags] |= hasDeadline
 		r = binary.AppendUvarint(r, c.Deadline)
 	}
-	r = r.sized([]byte(c.IdempotencyKey)).sized(c.Key)
+	r = r.bounds(flags, c.Bounds).sized([]byte(c.IdempotencyKey)).sized(c.Key)
 	switch c.Kind {
 	case store.CommandPut:
 		return r.sized(c.Value)
@@ -121,6 +121,15 @@ func (r record) write(c *store.Command) record {
 		return binary.AppendVarint(r, c.Step)
 	}
 	return r
+}
+
+// bounds also sets their flag in the byte at an index.
+func (r record) bounds(flags int, b *store.Bounds) record {
+	if b == nil {
+		return r
+	}
+	r[flags] |= hasBounds
+	return binary.AppendVarint(binary.AppendVarint(r, b.Min), b.Max)
 }
 
 func (r record) request(q *Request) record {
@@ -146,5 +155,5 @@ func fingerprint(c *store.Command) [sha256.Size]byte {
 		r[2] |= hasDeadline
 		r = r.fixed(8, c.Deadline)
 	}
-	return sha256.Sum256(append(r, c.Value...))
+	return sha256.Sum256(append(r.bounds(2, c.Bounds), c.Value...))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 
 	"github.com/kvorum/kvorum/store"
@@ -93,7 +94,7 @@ func (s *Shard) firstResult(c *store.Command) (r store.Result, isRepeated bool) 
 func isSameRequest(a, b *store.Command) bool {
 	return requestKind(a) == requestKind(b) && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) &&
 		a.Condition == b.Condition && a.Revision == b.Revision && a.Number == b.Number &&
-		a.TTL == b.TTL && a.Deadline == b.Deadline && a.Step == b.Step
+		a.TTL == b.TTL && a.Deadline == b.Deadline && a.Step == b.Step && reflect.DeepEqual(a.Bounds, b.Bounds)
 }
 
 // requestKind is the same for all steps of a transaction.

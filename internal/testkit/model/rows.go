@@ -39,10 +39,8 @@ func (s *Shard) predict(c *store.Command) (store.Code, int64) {
 		c.Condition == store.IfPresent && !present,
 		c.Condition == store.IfRevision && (!present || row.Revision != c.Revision):
 		return store.PreconditionFailed, 0
-	case c.Kind == store.CommandIncrement && present:
-		return add(string(row.Value), c.Step)
 	case c.Kind == store.CommandIncrement:
-		return store.Incremented, c.Step
+		return add(s.number(c.Key), c)
 	case c.Kind == store.CommandDelete && present:
 		return store.Deleted, 0
 	case present:
@@ -53,12 +51,24 @@ func (s *Shard) predict(c *store.Command) (store.Code, int64) {
 	return store.NotFound, 0
 }
 
-func add(decimal string, step int64) (store.Code, int64) {
-	n, ok := new(big.Int).SetString(decimal, 10)
-	if !ok || !n.IsInt64() {
+// number returns the number of a key: 0 if it is absent, nil if it has another value.
+func (s *Shard) number(key []byte) *big.Int {
+	row, present := s.Rows[string(key)]
+	if !present {
+		return new(big.Int)
+	}
+	if n, ok := new(big.Int).SetString(string(row.Value), 10); ok && n.IsInt64() {
+		return n
+	}
+	return nil
+}
+
+func add(n *big.Int, c *store.Command) (store.Code, int64) {
+	if n == nil {
 		return store.NotANumber, 0
 	}
-	if !n.Add(n, big.NewInt(step)).IsInt64() {
+	n.Add(n, big.NewInt(c.Step))
+	if b := c.Bounds; !n.IsInt64() || b != nil && (n.Int64() < b.Min || n.Int64() > b.Max) {
 		return store.OutOfRange, 0
 	}
 	return store.Incremented, n.Int64()

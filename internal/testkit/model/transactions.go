@@ -86,6 +86,10 @@ func (s *Shard) refusal(c *store.Command) (r store.Result, isRefused bool) {
 
 func (s *Shard) allHold(comparisons []store.Comparison) bool {
 	return !slices.ContainsFunc(comparisons, func(c store.Comparison) bool {
+		if c.Kind == store.IsGreater || c.Kind == store.IsLess {
+			n := s.number(c.Key)
+			return n == nil || n.Int64() == c.Number || (n.Int64() > c.Number) != (c.Kind == store.IsGreater)
+		}
 		row, present := s.Rows[string(c.Key)]
 		return present == (c.Kind == store.IsAbsent) ||
 			c.Kind == store.HasValue && !bytes.Equal(row.Value, c.Value) ||

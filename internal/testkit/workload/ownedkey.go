@@ -6,7 +6,6 @@ import (
 	"math/big"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
@@ -168,12 +167,12 @@ func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version
 	switch {
 	case o.Op == "put":
 	case o.Op == "increment" && !old.isPresent():
-		next.value = strconv.AppendInt(nil, o.By, 10)
+		next.value, refusal = sum(old.number(), o)
 	case !old.isPresent():
 		refusal = wire.CodeNotFound
 	case o.Op == "increment":
 		next.expiry = old.expiry
-		next.value, refusal = sum(old.value, o.By)
+		next.value, refusal = sum(old.number(), o)
 	case o.Op == "expiry":
 		next.value = old.value
 	default:
@@ -182,12 +181,22 @@ func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version
 	return next, refusal
 }
 
-func sum(value []byte, by int64) ([]byte, wire.Code) {
-	n, isNumber := new(big.Int).SetString(string(value), 10)
-	if !isNumber || !n.IsInt64() {
+// number returns 0 for an absent key, and nil if the value is no number.
+func (v version) number() *big.Int {
+	if !v.isPresent() {
+		return new(big.Int)
+	}
+	if n, isNumber := new(big.Int).SetString(string(v.value), 10); isNumber && n.IsInt64() {
+		return n
+	}
+	return nil
+}
+
+func sum(n *big.Int, o wire.BatchOperation) ([]byte, wire.Code) {
+	if n == nil {
 		return nil, wire.CodeNotANumber
 	}
-	if !n.Add(n, big.NewInt(by)).IsInt64() {
+	if !n.Add(n, big.NewInt(o.By)).IsInt64() || o.Min != nil && n.Int64() < *o.Min || o.Max != nil && n.Int64() > *o.Max {
 		return nil, wire.CodeNumberRange
 	}
 	return []byte(n.String()), ""
@@ -196,6 +205,10 @@ func sum(value []byte, by int64) ([]byte, wire.Code) {
 // holds evaluates a comparison of a transaction.
 func (k *ownedKey) holds(c wire.Comparison) bool {
 	v := k.now()
+	if c.Greater != nil || c.Less != nil {
+		n := v.number()
+		return n != nil && (c.Greater != nil && n.Int64() > *c.Greater || c.Less != nil && n.Int64() < *c.Less)
+	}
 	if !v.isPresent() {
 		return c.Absent
 	}

@@ -140,11 +140,35 @@ func (o *owner) drawOperation(k *ownedKey, mayRead bool) wire.BatchOperation {
 		op.Value = o.drawValue()
 	case "increment":
 		op.By = oneOf[int64](o.random, 1, 1, 1, 1, 7, 7, -1, -1, -300, 0, math.MaxInt64, math.MinInt64)
+		op.Min, op.Max = o.drawBounds(k, op.By)
 	}
 	if o.random.IntN(o.style.expiresIn) == 0 || op.Op == "expiry" && o.random.IntN(2) == 0 {
 		op.TTL, op.ExpiresAt = o.drawExpiry()
 	}
 	return op
+}
+
+// drawNear returns a number at or next to that of a key plus by, where a wrong comparison shows.
+// It may wrap around.
+func (o *owner) drawNear(k *ownedKey, by int64) int64 {
+	if n := k.now().number(); n != nil {
+		by += n.Int64()
+	}
+	return by + o.random.Int64N(3) - 1
+}
+
+// drawBounds returns min and max for an increment. Each may be nil.
+func (o *owner) drawBounds(k *ownedKey, by int64) (lowest, highest *int64) {
+	a, b := o.drawNear(k, by), o.drawNear(k, by)
+	switch o.random.IntN(6) {
+	case 0:
+		return &a, nil
+	case 1:
+		return nil, &b
+	case 2:
+		return new(min(a, b)), new(max(a, b))
+	}
+	return nil, nil
 }
 
 // drawCall returns an operation that may have a condition and an idempotency key.
@@ -187,6 +211,7 @@ func (o *owner) drawComparison(k *ownedKey, holds bool) wire.Comparison {
 	for {
 		value := k.now().value
 		c := oneOf(o.random, wire.Comparison{Absent: true}, wire.Comparison{Present: true}, wire.Comparison{Revision: o.drawRevision(k)},
+			wire.Comparison{Greater: new(o.drawNear(k, 0))}, wire.Comparison{Less: new(o.drawNear(k, 0))},
 			wire.Comparison{HasValue: true, Value: oneOf(o.random, value, value, value[:len(value)/2], nil)})
 		if c.Key = []byte(k.name); k.holds(c) == holds {
 			return c

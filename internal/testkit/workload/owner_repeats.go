@@ -65,6 +65,8 @@ func (o *owner) repeatWrite(op wire.BatchOperation, first result) {
 // drawVariant returns a write that differs in one respect. Its key is in the same slot.
 func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
 	switch draw := o.random.IntN(3); {
+	case draw == 2 && (op.Min != nil || op.Max != nil):
+		op.Min, op.Max = nil, nil
 	case draw == 0 && op.Op == "put":
 		op.Value = append(slices.Clone(op.Value), 'x')
 	case draw == 0 && op.Op == "increment":

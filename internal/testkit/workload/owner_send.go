@@ -154,5 +154,11 @@ func optionsOf(o wire.BatchOperation) []client.Option {
 	case !o.ExpiresAt.IsZero():
 		options = append(options, client.ExpiresAt(o.ExpiresAt))
 	}
+	if o.Min != nil {
+		options = append(options, client.Min(*o.Min))
+	}
+	if o.Max != nil {
+		options = append(options, client.Max(*o.Max))
+	}
 	return options
 }

@@ -14,23 +14,40 @@ func accounts() []string {
 	return []string{applicationPrefix + "account-a", applicationPrefix + "account-b", applicationPrefix + "account-c", applicationPrefix + "account-d"}
 }
 
+// lowestBalance is close to the first balance, 0, so that transfers often compete for the rest.
+const lowestBalance int64 = -2
+
+// drawTransfer keeps an account from going below lowestBalance, by a comparison or by a bound. The
+// last operation of each list increments a counter.
+func (p *application) drawTransfer(counterKey string) wire.TransactionRequest {
+	all := accounts()
+	order := p.random.Perm(len(all))
+	debit := wire.BatchOperation{Op: "increment", Key: []byte(all[order[0]]), By: -1}
+	credit := wire.BatchOperation{Op: "increment", Key: []byte(all[order[1]]), By: 1}
+	count := wire.BatchOperation{Op: "increment", Key: []byte(counterKey), By: 1}
+	if p.random.IntN(2) == 0 {
+		debit.Min = new(lowestBalance)
+		return wire.TransactionRequest{Then: []wire.BatchOperation{credit, debit, count}}
+	}
+	return wire.TransactionRequest{
+		Compare: []wire.Comparison{{Key: debit.Key, Greater: new(lowestBalance)}},
+		Then:    []wire.BatchOperation{debit, credit, count},
+		Else:    []wire.BatchOperation{count},
+	}
+}
+
 // transfer also counts its transfers, to see that each is executed once.
 func (p *application) transfer() {
 	done := counter{key: fmt.Sprintf("%stransfers-%d", applicationPrefix, p.number)}
 	for p.next() {
-		all := accounts()
-		from := p.random.IntN(len(all))
-		to := (from + 1 + p.random.IntN(len(all)-1)) % len(all)
-		reply, err := p.client.Transact(context.Background(), wire.TransactionRequest{Then: []wire.BatchOperation{
-			{Op: "increment", Key: []byte(all[from]), By: -1}, {Op: "increment", Key: []byte(all[to]), By: 1}, {Op: "increment", Key: []byte(done.key), By: 1},
-		}})
+		reply, err := p.client.Transact(context.Background(), p.drawTransfer(done.key))
 		p.check(err)
 		if outcome := outcomeOfTransaction(reply, err); outcome != wire.Applied {
 			done.missed(outcome)
 			continue
 		}
-		p.succeeded(Transferred)
-		if err := done.shows(reply.Results[2].Value); err != nil {
+		p.succeededIf(reply.Succeeded, Transferred)
+		if err := done.shows(reply.Results[len(reply.Results)-1].Value); err != nil {
 			p.Broken(ExactlyOnce.errorf("%v", err))
 		}
 	}
@@ -52,6 +69,9 @@ func (p *application) audit() {
 		sum := 0
 		for _, o := range reply.Results {
 			n, _ := strconv.Atoi(string(o.Value)) // an absent account has 0
+			if int64(n) < lowestBalance {
+				p.Broken(TransactionIsolation.errorf("an account has %d, but no transfer may leave less than %d", n, lowestBalance))
+			}
 			sum += n
 		}
 		if sum != 0 {
