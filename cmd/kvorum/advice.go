@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
@@ -38,14 +39,28 @@ func advice(err error, line commandLine) string {
 	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeUnreachable, wire.CodeReadTimeout, wire.CodeDiskStalled:
 		look = true
 	}
-	if look {
-		status := []string{"cluster", "status"}
-		for _, flag := range line.flags {
-			if strings.HasPrefix(flag, "--endpoint=") || strings.HasPrefix(flag, "--config=") {
-				status = append(status, flag)
-			}
-		}
-		return "; '" + commandText(status) + "' shows what each node says"
+	// If init fails there is no status, and its error says what is missing.
+	if name := strings.Join(line.words, " "); look && name != "cluster status" && name != "cluster init" {
+		return "; '" + line.atSameCluster("cluster", "status") + "' shows what each node says"
 	}
 	return ""
+}
+
+// atSameCluster returns the text of another command, with the flags by which this one has reached
+// its cluster. It leaves out headers and passwords, which may be secrets.
+func (l commandLine) atSameCluster(command ...string) string {
+	command = slices.Clone(command)
+	for _, flag := range l.flags {
+		switch nameOf(flag) {
+		case "config", "token-file", "secret-file", "ca-cert", "client-cert", "client-key":
+			command = append(command, flag)
+		case "endpoint":
+			endpoints := strings.Split(strings.TrimPrefix(flag, "--endpoint="), ",")
+			for i := range endpoints {
+				endpoints[i] = withoutUser(endpoints[i])
+			}
+			command = append(command, "--endpoint="+strings.Join(endpoints, ","))
+		}
+	}
+	return commandText(command)
 }

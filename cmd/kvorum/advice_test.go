@@ -24,3 +24,28 @@ func TestAdviceNamesTheFlagsForCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceReachesTheSameClusterByAnotherCommand(t *testing.T) {
+	notReady := &client.Error{Code: wire.CodeNotReady, Status: http.StatusServiceUnavailable}
+	flags := []string{"--json", "--endpoint=https://:token@a:1,b:1", "--secret-file=s"}
+	for command, want := range map[string]string{
+		"get":            "; '" + programName() + " cluster status --endpoint=https://a:1,b:1 --secret-file=s' shows what each node says",
+		"cluster status": "",
+		"cluster init":   "",
+	} {
+		if got := advice(notReady, commandLine{words: strings.Fields(command), flags: flags}); got != want {
+			t.Errorf("%s: %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestSuggestedCommandsExist(t *testing.T) {
+	app := quietParser(t, new(commands)).Model.Node
+	for _, hints := range []map[string]string{otherCommands, misplacedFlags} {
+		for typed, suggested := range hints {
+			if _, err := sortArguments(app, strings.Fields(suggested)); err != nil {
+				t.Errorf("the hint for %s: %v", typed, err)
+			}
+		}
+	}
+}

@@ -49,7 +49,7 @@ func sortArguments(app *kong.Node, args []string) (line commandLine, err error) 
 		case !onlyValues && looksLikeFlag(arg):
 			rest, err = line.takeFlag(flags, arg, rest)
 		case len(line.command.Children) > 0:
-			err = line.takeCommand(app, flags, arg, rest)
+			err = line.takeCommand(flags, arg, rest)
 		default:
 			line.own = append(line.own, arg)
 		}
@@ -69,17 +69,19 @@ func (l *commandLine) takeFlag(flags map[string]*kong.Flag, arg string, rest []s
 	}
 	name, _, hasValue := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 	if flag := flags[name]; flag != nil && !flag.IsBool() && !hasValue {
-		if len(rest) == 0 || isKnownFlag(flags, rest[0]) {
+		switch {
+		case len(rest) > 0 && !isKnownFlag(flags, rest[0]):
+			arg, rest = arg+"="+rest[0], rest[1:]
+		case len(l.command.Children) > 0 || slices.Contains(l.flagNames(), name): // else check refuses the flag itself
 			return rest, fmt.Errorf("--%s needs a value", name)
 		}
-		arg, rest = arg+"="+rest[0], rest[1:]
 	}
 	l.flags = append(l.flags, arg)
 	return rest, nil
 }
 
 // takeCommand reads the name of a subcommand. rest is the arguments after it, for the error.
-func (l *commandLine) takeCommand(app *kong.Node, flags map[string]*kong.Flag, arg string, rest []string) error {
+func (l *commandLine) takeCommand(flags map[string]*kong.Flag, arg string, rest []string) error {
 	if arg == "help" {
 		l.flags = append(l.flags, "--help")
 		return nil
@@ -95,7 +97,7 @@ func (l *commandLine) takeCommand(app *kong.Node, flags map[string]*kong.Flag, a
 	if unknown := slices.IndexFunc(l.flags, func(given string) bool { return flags[nameOf(given)] == nil }); unknown >= 0 {
 		return l.noSuchFlag(l.flags[unknown], flags) // arg may be the value of this flag
 	}
-	return noSuchCommand(app, *l, arg, rest)
+	return noSuchCommand(*l, arg, rest)
 }
 
 // isMisspeltCommand reports whether word, where an argument of the default command may stand, was

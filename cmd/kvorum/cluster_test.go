@@ -56,7 +56,7 @@ func TestStatusShowsMoves(t *testing.T) {
 		Steps: []wire.PlacementStep{{Step: "add a replica"}, {Step: "remove one"}}, Blocked: []string{"no space"},
 	}
 	var out strings.Builder
-	if err := printStatus(&out, wire.ClusterStatus{}, plan); err != nil {
+	if err := printStatus(&out, commandLine{}, wire.ClusterStatus{}, plan); err != nil {
 		t.Error(err)
 	}
 	for _, part := range []string{

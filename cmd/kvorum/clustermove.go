@@ -84,7 +84,7 @@ func (c *drainCmd) Run(p *program) error {
 	if err := drain(p, kv, c.Node); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "Done: node %s has no replicas any more. Stop it, or remove it with '%s'\n", c.Node, commandText([]string{"cluster", "remove", c.Node}))
+	_, err = fmt.Fprintf(p.stdout, "Done: node %s has no replicas any more. Stop it, or remove it with '%s'\n", c.Node, p.line.atSameCluster("cluster", "remove", c.Node))
 	return err
 }
 

@@ -38,7 +38,7 @@ func (c *clusterSettingsCmd) Run(p *program) error {
 	autoSplit := map[bool]string{true: "on", false: "off"}[now.AutoSplit]
 	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\nauto split: %s\n", now.Replicas, cmp.Or(now.LeaderZone, "any"), autoSplit)
 	if err == nil && change != (wire.SettingsChange{}) {
-		_, err = fmt.Fprintf(p.stdout, "The cluster follows by itself. To watch it: '%s'\n", commandText([]string{"cluster", "rebalance"}))
+		_, err = fmt.Fprintf(p.stdout, "The cluster follows by itself. To watch it: '%s'\n", p.line.atSameCluster("cluster", "rebalance"))
 	}
 	return err
 }

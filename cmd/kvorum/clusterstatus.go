@@ -43,7 +43,7 @@ func (c *statusCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(printStatus(p.stdout, status, plan), <-checked)
+	return errors.Join(printStatus(p.stdout, p.line, status, plan), <-checked)
 }
 
 // checkEndpoints returns an error if an endpoint belongs to another cluster: a node that was
@@ -72,7 +72,7 @@ func (c *statusCmd) checkEndpoints(p *program, known wire.Table) error {
 
 // printStatus prints the nodes, the shards, and then what is wrong and what to do about it. It
 // returns an error if something is wrong.
-func printStatus(w io.Writer, status wire.ClusterStatus, plan wire.PlacementPlan) error {
+func printStatus(w io.Writer, line commandLine, status wire.ClusterStatus, plan wire.PlacementPlan) error {
 	nodes := diagnosis.Nodes(status)
 	fmt.Fprintf(w, "cluster %s: %s, %s, slot function %s\n", status.Table.Cluster, counted(len(nodes), "node"), counted(len(status.Shards), "shard"), status.Table.SlotFunction)
 	if zone := status.Table.Settings.LeaderZone; zone != "" {
@@ -104,11 +104,11 @@ func printStatus(w io.Writer, status wire.ClusterStatus, plan wire.PlacementPlan
 	if err := out.Flush(); err != nil {
 		return err
 	}
-	return printFindings(w, diagnosis.Findings(status, plan))
+	return printFindings(w, line, diagnosis.Findings(status, plan))
 }
 
 // printFindings returns an error if one of the findings is a failure.
-func printFindings(w io.Writer, findings []diagnosis.Finding) error {
+func printFindings(w io.Writer, line commandLine, findings []diagnosis.Finding) error {
 	if len(findings) > 0 {
 		fmt.Fprintln(w)
 	}
@@ -118,7 +118,7 @@ func printFindings(w io.Writer, findings []diagnosis.Finding) error {
 			fmt.Fprintf(w, "; this began %s ago", f.Age())
 		}
 		for _, remedy := range f.Remedies {
-			fmt.Fprintf(w, "; %s: '%s'", remedy.Purpose, commandText(remedy.Command))
+			fmt.Fprintf(w, "; %s: '%s'", remedy.Purpose, line.atSameCluster(remedy.Command...))
 		}
 		fmt.Fprintln(w)
 	}

@@ -52,7 +52,7 @@ func TestClusterStatusShowsNodesShardsAndProblems(t *testing.T) {
 	silence(&status, 3)
 	status.Shards[0].Replicas[1].Status.AppliedIndex = 93
 	var out strings.Builder
-	err := printStatus(&out, status, wire.PlacementPlan{})
+	err := printStatus(&out, commandLine{}, status, wire.PlacementPlan{})
 	want := `cluster c: 4 nodes, 3 shards, slot function last-byte
 the loss of one more node can stop a shard
 
@@ -102,7 +102,7 @@ func TestClusterStatusSaysWhatToDo(t *testing.T) {
 			status := statusOfNodes(3, 3)
 			test.change(&status)
 			var out strings.Builder
-			err := printStatus(&out, status, wire.PlacementPlan{})
+			err := printStatus(&out, commandLine{}, status, wire.PlacementPlan{})
 			_, notes, _ := strings.Cut(out.String(), "SLOTS\n")
 			_, notes, _ = strings.Cut(notes, "\n\n")
 			if (err == nil) != test.whole || !strings.Contains(notes, test.want) || test.want == "" && notes != "" {
@@ -120,7 +120,7 @@ func TestClusterStatusShowsProgressOfCopies(t *testing.T) {
 		{Shard: 2, Node: "n5"},
 	}}
 	var out strings.Builder
-	err := printStatus(&out, statusOfNodes(5, 3), plan)
+	err := printStatus(&out, commandLine{}, statusOfNodes(5, 3), plan)
 	want := `
 shard 0 is being copied to node n4: 30.0MiB of 80.0MiB of the snapshot sent (37 %)
 shard 1 is being copied to node n4: 1200 log entries behind
@@ -134,7 +134,7 @@ shard 2 is being copied to node n5: the new replica does not answer
 // TestClusterStatusOfManyShardsFitsTheTerminal: one line for each node and shard.
 func TestClusterStatusOfManyShardsFitsTheTerminal(t *testing.T) {
 	var out strings.Builder
-	if err := printStatus(&out, statusOfNodes(12, 12), wire.PlacementPlan{}); err != nil {
+	if err := printStatus(&out, commandLine{}, statusOfNodes(12, 12), wire.PlacementPlan{}); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
@@ -156,7 +156,7 @@ func TestClusterStatusShowsZones(t *testing.T) {
 	status.Table.Nodes[3].NonVoting, status.Table.Settings.LeaderZone = true, "a"
 	status.Shards[0].ReadReplicas = []wire.ReplicaStatus{{Member: wire.Member{ID: "n4"}, Status: status.Shards[0].Replicas[1].Status}}
 	var out strings.Builder
-	err := printStatus(&out, status, wire.PlacementPlan{})
+	err := printStatus(&out, commandLine{}, status, wire.PlacementPlan{})
 	for _, want := range []string{
 		"leaders shall be in zone a\nsurvives the loss of any 1 node, but not that of zone a\n", "NODE  ZONE  READY", "n4    c     yes    1 non-voting  0",
 		"n1 n2 n3  3 of 3", "the loss of zone a would stop shard 0: add a node in a third zone\n",

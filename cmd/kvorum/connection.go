@@ -17,7 +17,7 @@ const defaultAddress = "127.0.0.1:8080"
 
 // connection is how client commands reach the cluster.
 type connection struct {
-	Endpoint []string      `default:"http://127.0.0.1:8080" placeholder:"URL" group:"connection" help:"A node, router or load balancer of the cluster (default ${default}). Repeat it to name more."`
+	Endpoint []string      `default:"http://127.0.0.1:8080" placeholder:"URL" group:"connection" help:"A node, router or load balancer of the cluster (default: listen of --config, else ${default}). Repeat it to name more."`
 	Timeout  time.Duration `default:"10s" group:"connection" help:"Time for one operation, with all attempts (default ${default})."`
 	Attempts *int          `placeholder:"N" group:"connection" help:"Number of attempts for requests that are safe to repeat; 0: until the timeout. Default: 8, and less than half a second while nobody listens at any endpoint."`
 	Direct   bool          `group:"connection" help:"Fetch the slot table and send requests directly to the nodes of each shard."`

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +38,37 @@ func TestDeadlinesSurviveRestoreExportImportAndBackup(t *testing.T) {
 	for name, text := range map[string]string{"export": export, "backup": do("", "backup", "-")} {
 		if strings.Count(text, `"expires_at":"`+later) != 3 || strings.Contains(text, "k-past") {
 			t.Errorf("%s: %s", name, strings.ReplaceAll(text, "vv", ""))
+		}
+	}
+}
+
+func TestExpiriesAndBounds(t *testing.T) {
+	t.Parallel()
+	url := testcluster.Start(t)
+	for _, step := range []struct {
+		args, stdout string // a regular expression for its start
+		code         int
+	}{
+		{"incr k --max 0", "$", exitNotMatched},
+		{"ttl k", "$", exitNotMatched},
+		{"expire k 1h", "$", exitNotMatched},
+		{"incr k --by -5 --min -5 --ttl 7.5d", "-5\n", exitOK},
+		{"incr k --by -1 --min -5", "$", exitNotMatched},
+		{"expire k 0s", "$", exitUsage},
+		{"expire k 60", "$", exitUsage},
+		{"expire k none --if-revision 99", "$", exitNotMatched},
+		{"ttl k", "7d1[12]h", exitOK},
+		{"expire k 90m", "changed", exitOK},
+		{"ttl k", "1h", exitOK},
+		{"expire k 2200-01-01T00:00:00Z", "changed", exitOK},
+		{"ttl k", `\d{5}d`, exitOK},
+		{"expire k none", "changed", exitOK},
+		{"ttl k", "none\n", exitOK},
+		{"get k", "-5$", exitOK},
+	} {
+		stdout, stderr, code := kvorum(t, "", append(strings.Fields(step.args), "--endpoint", url)...)
+		if code != step.code || !regexp.MustCompile("^"+step.stdout).MatchString(stdout) {
+			t.Errorf("%s: exit code %d, %q, %s", step.args, code, stdout, stderr)
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // setting is a value for a flag that was not given on the command line.
@@ -86,15 +88,19 @@ func (boolDecoder) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 }
 
 func readBool(_ *kong.Value, text string, target reflect.Value) error {
+	on, err := parseBool(text)
+	target.SetBool(on)
+	return err
+}
+
+func parseBool(text string) (bool, error) {
 	switch strings.ToLower(text) {
 	case "true", "yes", "on", "1":
-		target.SetBool(true)
+		return true, nil
 	case "false", "no", "off", "0":
-		target.SetBool(false)
-	default:
-		return fmt.Errorf("%q: want true or false", text)
+		return false, nil
 	}
-	return nil
+	return false, fmt.Errorf("%q: want true or false", text)
 }
 
 // readString keeps all bytes. An empty value is refused unless the flag allows it, because it
@@ -206,15 +212,15 @@ func wholeNumber(text string, bits int) (uint64, error) {
 	return 0, fmt.Errorf("%q: %w from 0 to %d", text, errNoWholeNumber, ^uint64(0)>>(64-bits))
 }
 
-// readDuration reads 500ms, 10s or 2m. A number without a unit is refused, because the user hardly
+// readDuration reads 500ms, 10s or 7d. A number without a unit is refused, because the user hardly
 // means nanoseconds.
 func readDuration(_ *kong.Value, text string, target reflect.Value) error {
-	parsed, err := time.ParseDuration(text)
+	parsed, err := wire.ParseDuration(text)
 	if _, isNumber := strconv.ParseFloat(text, 64); err != nil && isNumber == nil {
 		return fmt.Errorf("%s has no unit: write %ss for seconds or %sms for milliseconds", text, text, text)
 	}
 	if err != nil {
-		return fmt.Errorf("%q is no duration: write one such as 500ms, 10s or 2m", text)
+		return fmt.Errorf("%q is no duration: write one such as 500ms, 10s, 2m or 7d", text)
 	}
 	if parsed < 0 {
 		return fmt.Errorf("%s is negative: write a duration such as 500ms, 10s or 2m", text)

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,30 +15,42 @@ var otherCommands = map[string]string{
 	"set": "put", "store": "put", "write": "put", "save": "put", "insert": "put", "create": "put --if-absent", "add": "put --if-absent", "cas": "put --if-revision=N",
 	"replace": "update", "change": "update", "modify": "update",
 	"read": "get", "cat": "get", "fetch": "get", "show": "get", "exists": "get",
-	"increment": "incr", "inc": "incr", "incrby": "incr", "count": "incr", "decr": "incr --by=-1", "decrement": "incr --by=-1",
+	"increment": "incr", "inc": "incr", "incrby": "incr", "decr": "incr --by=-1", "decrement": "incr --by=-1",
 	"rm": "delete", "del": "delete", "remove": "delete", "unset": "delete", "erase": "delete",
 	"ls": "list", "keys": "list --keys-only", "scan": "list", "range": "list", "dir": "list", "export": "list --json", "dump": "list --json",
 	"subscribe": "watch", "follow": "watch", "tail": "watch", "observe": "watch", "monitor": "watch --prefix=''", "flock": "lock", "mutex": "lock", "acquire": "lock",
-	"load": "import", "restore": "import",
+	"load": "import", "count": "list", "pttl": "ttl", "expiry": "expire", "expireat": "expire", "persist": "expire", "transaction": "txn",
 	"members": "cluster status", "nodes": "cluster status", "leader": "cluster status", "leaders": "cluster status", "info": "cluster status", "stats": "cluster status", "shards": "cluster status",
 	"server": "serve", "start": "serve", "run": "serve", "node": "serve", "daemon": "serve", "demo": "dev", "proxy": "router", "gateway": "router",
 	"ping": "health", "ready": "health", "check": "health",
+	// subcommands
+	"cluster list": "cluster status", "cluster ls": "cluster status", "cluster show": "cluster status", "cluster health": "cluster status",
+	"cluster create": "cluster init", "cluster rm": "cluster remove", "cluster delete": "cluster remove",
+	"token add": "token create", "token new": "token create", "token ls": "token list", "secret create": "secret new",
+	"token delete": "token revoke", "token rm": "token revoke", "token remove": "token revoke",
 }
 
 // otherFlags maps names that other programs use to the kvorum flag with the same purpose.
 var otherFlags = map[string]string{
 	"host": "endpoint", "hosts": "endpoint", "addr": "endpoint", "address": "endpoint", "url": "endpoint", "server": "endpoint", "port": "listen", "bind": "listen",
-	"ex": "ttl", "expire": "ttl", "expires": "ttl", "expiry": "ttl", "lease": "ttl", "if-exists": "if-present", "if-not-exists": "if-absent", "create": "if-absent", "revision": "if-revision",
-	"data-dir": "data", "dir": "data", "node": "name", "id": "name", "peers": "join", "shard-count": "shards", "max": "limit", "count": "limit", "retries": "attempts", "deadline": "timeout", "verbose": "log-level", "quiet": "log-level",
+	"nx": "if-absent", "xx": "if-present", "recursive": "prefix", "ex": "ttl", "expire": "ttl", "expires": "ttl", "expiry": "ttl", "lease": "ttl", "if-exists": "if-present", "if-not-exists": "if-absent", "create": "if-absent", "revision": "if-revision",
+	"data-dir": "data", "dir": "data", "node": "name", "id": "name", "peers": "join", "shard-count": "shards", "max": "limit", "count": "limit", "retries": "attempts", "deadline": "expires-at", "verbose": "log-level", "quiet": "log-level",
 	// with one dash: only -h is a flag here
 	"v": "version", "c": "config", "e": "endpoint", "n": "limit", "p": "prefix", "t": "timeout", "d": "data",
 }
 
+// misplacedFlags maps a command with a flag that it lacks to the command that does what was meant.
+var misplacedFlags = map[string]string{
+	"get --prefix": "list --prefix=PREFIX", "get --keys-only": "list --keys-only", "get --limit": "list --limit=N",
+	"get --ttl": "ttl KEY", "get --watch": "watch KEY", "list --watch": "watch --prefix=PREFIX",
+	"delete --ttl": "expire KEY DURATION", "expire --ttl": "expire KEY DURATION", "expire --expires-at": "expire KEY TIME",
+}
+
 // noSuchCommand returns the error for the unknown command word, with a suggestion. rest is the
 // arguments after it.
-func noSuchCommand(app *kong.Node, line commandLine, word string, rest []string) error {
+func noSuchCommand(line commandLine, word string, rest []string) error {
 	message := fmt.Sprintf("there is no command %q", line.name()+word)
-	if instead := meantCommand(app, line, word); instead != "" {
+	if instead := meantCommand(line, word); instead != "" {
 		return fmt.Errorf("%s: did you mean '%s'?", message, commandText(append(strings.Fields(instead), rest...)))
 	}
 	var names []string
@@ -51,37 +64,34 @@ func noSuchCommand(app *kong.Node, line commandLine, word string, rest []string)
 
 // meantCommand returns the command that the user probably meant, or "". It recognizes misspelt
 // names, subcommands without their parent command, and names from other programs.
-func meantCommand(app *kong.Node, line commandLine, word string) string {
+// It stays below the command that was given: "token delete x" must not suggest to delete a key.
+func meantCommand(line commandLine, word string) string {
 	paths := map[string]string{} // by last word
-	for _, child := range app.Children {
+	for _, child := range line.command.Children {
 		for _, below := range child.Children {
-			paths[below.Name] = child.Name + " " + below.Name
+			paths[below.Name] = line.name() + child.Name + " " + below.Name
 		}
 	}
-	for _, child := range app.Children {
-		paths[child.Name] = child.Name
-	}
-	for _, child := range line.command.Children { // where the user is, first
+	for _, child := range line.command.Children {
 		paths[child.Name] = line.name() + child.Name
 	}
 	lower := strings.ToLower(word)
-	if path, ok := paths[lower]; ok {
-		return path
+	for _, path := range []string{otherCommands[line.name()+lower], otherCommands[lower]} {
+		if path != "" && strings.HasPrefix(path, line.name()) {
+			return path
+		}
 	}
-	if path, ok := otherCommands[lower]; ok {
-		return path
-	}
-	var names []string
-	for name := range paths {
-		names = append(names, name)
-	}
-	return paths[nearest(lower, names)]
+	return paths[nearest(lower, slices.Collect(maps.Keys(paths)))]
 }
 
 // noSuchFlag returns the error for a flag that the command does not have, with a suggestion.
 func (l commandLine) noSuchFlag(given string, flags map[string]*kong.Flag) error {
 	spelt, value, hasValue := strings.Cut(given, "=")
 	name := strings.ToLower(strings.ReplaceAll(strings.TrimLeft(spelt, "-"), "_", "-"))
+	notOwn := fmt.Sprintf("--%s is no flag of 'kvorum %s'", name, strings.TrimSpace(l.name()))
+	if instead := misplacedFlags[l.name()+"--"+name]; instead != "" {
+		return fmt.Errorf("%s: use '%s'", notOwn, commandText(strings.Fields(instead)))
+	}
 	names := l.flagNames()
 	meant := name
 	if other := otherFlags[name]; !slices.Contains(names, meant) && other != "" {
@@ -97,9 +107,13 @@ func (l commandLine) noSuchFlag(given string, flags map[string]*kong.Flag) error
 	case meant != "":
 		message += fmt.Sprintf(": did you mean --%s?", meant)
 	case flags[name] != nil && len(l.words) > 0:
-		message = fmt.Sprintf("--%s is no flag of 'kvorum %s'", name, strings.TrimSpace(l.name()))
+		message = notOwn
 	}
-	if len(l.own) >= len(l.command.Positional) {
+	if l.name() == "lock " && len(l.own) > 1 {
+		return fmt.Errorf("%s; if it is for %s, put -- before that command", message, shellWord(l.own[1]))
+	}
+	isMeantAsFlag := strings.HasPrefix(given, "--") && (meant != "" || hasValue && flags[name] != nil)
+	if isMeantAsFlag || len(l.own) >= len(l.command.Positional) {
 		return errors.New(message)
 	}
 	asValue := commandText(slices.Concat(l.words, []string{"--"}, l.own, []string{given}))
@@ -111,7 +125,7 @@ func (l commandLine) noSuchFlag(given string, flags map[string]*kong.Flag) error
 func (l commandLine) tooMany(most int) error {
 	for _, arg := range l.own {
 		if strings.HasPrefix(arg, "–") || strings.HasPrefix(arg, "—") {
-			// Word CPUs replace two hyphens by a dash.
+			// Word processors replace two hyphens by a dash.
 			return fmt.Errorf("unexpected argument %s: it begins with a long dash; flags begin with two hyphens, --", arg)
 		}
 	}
@@ -120,15 +134,30 @@ func (l commandLine) tooMany(most int) error {
 		l.own = append(slices.Clone(l.own[:most-1]), strings.Join(l.own[most-1:], " "))
 		return fmt.Errorf("unexpected argument %s: a value with spaces goes in quotes, as in: %s", first, commandText(l.inWrittenOrder()))
 	}
-	if slices.Contains(l.words, "list") {
-		l.flags, l.own = append(l.flags, "--prefix="+first), nil
-		return fmt.Errorf("unexpected argument %s: did you mean '%s'?", first, commandText(l.inWrittenOrder()))
+	if meant, ok := l.withExtraArgument(most); ok {
+		return fmt.Errorf("unexpected argument %s: did you mean '%s'?", first, commandText(meant.inWrittenOrder()))
 	}
 	takes := "no arguments"
 	if most > 0 {
 		takes = counted(most, "argument")
 	}
 	return fmt.Errorf("unexpected argument %s: 'kvorum %s' takes %s", first, strings.TrimSpace(l.name()), takes)
+}
+
+// withExtraArgument returns the command line that has a use for one argument more than most.
+func (l commandLine) withExtraArgument(most int) (meant commandLine, ok bool) {
+	extra, isOne := l.own[most], len(l.own) == most+1
+	switch strings.Join(l.words, " ") {
+	case "list":
+		l.flags, l.own = append(l.flags, "--prefix="+extra), l.own[:most]
+	case "incr":
+		l.flags, l.own = append(l.flags, "--by="+extra), l.own[:most]
+	case "ttl":
+		l.words = []string{"expire"}
+	default:
+		return l, false
+	}
+	return l, isOne
 }
 
 // nearest returns the name that the user probably meant, or "": a name with a small spelling

@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"math"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type incrCmd struct {
 	keyArgument `embed:""`
-	By          step `default:"1" placeholder:"N" help:"What to add; it may be negative (default ${default})."`
+	By          integer  `default:"1" placeholder:"N" help:"What to add; it may be negative (default ${default})."`
+	Min         *integer `placeholder:"N" help:"Only if the sum is at least this."`
+	Max         *integer `placeholder:"N" help:"Only if the sum is at most this."`
 	writing     `embed:""`
 	expiring    `embed:""`
 	connection  `embed:""`
@@ -21,7 +21,8 @@ type incrCmd struct {
 
 // Help is shown by 'kvorum incr --help'.
 func (*incrCmd) Help() string {
-	return "An absent key counts from 0. --ttl and --expires-at are for a key that this command creates: one that is there keeps its expiry."
+	return "An absent key counts from 0. --ttl and --expires-at are for a key that this command creates: one that is there keeps its expiry. " +
+		"Exit code 4: the sum would be out of range, and nothing was changed."
 }
 
 // Run increments a number.
@@ -35,18 +36,29 @@ func (c *incrCmd) Run(p *program) error {
 		return err
 	}
 	defer kv.Close()
-	sum, _, err := kv.Increment(p.ctx, key, int64(c.By), append(c.writing.options(), c.expiring.options()...)...)
+	sum, _, err := kv.Increment(p.ctx, key, int64(c.By), c.options()...)
 	if err != nil {
 		return err
 	}
 	return p.confirm("%d\n", sum)
 }
 
-// step is a whole number that may be negative.
-type step int64
+func (c *incrCmd) options() []client.Option {
+	list := append(c.writing.options(), c.expiring.options()...)
+	if c.Min != nil {
+		list = append(list, client.Min(int64(*c.Min)))
+	}
+	if c.Max != nil {
+		list = append(list, client.Max(int64(*c.Max)))
+	}
+	return list
+}
+
+// integer is a whole number that may be negative.
+type integer int64
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (s *step) UnmarshalText(text []byte) error {
+func (s *integer) UnmarshalText(text []byte) error {
 	digits, isNegative := strings.CutPrefix(string(text), "-")
 	n, err := wholeNumber(digits, 63)
 	switch {
@@ -58,35 +70,9 @@ func (s *step) UnmarshalText(text []byte) error {
 	case err != nil:
 		return err
 	case isNegative:
-		*s = -step(n)
+		*s = -integer(n)
 	default:
-		*s = step(n)
+		*s = integer(n)
 	}
 	return nil
-}
-
-// expiring is for writes that may create a key.
-type expiring struct {
-	TTL       *time.Duration `name:"ttl" xor:"expiry" placeholder:"DURATION" help:"Delete the key when the cluster has run for this time, such as 30s or 24h."`
-	ExpiresAt *deadline      `xor:"expiry" placeholder:"TIME" help:"Delete the key at this time, such as 2030-01-31T18:00:00Z. Without this or --ttl it does not expire."`
-}
-
-func (e expiring) options() []client.Option {
-	switch {
-	case e.TTL != nil:
-		return []client.Option{client.TTL(*e.TTL)}
-	case e.ExpiresAt != nil:
-		return []client.Option{client.ExpiresAt(time.Time(*e.ExpiresAt))}
-	}
-	return nil
-}
-
-// deadline is the value of --expires-at.
-type deadline time.Time
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (d *deadline) UnmarshalText(text []byte) error {
-	t, err := wire.ParseDeadline(string(text))
-	*d = deadline(t)
-	return err
 }

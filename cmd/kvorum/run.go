@@ -40,7 +40,7 @@ and in another terminal:
 Flags of servers, and those that say how to reach the cluster, can also be
 given as environment variables (--max-requests is KVORUM_MAX_REQUESTS) or in
 the YAML file of --config (max-requests: 100). The command line wins over the
-environment, and that over the file. Durations have a unit: 500ms, 10s, 2m.
+environment, and that over the file. Durations have a unit: 500ms, 10s, 2m, 7d.
 
 Exit codes:
   0  done
@@ -62,6 +62,8 @@ type commands struct {
 	Get    getCmd    `cmd:"" group:"data" help:"Print a key's value."`
 	Update updateCmd `cmd:"" group:"data" help:"Replace the value of a key that is there."`
 	Incr   incrCmd   `cmd:"" group:"data" help:"Add to the number that is a key's value, and print the sum."`
+	TTL    ttlCmd    `cmd:"" name:"ttl" group:"data" help:"Print how long a key still lives."`
+	Expire expireCmd `cmd:"" group:"data" help:"Change when a key expires, and keep its value."`
 	Delete deleteCmd `cmd:"" group:"data" help:"Delete a key, or all keys with a prefix."`
 	Txn    txnCmd    `cmd:"" group:"data" help:"Execute several operations atomically, with conditions."`
 	List   listCmd   `cmd:"" group:"data" help:"List keys and values in order."`
@@ -88,6 +90,7 @@ type program struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	server         *server // nil for commands that do not serve
+	line           commandLine
 }
 
 // input returns standard input. Reads from it end when the program is interrupted.
@@ -127,6 +130,7 @@ func (p program) prepare(args []string, hangups hangups) (command func() int) {
 		return func() int { return runServer(p, args, parsed, hangups) }
 	}
 	hangups.release()
+	p.line = line
 	execute := func() int { return report(p.stderr, parsed.Run(&p), line) }
 	if outlivesInterrupt(parsed) {
 		return execute
@@ -212,7 +216,7 @@ func exitCode(err error) int {
 		return exitUsage
 	case errors.Is(err, client.ErrUnknownOutcome):
 		return exitUnknown
-	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrPreconditionFailed), errors.Is(err, lock.ErrHeld):
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrPreconditionFailed), errors.Is(err, client.ErrOutOfRange), errors.Is(err, lock.ErrHeld):
 		return exitNotMatched
 	}
 	return exitFailed

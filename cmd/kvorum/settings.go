@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -125,16 +126,46 @@ func fromEnvironment(name string) setting {
 // resolver returns values of flags from the environment, or else from the file. A flag that is not
 // a setting of its command gets no value, even if another command has a setting of the same name.
 func resolver(file map[string]setting) kong.Resolver {
+	lookUp := func(name string) setting {
+		if given := fromEnvironment(name); given.text != "" {
+			return given
+		}
+		return file[name]
+	}
 	return kong.ResolverFunc(func(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 		if len(flag.Envs) == 0 {
 			return nil, nil
 		}
-		if given := fromEnvironment(flag.Name); given.text != "" {
-			return given, nil
+		given := lookUp(flag.Name)
+		if given.text == "" && flag.Name == "endpoint" {
+			given = endpointOfServer(lookUp)
 		}
-		if given, ok := file[flag.Name]; ok {
-			return given, nil
+		if given.text == "" {
+			return nil, nil
 		}
-		return nil, nil
+		return given, nil
 	})
+}
+
+// endpointOfServer returns where a server with these settings is reached from its own machine.
+// Without a port in "listen" the text is empty. The scheme follows internal/node/protection.go.
+func endpointOfServer(lookUp func(name string) setting) setting {
+	listen := lookUp("listen")
+	host, port, err := net.SplitHostPort(listen.text)
+	if err != nil || port == "0" {
+		return setting{}
+	}
+	isOn := func(name string) bool {
+		on, _ := parseBool(lookUp(name).text) // the server reports a wrong value
+		return on
+	}
+	scheme, ip := "http://", net.ParseIP(host)
+	isLocal := host == "localhost" || ip.IsLoopback()
+	if lookUp("tls-cert").text != "" || lookUp("secret-file").text != "" && !isLocal && !isOn("plain-http") && !isOn("insecure") {
+		scheme = "https://"
+	}
+	if host == "" || ip.IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return setting{text: scheme + net.JoinHostPort(host, port), from: listen.from}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -119,5 +120,23 @@ func TestDurationsWithoutUnitAreRefused(t *testing.T) {
 	}
 	if seen < 20 {
 		t.Fatalf("found %d durations only", seen)
+	}
+}
+
+func TestEndpointFollowsListen(t *testing.T) {
+	for file, want := range map[string]string{
+		"name: a":                                    "http://127.0.0.1:8080",
+		"listen: 10.0.0.1:9":                         "http://10.0.0.1:9",
+		"listen: :9\nendpoint: other:1":              "other:1",
+		"listen: 0.0.0.0:9\nsecret-file: s":          "https://127.0.0.1:9",
+		"listen: '[::1]:9'\nsecret-file: s":          "http://[::1]:9",
+		"listen: localhost:9\ntls-cert: c":           "https://localhost:9",
+		"listen: :9\nsecret-file: s\nplain-http: on": "http://127.0.0.1:9",
+	} {
+		var c commands
+		_, _, err := parse(&c, []string{"cluster", "status", "--config", writeTemporary(t, []byte(file))}, io.Discard, io.Discard)
+		if got := c.Cluster.Status.Endpoint; err != nil || !slices.Equal(got, []string{want}) {
+			t.Errorf("%q: %s, %v; want %s", file, got, err, want)
+		}
 	}
 }

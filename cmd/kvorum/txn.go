@@ -23,7 +23,7 @@ func (*txnCmd) Help() string {
 
     {"compare":[{"key":"a","value":"1"}],"then":[{"op":"put","key":"b","value":"2"},{"op":"get","key":"c"}],"else":[{"op":"get","key":"a"}]}
 
-A comparison has one of absent, present, revision and value. Exit code 4: a comparison did not hold.`
+A comparison has one of absent, present, revision, value, greater and less. Exit code 4: a comparison did not hold.`
 }
 
 // Run executes a transaction and prints its reply.

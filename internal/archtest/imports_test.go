@@ -80,13 +80,13 @@ func importRules() map[string]importRule {
 		"jepsen-lite/command":            {[]string{"internal/testkit/traceviewer", "jepsen-lite/internal/cluster", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/growth", "jepsen-lite/internal/nemesis", "jepsen-lite/internal/trial", "internal/cli", "internal/testkit/testrun"}, none},
 		"internal/testkit/patch":         {[]string{"internal/testkit/wasmbuild/wasm"}, none},
 		// what sim and jepsen-lite share: the directory of a run holds a history
-		"internal/testkit/testrun":     {[]string{"linearizability"}, none},
+		"internal/testkit/testrun":     {[]string{"linearizability", "wire"}, none},
 		"internal/testkit/traceviewer": {[]string{"internal/testkit/testrun", "linearizability"}, none},
 		"internal/testkit/wasmbuild":   {[]string{"internal/atomicfile"}, none},
 		"internal/archtest":            {none, none},
 		"internal/atomicfile":          {none, none},
 		// for the command lines of all programs
-		"internal/cli":                 {none, []string{"github.com/alecthomas/kong"}},
+		"internal/cli":                 {[]string{"wire"}, []string{"github.com/alecthomas/kong"}},
 		"internal/budget":              {none, none},
 		"internal/testkit/browsertest": {none, []string{"github.com/chromedp"}},
 		"internal/watchdog":            {none, none},

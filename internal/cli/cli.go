@@ -44,6 +44,7 @@ func NewParser(grammar any, name, description string, stdout, stderr io.Writer, 
 		kong.Writers(stdout, stderr),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoAppDescFormat: true, WrapUpperBound: 120}),
 		keepText(),
+		readDays(),
 		// kong does not stop parsing after --help by itself; Parse recovers
 		kong.Exit(func(code int) { panic(ExitError{code}) }),
 	}, options...)...)

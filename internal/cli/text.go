@@ -2,8 +2,11 @@ package cli
 
 import (
 	"reflect"
+	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // keepText makes a parser take text as it was given. kong itself sends it through JSON, which
@@ -14,6 +17,19 @@ func keepText() kong.Option {
 		if err == nil {
 			target.SetString(token.String())
 		}
+		return err
+	}))
+}
+
+// readDays makes a parser read durations as the API does, which also takes 7d.
+func readDays() kong.Option {
+	return kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
+		token, err := ctx.Scan.PopValue("duration")
+		if err != nil {
+			return err
+		}
+		d, err := wire.ParseDuration(token.String())
+		target.SetInt(int64(d))
 		return err
 	}))
 }

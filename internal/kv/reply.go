@@ -150,7 +150,7 @@ func writeDetail(req *Request, result store.Result) string {
 	switch result.Code {
 	case store.NotFound:
 		if req.Operation == SetExpiry {
-			return "the key is absent: store it with a time to live, PUT with ?ttl="
+			return "the key is absent: a put can store it together with its expiry"
 		}
 		return "the key is absent: there was nothing to delete"
 	case store.Locked:

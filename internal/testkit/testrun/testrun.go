@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Root returns the root directory of the module that contains the working directory.
@@ -37,7 +39,7 @@ func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d)
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (d *Duration) UnmarshalText(b []byte) error {
-	v, err := time.ParseDuration(string(b))
+	v, err := wire.ParseDuration(string(b))
 	if err != nil {
 		return fmt.Errorf("duration: %w", err)
 	}
