@@ -41,6 +41,7 @@ func readOnlyTables() map[string]string {
 		"cmd/kvorum.completionScripts":                "embedded files",
 		"cmd/kvorum.otherCommands":                    "a table of words",
 		"cmd/kvorum.otherFlags":                       "a table of words",
+		"cmd/kvorum.misplacedFlags":                   "a table of words",
 		"linearizability.reportTemplate":              "an embedded file",
 		"internal/testkit/wasmbuild/wasm.files":       "embedded files",
 		"internal/testkit/traceviewer.pageFiles":      "embedded files",
