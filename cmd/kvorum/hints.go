@@ -19,7 +19,7 @@ var otherCommands = map[string]string{
 	"rm": "delete", "del": "delete", "remove": "delete", "unset": "delete", "erase": "delete",
 	"ls": "list", "keys": "list --keys-only", "scan": "list", "range": "list", "dir": "list", "export": "list --json", "dump": "list --json",
 	"subscribe": "watch", "follow": "watch", "tail": "watch", "observe": "watch", "monitor": "watch --prefix=''", "flock": "lock", "mutex": "lock", "acquire": "lock",
-	"load": "import", "count": "list", "pttl": "ttl", "expiry": "expire", "expireat": "expire", "persist": "expire", "transaction": "txn",
+	"load": "import", "count": "list --count", "pttl": "ttl", "expiry": "expire", "expireat": "expire", "persist": "expire", "transaction": "txn",
 	"members": "cluster status", "nodes": "cluster status", "leader": "cluster status", "leaders": "cluster status", "info": "cluster status", "stats": "cluster status", "shards": "cluster status",
 	"server": "serve", "start": "serve", "run": "serve", "node": "serve", "daemon": "serve", "demo": "dev", "proxy": "router", "gateway": "router",
 	"ping": "health", "ready": "health", "check": "health",
