@@ -14,12 +14,14 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Config says how to reach a cluster. Only Endpoints is needed.
+// Config says how to reach a cluster. The zero value reaches `kvorum dev` or `kvorum serve` on this
+// machine.
 type Config struct {
 	// Endpoints are base URLs of nodes, routers or load balancers: http://host:port, or
 	// https://user:password@host:port. Names are resolved at each dial. With several, calls leave
 	// one that hangs within 2 s. Exceptions, which wait for AttemptTimeout: a watch or backup whose
 	// reply has begun, and a write without an idempotency key that was sent already.
+	// Default: http://127.0.0.1:8080.
 	Endpoints []string
 	// Token proves who the client is. Neither it nor a password is sent over plain HTTP, except to
 	// this machine.
@@ -99,9 +101,6 @@ type Client struct {
 // New checks config and makes a Client. It does not connect.
 func New(config Config) (*Client, error) {
 	config.fillDefaults()
-	if len(config.Endpoints) == 0 {
-		return nil, errors.New("client: no endpoints: give at least one, such as http://127.0.0.1:8080")
-	}
 	if config.Zone != "" && !config.DirectRouting {
 		return nil, errors.New("client: Zone needs DirectRouting: set that too, or give endpoints in the zone")
 	}
@@ -137,6 +136,9 @@ func (c *Config) fillDefaults() {
 	setDefault(&c.ConnectTimeout, 6*time.Second)
 	setDefault(&c.Retry.Base, 25*time.Millisecond)
 	setDefault(&c.Retry.Max, 2*time.Second)
+	if len(c.Endpoints) == 0 {
+		c.Endpoints = []string{"http://127.0.0.1:8080"}
+	}
 	if c.Dial == nil {
 		c.Dial = network.Dial
 	}

@@ -9,17 +9,16 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/embedded"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // newCluster starts an empty cluster, and returns a client of it.
 func newCluster() (ctx context.Context, c *client.Client, stop func()) {
-	config, stopCluster, err := testcluster.Open(nil)
+	ctx = context.Background()
+	node, err := embedded.Start(ctx, embedded.Config{})
 	check(err)
-	c, err = client.New(config)
-	check(err)
-	return context.Background(), c, func() { check(errors.Join(c.Close(), stopCluster())) }
+	return ctx, node.Client(), func() { check(node.Close()) }
 }
 
 func check(err error) {

@@ -108,8 +108,14 @@ func TestManagementCallsSendTheirRequests(t *testing.T) {
 	}
 }
 
+func TestZeroConfigReachesTheDefaultAddress(t *testing.T) {
+	if c, err := New(Config{}); err != nil || c.routes.endpoints[0].String() != "http://127.0.0.1:8080" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
+
 func TestNewRefusesBadConfig(t *testing.T) {
-	for _, config := range []Config{{}, {Endpoints: []string{"127.0.0.1:80"}}, {Endpoints: []string{"ftp://x"}}, {Endpoints: []string{"http://user:word@x"}}, {Endpoints: []string{"http://x/path"}},
+	for _, config := range []Config{{Endpoints: []string{"127.0.0.1:80"}}, {Endpoints: []string{"ftp://x"}}, {Endpoints: []string{"http://user:word@x"}}, {Endpoints: []string{"http://x/path"}},
 		{Endpoints: []string{"http://x"}, Consistency: "strong"}, {Endpoints: []string{"http://x"}, Consistency: wire.Bounded}} {
 		if _, err := New(config); err == nil {
 			t.Errorf("%+v was taken", config)

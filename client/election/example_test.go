@@ -5,21 +5,19 @@ import (
 	"fmt"
 	"log"
 
-	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/election"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/embedded"
 )
 
 // Start this program on several machines. One leads, and the others wait.
 func ExampleCampaign() {
-	config, stopCluster, _ := testcluster.Open(nil) // stands for your client.Config
-	defer stopCluster()
-	c, err := client.New(config)
+	ctx := context.Background()
+	node, err := embedded.Start(ctx, embedded.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
-	ctx := context.Background()
+	defer node.Close()
+	c := node.Client() // or one of client.New
 	leadership, err := election.Campaign(ctx, c, "scheduler", "10.0.0.7:9000", 0)
 	if err != nil {
 		log.Fatal(err)

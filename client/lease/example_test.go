@@ -7,21 +7,19 @@ import (
 	"log"
 	"time"
 
-	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lease"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/embedded"
 )
 
 // A service registers its address for as long as it runs.
 func ExampleGrant() {
-	config, stopCluster, _ := testcluster.Open(nil) // stands for your client.Config
-	defer stopCluster()
-	c, err := client.New(config)
+	ctx := context.Background()
+	node, err := embedded.Start(ctx, embedded.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
-	ctx := context.Background()
+	defer node.Close()
+	c := node.Client() // or one of client.New
 	const ttl = 15 * time.Second
 	l, err := lease.Grant(ctx, c, "", ttl)
 	if err != nil {

@@ -12,6 +12,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -22,6 +23,9 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/wire"
 )
+
+// DefaultTTL is the time to live of a lease that was granted with 0.
+const DefaultTTL = 15 * time.Second
 
 // MaxKeys is how many keys a lease can have. End compares and deletes each of them, and a key of
 // the lease's own, in one transaction.
@@ -56,9 +60,11 @@ type Lease struct {
 	keys map[string]*ownedKey
 }
 
-// Grant begins a lease. It ends after ttl unless KeepAlive is called before. prefix, which may be
-// empty, begins the lease's own key: give one that your token may write, such as "app:".
+// Grant begins a lease. It ends after ttl (0: DefaultTTL) unless KeepAlive is called before.
+// prefix, which may be empty, begins the lease's own key: give one that your token may write, such
+// as "app:".
 func Grant(ctx context.Context, c *client.Client, prefix string, ttl time.Duration) (*Lease, error) {
+	ttl = cmp.Or(ttl, DefaultTTL)
 	if ttl < wire.MinTTL || ttl > wire.MaxTTL {
 		return nil, fmt.Errorf("lease: the time to live is %s: use one from %s to %d days", ttl, wire.MinTTL, wire.MaxTTL/(24*time.Hour))
 	}

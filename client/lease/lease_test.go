@@ -99,8 +99,8 @@ func testLeaseIsBounded(t *testing.T) {
 	for item, err := range c.List(ctx, client.ListOptions{}) {
 		t.Errorf("left after the end: %s, %v", item.Key, err)
 	}
-	if _, err := Grant(ctx, c, "", 0); err == nil {
-		t.Error("a lease without time was granted")
+	if _, err := Grant(ctx, c, "", -time.Second); err == nil {
+		t.Error("a lease with a negative time was granted")
 	}
 }
 

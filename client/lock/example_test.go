@@ -5,21 +5,19 @@ import (
 	"fmt"
 	"log"
 
-	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/embedded"
 )
 
 // The work ends when it is done, or when the lock is lost.
 func ExampleAcquire() {
-	config, stopCluster, _ := testcluster.Open(nil) // stands for your client.Config
-	defer stopCluster()
-	c, err := client.New(config)
+	ctx := context.Background()
+	node, err := embedded.Start(ctx, embedded.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
-	ctx := context.Background()
+	defer node.Close()
+	c := node.Client() // or one of client.New
 	l, err := lock.Acquire(ctx, c, "report", lock.Options{})
 	if err != nil {
 		log.Fatal(err)

@@ -5,21 +5,19 @@ import (
 	"fmt"
 	"log"
 
-	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/queue"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/embedded"
 )
 
 // One program adds a job, and a worker does it.
 func ExampleQueue_Take() {
-	config, stopCluster, _ := testcluster.Open(nil) // stands for your client.Config
-	defer stopCluster()
-	c, err := client.New(config)
+	ctx := context.Background()
+	node, err := embedded.Start(ctx, embedded.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
-	ctx := context.Background()
+	defer node.Close()
+	c := node.Client() // or one of client.New
 	q, err := queue.New(c, "mail", queue.Options{})
 	if err != nil {
 		log.Fatal(err)

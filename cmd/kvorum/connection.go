@@ -44,6 +44,9 @@ func (c connection) open(change func(*client.Config)) (*client.Client, error) {
 	if c.Timeout == 0 {
 		return nil, cli.Usagef("--timeout 0s leaves no time: write one such as 10s")
 	}
+	if len(c.Endpoint) == 0 { // perhaps an unset variable: the client's default may be another cluster
+		return nil, cli.Usagef("--endpoint is empty: give at least one, such as %s", defaultAddress)
+	}
 	config := client.Config{
 		Endpoints:     c.urls(),
 		Timeout:       c.Timeout,

@@ -5,14 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"text/tabwriter"
 	"time"
 
-	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/node"
 )
@@ -97,7 +94,7 @@ func (c *devCmd) printEnd(directory string) string {
 // serve waits until the cluster is ready, prints how to use it, and waits for the end.
 func (c *devCmd) serve(p *program, dev *node.Dev, directory string) error {
 	url := "http://" + dialable(dev.APIAddress())
-	if err := awaitReady(p, url, time.Minute); err != nil {
+	if err := awaitReady(p, dev, time.Minute); err != nil {
 		if p.ctx.Err() != nil { // the user has ended it
 			return nil
 		}
@@ -151,29 +148,18 @@ func endpointHint(address string) string {
 
 // awaitReady waits until every shard has a leader and every replica is ready. If that takes long,
 // it prints what is missing.
-func awaitReady(p *program, url string, limit time.Duration) error {
-	kv, err := client.New(client.Config{Endpoints: []string{url}, Timeout: limit})
-	if err != nil {
-		return err
-	}
-	defer kv.Close()
-	ctx, cancel := context.WithTimeout(p.ctx, limit)
-	defer cancel()
-	for told := time.Now(); ; {
-		err := kv.Health(ctx, "ready")
-		if err == nil {
-			return nil
-		}
-		var e *client.Error
-		if errors.As(err, &e) && e.Status != 0 && e.Status != http.StatusServiceUnavailable {
+func awaitReady(p *program, dev *node.Dev, limit time.Duration) error {
+	notYet := errors.New("see why with --log-level=info")
+	for began := time.Now(); ; {
+		ctx, cancel := context.WithTimeoutCause(p.ctx, 5*time.Second, notYet)
+		err := dev.AwaitReady(ctx)
+		cancel()
+		if !errors.Is(err, notYet) {
 			return err
 		}
-		if time.Since(told) > 5*time.Second {
-			told = time.Now()
-			fmt.Fprintln(p.stdout, "Still waiting:", oneLine(err))
+		if time.Since(began) >= limit {
+			return fmt.Errorf("the cluster did not get ready within %s: %w", limit, err)
 		}
-		if !await.Sleep(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("the cluster did not get ready within %s: %w; see why with --log-level=info", limit, err)
-		}
+		fmt.Fprintln(p.stdout, "Still waiting:", oneLine(err))
 	}
 }

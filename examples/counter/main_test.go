@@ -5,12 +5,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/kvorumtest"
 )
 
 func TestEachVisitCountsOnce(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, AutoIdempotency: true})
+	c := kvorumtest.Start(t)
 	var visitors sync.WaitGroup
 	for range 20 {
 		visitors.Go(func() {

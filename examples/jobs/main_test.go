@@ -7,12 +7,11 @@ import (
 	"os"
 	"testing"
 
-	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/kvorumtest"
 )
 
 func TestWorkersCompressFiles(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
+	c := kvorumtest.Start(t)
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("a.log", []byte("one line\n"), 0o600); err != nil {
 		t.Fatal(err)

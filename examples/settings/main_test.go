@@ -6,12 +6,11 @@ import (
 	"io"
 	"testing"
 
-	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/kvorumtest"
 )
 
 func TestSettingsAreFollowed(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}})
+	c := kvorumtest.Start(t)
 	put := func(name, value string) {
 		t.Helper()
 		if _, err := c.Put(t.Context(), prefix+name, []byte(value)); err != nil {

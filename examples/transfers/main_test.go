@@ -11,14 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testkit/testcluster"
+	"github.com/kvorum/kvorum/kvorumtest"
 )
 
 // TestMoneyIsNeverLostNorMade: while many move money between accounts in different shards, the sum
 // stays the same at each moment, and no account goes below 0.
 func TestMoneyIsNeverLostNorMade(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, AutoIdempotency: true})
+	c := kvorumtest.Start(t)
 	names := []string{"alice", "bob", "carl"}
 	for _, name := range names {
 		if err := run(t.Context(), c, []string{"deposit", name, "10"}, &bytes.Buffer{}); err != nil {

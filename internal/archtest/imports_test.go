@@ -46,10 +46,13 @@ func importRules() map[string]importRule {
 		"internal/auth":    {[]string{"internal/access", "internal/kv", "wire"}, none},
 		"internal/httpapi": {[]string{"internal/manager", "internal/archive", "internal/backup", "internal/access", "internal/auth", "internal/budget", "internal/console", "internal/httpio", "internal/kv", "store", "wire"}, []string{"github.com/gorilla/mux", "github.com/prometheus"}},
 		// assembles all of them
-		"internal/node":         {[]string{"internal/manager", "replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/await", "internal/backup", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang", "github.com/prometheus/client_model", "golang.org/x/sys"}},
+		"internal/node":         {[]string{"internal/manager", "replica/rpc", "internal/access", "internal/atomicfile", "internal/auth", "internal/await", "internal/backup", "internal/history", "internal/httpapi", "internal/kv", "internal/httpserver", "internal/budget", "internal/memlimit", "internal/membership", "replica", "replica/controller", "replica/raftstore", "shardrouter", "shardrouter/proxysync", "store", "internal/peer", "internal/network", "wire"}, []string{"github.com/prometheus/client_golang", "github.com/prometheus/client_model", "golang.org/x/sys"}},
 		"internal/httpserver":   {[]string{"internal/budget", "internal/network", "wire"}, none},
 		"internal/node/nodelog": {none, none},
 		"client":                {[]string{"internal/watchdog", "wire", "internal/network"}, none},
+		"embedded":              {[]string{"client", "internal/access", "internal/node"}, none},
+		"kvorumtest":            {[]string{"client", "embedded"}, none},
+		"internal/history":      {[]string{"internal/await", "internal/kv"}, none},
 		// on top of what every client can do
 		"client/internal/namespace": {none, none},
 		"client/lease":              {[]string{"client", "wire"}, none},
@@ -91,7 +94,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/browsertest": {none, []string{"github.com/chromedp"}},
 		"internal/watchdog":            {none, none},
 		"shardrouter/txn":              {[]string{"internal/await", "internal/kv", "store", "wire"}, none},
-		"internal/testkit/testcluster": {[]string{"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/node", "replica/controller"}, none},
+		"internal/testkit/testcluster": {[]string{"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/node"}, none},
 		"internal/testkit/testcert":    {none, none},
 		"internal/testkit/memdir":      {none, none},
 		"internal/testkit/memnet":      {none, none},

@@ -38,6 +38,23 @@ func Survival(status wire.ClusterStatus) string {
 	return "survives the loss of " + nodes + ", but not that of " + strings.Join(vital, " or ")
 }
 
+// ServesAllKeys reports whether the status shows that every key can be read and written. In doubt
+// it reports false: a split stops some keys for a while, and almost full memory refuses some puts.
+func ServesAllKeys(status wire.ClusterStatus) bool {
+	return len(status.Shards) > 0 && len(status.Table.Splits) == 0 && len(ofMemory(Nodes(status))) == 0 &&
+		!slices.ContainsFunc(status.Shards, func(shard wire.ShardStatus) bool { return !serves(shard) })
+}
+
+// serves needs more than a leader: one that has lost its followers goes on for a second.
+func serves(shard wire.ShardStatus) bool {
+	ready := func(r wire.ReplicaStatus) bool { return answers(r) && r.Status.Ready }
+	leader := votersOf(shard, func(r wire.ReplicaStatus) bool { return ready(r) && r.ID == shard.Leader })
+	follows := func(r wire.ReplicaStatus) bool {
+		return ready(r) && r.Status.Leader != "" && r.Status.Term == leader[0].Status.Term
+	}
+	return len(leader) > 0 && len(votersOf(shard, follows)) >= majority(shard)
+}
+
 func answers(r wire.ReplicaStatus) bool { return r.Status != nil }
 
 func majority(shard wire.ShardStatus) int { return len(shard.Replicas)/2 + 1 }

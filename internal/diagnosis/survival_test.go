@@ -56,6 +56,38 @@ func TestWhatAClusterSurvives(t *testing.T) {
 	}
 }
 
+func TestAllKeysAreServedOnlyIfEachShardWorks(t *testing.T) {
+	working := func() wire.ShardStatus {
+		shard := statusInZones("- - - -! -! -~").Shards[0]
+		for _, r := range append(votersOf(shard, answers), shard.ReadReplicas...) {
+			*r.Status = wire.NodeStatus{Ready: true, Leader: "n1", Term: 2, Quota: 100}
+		}
+		shard.Leader = "n1"
+		return shard
+	}
+	var status wire.ClusterStatus
+	var voters []wire.ReplicaStatus // of the second shard
+	for name, damage := range map[string]func(){
+		"no shards":           func() { status.Shards = nil },
+		"no leader":           func() { status.Shards[1].Leader = "" },
+		"leader not ready":    func() { voters[0].Status.Ready, voters[3].Status = false, voters[1].Status },
+		"no majority":         func() { voters[1].Status = nil },
+		"follower not ready":  func() { voters[1].Status.Ready = false },
+		"follower cut off":    func() { voters[1].Status.Leader = "" },
+		"follower of another": func() { voters[1].Status.Term++ },
+		"full memory":         func() { voters[0].Status.Bytes = 100 },
+		"split":               func() { status.Table.Splits = make([]wire.Split, 1) },
+	} {
+		status = wire.ClusterStatus{Shards: []wire.ShardStatus{working(), working()}}
+		if voters = status.Shards[1].Replicas; !ServesAllKeys(status) {
+			t.Fatal("three of five voters are not enough")
+		}
+		if damage(); ServesAllKeys(status) {
+			t.Errorf("%s: all keys are said to be served", name)
+		}
+	}
+}
+
 func TestTooFewNodesForTheReplicas(t *testing.T) {
 	table := statusInZones("a b c d~").Table
 	table.Settings.Replicas = 5

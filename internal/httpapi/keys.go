@@ -107,7 +107,9 @@ func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error
 	defer h.streams.Put(out)
 	for i := range items {
 		line, code := lines.next(i, &items[i].Request, results)
-		if o.Auto && code != wire.CodeSendAlone { // that one is counted when it comes again
+		if !o.Auto {
+			h.metrics.observe(time.Since(start))
+		} else if code != wire.CodeSendAlone { // that one is counted when it comes again
 			h.metrics.countKey(items[i].Request.Operation, line.Outcome, code, start)
 		}
 		if out.Result(&line) != nil {

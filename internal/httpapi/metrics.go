@@ -21,6 +21,7 @@ type metrics struct {
 	operations *prometheus.CounterVec
 	seconds    *prometheus.HistogramVec
 	watches    prometheus.Gauge
+	observe    func(time.Duration) // see Config.Observe
 
 	// The frequent ones, looked up once: by operation of a key.
 	answered [kv.Operations]prometheus.Counter
@@ -29,6 +30,7 @@ type metrics struct {
 
 func newMetrics(cfg Config, limiter *httpio.Limiter) *metrics {
 	m := &metrics{
+		observe: cfg.Observe,
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "kvorum_operations_total", Help: "Requests of clients, by what became of them.",
 		}, []string{"operation", "outcome", "code"}),
@@ -65,7 +67,9 @@ func (m *metrics) countKey(op kv.Operation, outcome wire.Outcome, code wire.Code
 	} else {
 		m.operations.WithLabelValues(op.String(), string(outcome), httpio.CodeLabel(code)).Inc()
 	}
-	m.took[op].Observe(time.Since(start).Seconds())
+	took := time.Since(start)
+	m.took[op].Observe(took.Seconds())
+	m.observe(took)
 }
 
 // countOther counts any other request.
@@ -76,7 +80,16 @@ func (m *metrics) countOther(operation string, err error, start time.Time) {
 		outcome, code = failed.Outcome(), failed.Code
 	}
 	m.operations.WithLabelValues(operation, string(outcome), httpio.CodeLabel(code)).Inc()
-	m.seconds.WithLabelValues(operation).Observe(time.Since(start).Seconds())
+	took := time.Since(start)
+	m.seconds.WithLabelValues(operation).Observe(took.Seconds())
+	switch operation {
+	case "key", "transaction", "list", "delete-prefix":
+		m.observe(took)
+	case "batch":
+		if err != nil { // otherwise its handler has counted each operation
+			m.observe(took)
+		}
+	}
 }
 
 // metricsHandler replies with the metrics for Prometheus.

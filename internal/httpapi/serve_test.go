@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -24,7 +25,8 @@ func TestCallerIsRefusedBeforeItsBodyIsRead(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	secured := auth.New(auth.Config{AdminTokens: []string{"admin"}}, nil, log)
 	s := New(Config{
-		Auth: secured, Service: secured.Wrap(nil), Cluster: noCluster{},
+		Observe: func(time.Duration) {},
+		Auth:    secured, Service: secured.Wrap(nil), Cluster: noCluster{},
 		MaxRequests: 1, Budget: budget.New(1), Registerer: prometheus.NewRegistry(), Logger: log,
 	})
 	for _, r := range s.routes() {

@@ -41,7 +41,8 @@ type Config struct {
 	HostsEverywhere bool
 
 	Registerer prometheus.Registerer
-	Gatherer   prometheus.Gatherer // behind /metrics
+	Gatherer   prometheus.Gatherer      // behind /metrics
+	Observe    func(took time.Duration) // is called for each operation on keys
 	Logger     *slog.Logger
 }
 

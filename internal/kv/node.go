@@ -38,6 +38,15 @@ type NodeDetails struct {
 	Slots []SlotUsage `json:"slots"`
 	// FindingSeconds says for how long the node has seen each finding, by its ID.
 	FindingSeconds map[string]float64 `json:"finding_seconds"`
+	History        []Sample           `json:"history"` // the oldest first
+}
+
+// Sample describes a server in the time since the sample before.
+type Sample struct {
+	AgeMillis int64   `json:"age_ms"`           // not a time of day, since clocks differ
+	Rate      float64 `json:"rate"`             // operations per second that clients have sent to this server
+	P99Micros int64   `json:"p99_us,omitempty"` // of these operations; 0 without any
+	Bytes     uint64  `json:"bytes"`            // as the memory quota counts them
 }
 
 // SlotUsage says how much one replica has of a slot, and how much it was used.

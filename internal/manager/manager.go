@@ -16,9 +16,10 @@ type Config struct {
 	Shards    Shards
 	Leaders   Leaders
 
-	Host     Host            // nil: a standalone router
-	Node     string          // the name of this node or router
-	NotReady func() []string // why this server should get no requests, apart from its replicas
+	Host     Host               // nil: a standalone router
+	Node     string             // the name of this node or router
+	NotReady func() []string    // why this server should get no requests, apart from its replicas
+	History  func() []kv.Sample // of this server
 
 	RequestTimeout time.Duration // of one change
 	LeaderWait     time.Duration // how long a request may wait for an election
@@ -104,7 +105,7 @@ func New(cfg Config) *Manager {
 	if cfg.Host != nil {
 		started := time.Now()
 		splits.divide = m.Shards.divideFor
-		m.Agent = &Agent{dir: dir, host: cfg.Host, planner: m.Planner, node: cfg.Node, started: started, notReady: cfg.NotReady}
+		m.Agent = &Agent{dir: dir, host: cfg.Host, planner: m.Planner, node: cfg.Node, started: started, notReady: cfg.NotReady, history: cfg.History}
 		m.Registrar = &Registrar{dir: dir, shards: shards, started: started, timeout: timeout, replaceAfter: cfg.ReplaceAfter, log: log}
 		splitter := &splitter{dir: dir, shards: shards, timeout: timeout, log: log}
 		balancer := &balancer{dir: dir, shards: shards, host: cfg.Host, observer: observer, splits: splits, timeout: timeout, log: log, moves: leaderMoves{}}
@@ -112,6 +113,9 @@ func New(cfg Config) *Manager {
 	}
 	m.Status = &Status{dir: dir, local: m.Agent}
 	m.Overviews = &Overviews{dir: dir, status: m.Status, planner: m.Planner}
+	if cfg.Host == nil {
+		m.Overviews.routerHistory = cfg.History
+	}
 	return m
 }
 

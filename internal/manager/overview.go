@@ -27,6 +27,10 @@ type Overview struct {
 	Survival string              `json:"survival"` // which failures the cluster survives, for people
 	Plan     wire.PlacementPlan  `json:"plan"`
 	Findings []diagnosis.Finding `json:"findings,omitempty"`
+
+	ServesAllKeys bool `json:"serves_all_keys"`
+	// History has the nodes that answer, by name. A router adds itself, with the name "".
+	History map[string][]kv.Sample `json:"history,omitempty"`
 }
 
 type shardOverview struct {
@@ -42,6 +46,8 @@ type Overviews struct {
 	dir     Directory
 	status  *Status
 	planner *Planner
+
+	routerHistory func() []kv.Sample // nil in a node
 
 	latest await.Shared[*Overview]
 	// Only the request that makes latest uses these.
@@ -104,12 +110,26 @@ func (v *Overviews) makeOverview(ctx context.Context) *Overview {
 	o := &Overview{
 		Table: status.Table, Nodes: diagnosis.Nodes(status), Plan: plan, Survival: diagnosis.Survival(status),
 		Slots: v.loads.note(details, time.Now()), Findings: diagnosis.Findings(status, plan),
+		ServesAllKeys: diagnosis.ServesAllKeys(status), History: v.history(details),
 	}
 	for _, shard := range status.Shards {
 		o.Shards = append(o.Shards, overviewOfShard(shard))
 	}
 	v.setAges(o.Findings, details)
 	return o
+}
+
+func (v *Overviews) history(details []kv.NodeDetails) map[string][]kv.Sample {
+	all := map[string][]kv.Sample{}
+	for _, node := range details {
+		if len(node.History) > 0 {
+			all[node.Name] = node.History
+		}
+	}
+	if v.routerHistory != nil {
+		all[""] = v.routerHistory()
+	}
+	return all
 }
 
 // setAges says for how long each finding has been true. Nodes know that of their own findings,

@@ -200,3 +200,11 @@ func ParseSlotFunction(name string) (SlotFunction, error) { return store.ParseSl
 
 // DefaultTuning is what the flags default to.
 func DefaultTuning() Tuning { return controller.DefaultTuning() }
+
+// TemporaryTuning is for a node whose data is soon thrown away: it starts fast, with small files.
+func TemporaryTuning() Tuning {
+	tuning := DefaultTuning()
+	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
+	tuning.DiskReserveBytes, tuning.JournalBytes = 64<<10, 1<<20
+	return tuning
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/backup"
+	"github.com/kvorum/kvorum/internal/history"
 	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -45,6 +46,8 @@ type Stack struct {
 	peers   *rpc.Client
 	auth    *auth.Authorizer
 	manager *manager.Manager
+	health  *health
+	history history.Recorder
 }
 
 // NewStack connects the layers: HTTP, permissions, routing. It starts no goroutines.
@@ -60,12 +63,13 @@ func NewStack(cfg StackConfig) *Stack {
 	routing.Cluster, routing.Node, routing.Peers = peers.Self.Cluster, peers.Self.Node, s.peers
 
 	health := &health{healthConfig: cfg.health, node: routing.Node, started: time.Now()}
+	s.health = health
 	s.Router = shardrouter.New(routing)
 	s.auth = auth.New(cfg.Auth, s.Router.TokenStore(), logger)
 	s.Service = s.auth.Wrap(s.Router)
 	s.manager = manager.New(manager.Config{
 		Directory: s.Router.Directory(), Shards: s.Router.Shards(), Leaders: s.Router.Leaders(),
-		Host: cfg.host, Node: routing.Node, NotReady: health.ofServer, Splits: cfg.splits, Logger: logger,
+		Host: cfg.host, Node: routing.Node, NotReady: health.ofServer, History: s.history.Samples, Splits: cfg.splits, Logger: logger,
 		RequestTimeout: routing.RequestTimeout, LeaderWait: routing.LeaderWait, ReplaceAfter: cmp.Or(cfg.replaceAfter, DefaultReplaceAfter),
 	})
 	health.dir, health.auth, health.shardStatus = s.Router.Directory(), s.auth, s.manager.Status.Shard
@@ -73,7 +77,7 @@ func NewStack(cfg StackConfig) *Stack {
 	api := cfg.API
 	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
 	api.Backup = &backup.Coordinator{Shards: s.Router.Shards(), Directory: s.Router.Directory(), RequestTimeout: routing.RequestTimeout, ReadAttempt: routing.ReadAttempt}
-	api.Manager = s.manager
+	api.Manager, api.Observe = s.manager, s.history.Observe
 	api.ClusterName, api.Node = routing.Cluster, routing.Node
 	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, maxValueBytes, maxRequests(api.MaxRequests)
 	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, logger
@@ -90,9 +94,18 @@ func (s *Stack) Run(ctx context.Context) error {
 	loops.Go(func() { s.auth.Run(ctx) })
 	loops.Go(func() { s.manager.Run(ctx) })
 	loops.Go(func() { s.Router.Run(ctx) })
+	loops.Go(func() { s.history.Run(ctx, s.dataBytes) })
 	loops.Wait()
 	s.peers.Close()
 	return nil
+}
+
+// dataBytes is what the memory quota counts; 0 in a router.
+func (s *Stack) dataBytes() (sum uint64) {
+	for _, local := range s.health.locals() {
+		sum += local.Controller().View().DataBytes()
+	}
+	return sum
 }
 
 // stackConfig has the settings that are the same for serve, router and dev.

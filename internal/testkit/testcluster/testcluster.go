@@ -1,10 +1,9 @@
 // Package testcluster runs a small cluster inside a test, for packages that use kvorum over HTTP.
+// Unlike that of kvorumtest it has a router in front, and can run in virtual time.
 package testcluster
 
 import (
 	"context"
-	"errors"
-	"os"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica/controller"
 )
 
 // Start runs a cluster of one node with two shards until the test ends, and returns the URL of its
@@ -31,55 +29,27 @@ func StartInMemory(t testing.TB) client.Config {
 
 func start(t testing.TB, on node.Network) client.Config {
 	t.Helper()
-	config, stop, err := Open(on)
+	dev, err := node.OpenDev(t.Context(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: memdir.New(t), Shards: 2, Nodes: 1, Tuning: node.TemporaryTuning(), Version: "test", Network: on})
 	if err != nil {
 		t.Fatal("starting the cluster:", err)
 	}
 	t.Cleanup(func() {
-		if err := stop(); err != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		defer cancel()
+		if err := dev.Close(ctx); err != nil {
 			t.Error("closing the cluster:", err)
 		}
 	})
-	return config
-}
-
-// Open is Start for an Example, which has no testing.TB. A nil network means real sockets.
-func Open(on node.Network) (config client.Config, stop func() error, err error) {
-	data, err := os.MkdirTemp(memdir.Parent(), "kvorum-test-")
-	if err != nil {
-		return config, nil, err
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := dev.AwaitReady(ctx); err != nil {
+		t.Fatal("starting the cluster:", err)
 	}
-	tuning := controller.DefaultTuning()
-	tuning.DiskStallTimeout = time.Minute // a busy machine must not make outcomes unknown
-	tuning.DiskReserveBytes, tuning.JournalBytes = 64<<10, 1<<20
-	dev, err := node.OpenDev(context.Background(), node.DevConfig{Listen: "127.0.0.1:0", DataDir: data, Shards: 2, Nodes: 1, Tuning: tuning, Version: "test", Network: on})
-	if err != nil {
-		return config, nil, errors.Join(err, os.RemoveAll(data))
-	}
-	stop = func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		return errors.Join(dev.Close(ctx), os.RemoveAll(data))
-	}
-	if config.Endpoints = []string{"http://" + dev.APIAddress()}; on != nil {
+	config := client.Config{Endpoints: []string{"http://" + dev.APIAddress()}}
+	if on != nil {
 		config.Dial = on.Dial
 	}
-	if err := awaitLeaders(config); err != nil {
-		return config, nil, errors.Join(err, stop())
-	}
-	return config, stop, nil
-}
-
-// awaitLeaders lists all keys: a read of a shard waits until it has a leader.
-func awaitLeaders(config client.Config) error {
-	c, err := client.New(config)
-	if err != nil {
-		return err
-	}
-	for _, failure := range c.List(context.Background(), client.ListOptions{}) {
-		err = errors.Join(err, failure)
-	}
-	return errors.Join(err, c.Close())
+	return config
 }
 
 // Connect returns a client that is closed when the test ends.

@@ -1,0 +1,38 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// readyPause is the time between two checks of a server that is starting.
+const readyPause = 20 * time.Millisecond
+
+// AwaitReady waits until /v1/health/ready would answer 200. It returns the error that ends the
+// node, or that of ctx with what is still missing.
+func (n *Node) AwaitReady(ctx context.Context) error { return n.stack.awaitReady(ctx, n.Wait) }
+
+// AwaitReady waits until every shard has a leader and every replica is ready. Its errors are those
+// of Node.AwaitReady.
+func (d *Dev) AwaitReady(ctx context.Context) error { return d.router.stack.awaitReady(ctx, d.Wait) }
+
+func (s *Stack) awaitReady(ctx context.Context, awaitFailure func(context.Context) error) error {
+	for {
+		// The check has timeouts of its own. If ctx ended it, it would give wrong reasons.
+		reasons := s.health.NotReady(context.WithoutCancel(ctx))
+		if len(reasons) == 0 {
+			return nil
+		}
+		pause, cancel := context.WithTimeout(ctx, readyPause)
+		err := awaitFailure(pause)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("%s: %w", strings.Join(reasons, "; "), context.Cause(ctx))
+		}
+	}
+}
