@@ -13,7 +13,10 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-const healthy = "The cluster is healthy"
+const (
+	healthy   = "The cluster is healthy"
+	allServed = "All keys are still served"
+)
 
 // hasReplicasOn is true of a plan with so many nodes, in which only leaders still have to move.
 func hasReplicasOn(nodes int) func(wire.PlacementPlan) bool {
@@ -70,6 +73,7 @@ func showLossOfMajority(b *browsertest.Browser, c *cluster) {
 	b.ClickText("Cluster")
 	b.WaitText("a majority of the replicas must be up, and those on n2, n3 are not")
 	b.WaitNoText("Remove node")
+	b.WaitNoText(allServed)
 	b.ClickText("Operations")
 	showRebalance(b, "until it has a leader")
 	c.stop("n1")
@@ -111,8 +115,8 @@ func mendLostNode(b *browsertest.Browser, c *cluster) {
 	b.WaitText("Node n4 does not answer")
 	b.Wait(`/Failure for at least [1-9]/.test(document.body.innerText)`)
 	b.WaitText("Remove node n4…")
+	b.WaitText(allServed)
 	b.Viewport(1280, 1320)
-	b.Screenshot("console-cluster")
 	b.ClickText("Remove node n4…")
 	b.WaitTextIn("dialog", "will be copied")
 	b.Viewport(1000, 560)

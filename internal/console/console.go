@@ -3,7 +3,7 @@
 // The scripts in files/ are ES modules that browsers run as they are: there is no build step.
 // main.js starts the page and chooses one of the views cluster.js, data.js and operations.js. A
 // view is a function from state to elements, and dom.js makes the page equal to its result. api.js
-// has all requests; their handlers are in shardrouter/console.go.
+// has all requests; their handlers are in internal/httpapi.
 package console
 
 import (

@@ -15,21 +15,22 @@ func TestDataView(t *testing.T) {
 	t.Parallel()
 	browser := browsertest.Start(t)
 	c := startCluster(t, node.Config{ShardCount: 2})
-	browser.Open(c.url + "/console#data")
 	for _, part := range []struct {
 		name string
 		run  func(*testing.T, *browsertest.Browser, *cluster)
 	}{
 		{"follows changes", followsChanges},
+		{"has a link for each key", linksToKeys},
 		{"keeps the write of another client", keepsOtherWrite},
 		{"creates, expires and deletes by keyboard", worksByKeyboard},
 		{"changes no byte", changesNoByte},
 		{"shows a part of long keys and values", showsPartOfLongData},
 		{"shows a failure after the dialog was closed", showsLateFailure},
+		{"pages through folders of both kinds", pagesThroughFolders},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			b := browser.For(t)
-			b.Reload()
+			openFresh(b, c.url+"/console#data")
 			b.WaitText("Changes appear as they happen")
 			part.run(t, b, c)
 		})
@@ -38,18 +39,29 @@ func TestDataView(t *testing.T) {
 
 func followsChanges(t *testing.T, b *browsertest.Browser, c *cluster) {
 	c.put(t, "settings:theme", "light")
+	toggleFolder(b, "settings:")
 	b.WaitTextIn(".keys", "light")
 	c.put(t, "settings:theme", "dark")
 	b.WaitTextIn(".keys", "dark")
 	c.put(t, "user:ada", `{"name":"Ada","id":12345678901234567891,"roles":["admin"]}`)
 	c.put(t, "user:bob", `<b>Bob</b>`)
+	c.put(t, "files/2030/report.txt", "All is well.")
+	c.put(t, "files/logo.png", "\x89PNG")
+	toggleFolder(b, "files/")
+	b.WaitTextIn(".keys", "logo.png")
+	toggleFolder(b, "user:")
 	b.WaitTextIn(".keys", "<b>Bob</b>")
 	b.WaitTextIn(".changes", "put user:bob")
-	b.ClickText("user:ada")
+	b.ClickText("ada")
 	b.ClickText("JSON")
 	b.Wait(`document.querySelector('textarea').value.includes('\n  "id": 12345678901234567891,\n')`)
 	b.Dark(true)
 	b.Screenshot("console-data")
+	_, err := c.kv.Delete(t.Context(), "files/2030/report.txt")
+	check(t, err)
+	waitRows(b, "files/", "logo.png", "settings:", "theme", "user:", "ada", "bob")
+	toggleFolder(b, "user:")
+	waitRows(b, "files/", "logo.png", "settings:", "theme", "user:")
 }
 
 func keepsOtherWrite(t *testing.T, b *browsertest.Browser, c *cluster) {
@@ -107,6 +119,7 @@ func worksByKeyboard(t *testing.T, b *browsertest.Browser, c *cluster) {
 // changesNoByte saves values that a text field or a JSON parser would change, under keys that a
 // browser would change in a path.
 func changesNoByte(t *testing.T, b *browsertest.Browser, c *cluster) {
+	b.ClickText("List")
 	for _, test := range []struct{ key, shown, value, format string }{
 		{"a/../b", "a/../b", "one\r\ntwo", "Hex"},
 		{"k\xff\x00", `"k\xff\x00"`, "\x00\xfe\xff", "Hex"},
@@ -136,6 +149,7 @@ func changesNoByte(t *testing.T, b *browsertest.Browser, c *cluster) {
 func showsPartOfLongData(t *testing.T, b *browsertest.Browser, c *cluster) {
 	key, value := "long:"+strings.Repeat("k", 1000)+":end", strings.Repeat("\n", 2500)
 	c.put(t, key, value)
+	b.ClickText("List")
 	b.WaitTextIn(".keys", "k…k")
 	b.ClickText(":end")
 	b.WaitTextIn(".editor h2", key)

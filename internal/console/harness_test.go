@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -30,8 +29,7 @@ type cluster struct {
 // startCluster starts the node n1.
 func startCluster(t *testing.T, config node.Config) *cluster {
 	config.Cluster, config.Version, config.Listen, config.PeerListen = "demo", "test", "127.0.0.1:0", "127.0.0.1:0"
-	config.DrainTime, config.Tuning = 1, controller.DefaultTuning()
-	config.Tuning.DiskReserveBytes, config.Tuning.JournalBytes = 64<<10, 1<<20
+	config.DrainTime, config.Tuning = 1, node.TemporaryTuning()
 	c := &cluster{t: t, config: config, nodes: map[string]*node.Node{}}
 	c.config.DataDir = memdir.New(t)
 	c.start("n1") // it creates the cluster

@@ -44,6 +44,7 @@ func TestLargeCluster(t *testing.T) {
 		b.WaitTextIn("h1", page)
 		b.Wait(`document.querySelector('td') && document.documentElement.scrollWidth <= 390`)
 	}
+	b.ClickText("List")
 	b.ClickText("Next")
 	b.WaitText("key:00050y")
 	b.WaitNoText("key:00049x")

@@ -21,11 +21,12 @@ func TestConsoleShowsWhatTheTokenAllows(t *testing.T) {
 	c := startSecured(t)
 	c.put(t, "app:color", "blue")
 	c.put(t, "other", "private")
-	b.Open(c.url + "/console")
+	b.Open(c.url + "/console#data?key=other")
 	signIn(b, "kvt_a_b")
 	b.WaitText("The token is unknown")
 
 	signIn(b, c.token("reader", wire.Permissions{Read: []string{"app:"}}))
+	b.WaitText("You may not read the key other")
 	b.ClickText("app:color")
 	b.WaitText("Revision (ETag) 1")
 	for _, text := range []string{"Cluster", "Operations", "private", "Save", "Delete", "New key"} {
@@ -42,6 +43,8 @@ func TestConsoleShowsWhatTheTokenAllows(t *testing.T) {
 	b.WaitText("Your sign-in has ended")
 
 	signIn(b, c.token("operator", wire.Permissions{Admin: true}))
+	b.WaitTextIn(".editor h2", "app:color") // the link outlasts the sign-in
+	b.ClickText("Cluster")
 	b.WaitText(healthy)
 	b.Reload()
 	b.ClickText("Operations")

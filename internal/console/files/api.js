@@ -1,6 +1,6 @@
 // Requests to the node, and the user who is signed in.
 
-import { fromJSON, fromText, toURL } from './bytes.js'
+import { fromJSON, fromText, toQuery, toURL } from './bytes.js'
 import { redraw } from './dom.js'
 
 const signInPath = '/console/api/sign-in'
@@ -84,13 +84,14 @@ export function rowOf(json) {
   return { key: fromJSON(json, 'key'), value: fromJSON(json, 'value'), revision: json.revision, expires, deadline: json.expires_at }
 }
 
-// list returns rows in the order of their keys, and a cursor if there may be more.
-export async function list(prefix, limit, cursor) {
-  const query = `prefix=${toURL(prefix)}&limit=${limit}` + (cursor ? '&cursor=' + encodeURIComponent(cursor) : '')
+// list returns rows in the order of their keys, and a cursor if there may be more. range has the
+// bytes of prefix, and perhaps of start and delimiter. The row of a common prefix has only a key.
+export async function list(range, limit) {
+  const query = `${toQuery(range)}&limit=${limit}`
   const rows = lines(await send('GET', '/v1/kv?' + query))
   const end = rows.pop()
   if (!end.complete) throw new Error(end.problem?.detail ?? 'the listing was cut off: try again')
-  return { rows: rows.map(rowOf), cursor: end.cursor }
+  return { rows: rows.map(json => json.prefix || json.prefix_base64 ? { key: fromJSON(json, 'prefix') } : rowOf(json)), cursor: end.cursor }
 }
 
 // isUpToDate reports whether the node can confirm with all shards that it has their newest data.
@@ -100,7 +101,7 @@ export function isUpToDate(prefix, timeout) {
 
 // get and write keep the key out of the path, where browsers would change keys such as "..".
 export async function get(key) {
-  return (await list(key, 1)).rows.find(row => row.key === key)
+  return (await list({ prefix: key }, 1)).rows.find(row => row.key === key)
 }
 
 // write executes one operation of a batch, and returns the new revision.

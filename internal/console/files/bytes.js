@@ -48,7 +48,12 @@ export function abridged(bytes) {
   return (characters.length > 100 ? [...characters.slice(0, 60), '…', ...characters.slice(-30)] : characters).join('')
 }
 
-export const toURL = bytes => bytes.replace(/\W/g, byte => '%' + hex(byte))
+export const toURL = bytes => bytes.replace(/[^\w:/.-]/g, byte => '%' + hex(byte))
+const fromURL = text => text.replace(/%([0-9a-f]{2})/gi, (_, digits) => fromHex(digits))
+
+// toQuery leaves out empty values. URLSearchParams would change bytes that are not UTF-8.
+export const toQuery = values => Object.entries(values).filter(([, bytes]) => bytes).map(([name, bytes]) => `${name}=${toURL(bytes)}`).join('&')
+export const fromQuery = query => Object.fromEntries([...query.matchAll(/(\w+)=([^&]*)/g)].map(([, name, text]) => [name, fromURL(text)]))
 
 export function toHex(bytes) {
   return Array.from(bytes, (byte, i) => hex(byte) + (i % 16 === 15 ? '\n' : ' ')).join('').trimEnd()

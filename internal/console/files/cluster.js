@@ -5,7 +5,8 @@ import { propose } from './dialog.js'
 import { h } from './dom.js'
 import { findingsView, jobsView } from './findings.js'
 import { counted, number, sentence, size } from './format.js'
-import { overview, placementOf, total, withOverview } from './overview.js'
+import { graphsView } from './graphs.js'
+import { isOld, overview, placementOf, total, withOverview } from './overview.js'
 import { slotMapView } from './slotmap.js'
 import { table } from './widgets.js'
 
@@ -17,9 +18,10 @@ export const clusterView = () => withOverview(() => [
     counted(overview.nodes.length, 'node'), counted(overview.shards.length, 'shard'), counted(total('keys'), 'key'),
     size(total('bytes')), `${number(total('load'))} operations/s`,
   ].join(' · ')),
-  survivalView(),
+  availabilityView(),
   findingsView(),
   jobsView(),
+  graphsView(),
   h('section.card',
     h('div.heading', h('h2', 'Nodes'), h('div.legend', 'Replica of a shard:',
       Object.entries(roles).map(([role, text]) => h('span', h('span.replica.' + role), text)))),
@@ -27,9 +29,12 @@ export const clusterView = () => withOverview(() => [
   h('div.columns', shardsView(), slotMapView()),
 ])
 
-function survivalView() {
+function availabilityView() {
   const zone = overview.table.settings?.leader_zone
   const texts = [overview.survival, zone && `leaders shall be in zone ${zone}`].filter(Boolean)
+  if (overview.serves_all_keys && !isOld() && overview.nodes.some(node => node.ready !== 'yes')) {
+    return h('p.box.good', h('strong', 'All keys are still served.'), ' Each shard has a leader and a majority. ', texts.map(sentence).join(' '))
+  }
   return texts.length > 0 && h('p', texts.map(sentence).join(' '))
 }
 

@@ -1,23 +1,24 @@
-// The view "Data": one page of the keys with a prefix, which a watch keeps up to date.
+// The view "Data": one page of the keys with a prefix, which a watch keeps up to date. The
+// address of the page names the prefix and the open key: #data?prefix=user:&key=user:ada.
 
-import { deletePrefix, isFinal, isUpToDate, list, mayRead, mayWrite, readablePrefixes, rowOf, subscribe, usageOf } from './api.js'
-import { abridged, beginning, fromJSON, fromText, printable, toText, toURL } from './bytes.js'
+import { deletePrefix, isFinal, isUpToDate, mayRead, mayWrite, readablePrefixes, rowOf, subscribe, usageOf } from './api.js'
+import { abridged, fromJSON, fromQuery, fromText, printable, toQuery, toText, toURL } from './bytes.js'
 import { closeDialog, propose } from './dialog.js'
 import { h, redraw } from './dom.js'
-import { editorView, noteChange, openKey, openNewKey, timeLeft } from './editor.js'
+import { editorView, noteChange, openedKey, openKey, openNewKey, timeLeft } from './editor.js'
 import { counted, number, size } from './format.js'
-import { button, errorBox, field, table } from './widgets.js'
+import { applyChange, foldersOf, loadList, loadTree } from './tree.js'
+import { button, choice, errorBox, field, table } from './widgets.js'
 
-const pageSize = 50
 const shownChanges = 10
-const previewLength = 120 // bytes
 const checkInterval = 5000 // ms
 const reloadPause = 300 // ms; many changes in this time cause one listing
 
 const state = {
   input: '', prefix: '', // as typed, and as bytes when it was submitted
-  pages: [{ after: '' }], // up to the open one: their cursors, and the last key before each
-  rows: null, cursor: null, error: null,
+  layout: 'Tree', open: new Set(), // of folders
+  starts: [''], // of the pages up to the open one
+  page: null, error: null,
   loading: null, // the latest listing, until it has ended
   follow: true, live: false, changes: [], stopWatch: null, reloadTimer: null,
   upToDate: true, checkTimer: null,
@@ -25,13 +26,51 @@ const state = {
 
 // followData loads the open page and keeps it up to date. It returns a function that ends this.
 export function followData() {
-  if (mayRead(state.prefix)) start()
-  else find(readablePrefixes()[0])
+  readAddress()
+  if (!mayRead(state.prefix)) {
+    const readable = readablePrefixes().map(fromText)
+    setPrefix(readable.find(prefix => openedKey()?.startsWith(prefix)) ?? readable[0])
+    updateAddress()
+  }
+  start()
   return stop
 }
 
+// openDataLink follows a change of the address while this view is open.
+export function openDataLink() {
+  const before = state.prefix
+  readAddress()
+  if (state.prefix === before) load()
+  else start()
+  redraw()
+}
+
+const linkTo = (prefix, key) => '#data?' + toQuery({ prefix, key })
+
+function updateAddress() {
+  if (location.hash.startsWith('#data')) history.replaceState(null, '', linkTo(state.prefix, openedKey()))
+}
+
+// readAddress changes nothing for a plain #data, so the view stays as the user has left it.
+function readAddress() {
+  if (location.hash.startsWith('#data?')) {
+    const { prefix = '', key } = fromQuery(location.hash)
+    if (prefix !== state.prefix) setPrefix(prefix)
+    if (key !== openedKey()) {
+      openKey(key)
+      for (const folder of foldersOf(key ?? '')) state.open.add(folder)
+    }
+  }
+  updateAddress()
+}
+
+function setPrefix(prefix) {
+  Object.assign(state, { prefix, input: toText(prefix) ?? '', starts: [''], page: null, changes: [] })
+}
+
 function find(input) {
-  Object.assign(state, { input, prefix: fromText(input), pages: [{ after: '' }], rows: null, cursor: null, changes: [] })
+  setPrefix(fromText(input))
+  history.pushState(null, '', linkTo(state.prefix, openedKey()))
   start()
 }
 
@@ -67,10 +106,8 @@ function stop() {
 }
 
 async function load() {
-  const loading = state.loading = list(state.prefix, pageSize, state.pages.at(-1).cursor)
-  const result = await loading.then(
-    ({ rows, cursor }) => ({ rows: rows.map(summary), cursor, error: null }),
-    error => ({ rows: null, cursor: null, error }))
+  const loading = state.loading = (state.layout === 'Tree' ? loadTree : loadList)(state.prefix, state.starts.at(-1), state.open)
+  const result = await loading.then(page => ({ page, error: null }), error => ({ page: null, error }))
   if (state.loading === loading) Object.assign(state, result, { loading: null })
   redraw()
 }
@@ -83,10 +120,6 @@ function loadSoon() {
   }, reloadPause)
 }
 
-function summary({ value, ...row }) {
-  return { ...row, bytes: value.length, preview: toText(beginning(value, previewLength)) }
-}
-
 function addChange(kind, key) {
   state.changes = [{ kind, key, at: new Date() }, ...state.changes.slice(0, shownChanges - 1)]
 }
@@ -95,30 +128,18 @@ function changed(event, kind) {
   const row = rowOf(event)
   addChange(kind, row.key)
   noteChange(row)
-  if (state.loading || !state.rows) return loadSoon()
-  const at = state.rows.findIndex(shown => shown.key === row.key)
-  const isOnPage = row.key > state.pages.at(-1).after && (!state.cursor || row.key <= state.rows.at(-1).key)
-  if (at >= 0 && kind === 'put') {
-    if (row.revision > state.rows[at].revision) state.rows[at] = summary(row)
-  } else if (isOnPage) {
-    loadSoon()
-  }
+  if (state.loading || !state.page || !applyChange(state.page, row, kind === 'put')) loadSoon()
 }
 
-function turnTo(pages) {
-  state.pages = pages
+function turnTo(starts) {
+  state.starts = starts
   return load()
 }
 
 const amount = ({ complete, keys, bytes }) => `${complete ? '' : 'more than '}${counted(keys, 'key')} with ${size(bytes)}`
 
 function largestGroups(usage) {
-  function show(prefix) {
-    closeDialog()
-    find(toText(prefix))
-    location.hash = '#data'
-  }
-  const name = prefix => toText(prefix) === null ? h('code', abridged(prefix)) : button(abridged(prefix), () => show(prefix), 'key')
+  const name = prefix => h('a.key', { href: linkTo(prefix, openedKey()), onclick: closeDialog }, abridged(prefix))
   return table(['Prefix', 'Keys', 'Memory', 'Share'], usage.largest.map(group => [
     name(fromJSON(group, 'prefix')), number(group.keys), size(group.bytes), h('progress', { value: group.bytes / usage.bytes }),
   ]))
@@ -144,7 +165,7 @@ const deleteAll = prefix => ({
   },
   async run() {
     const { deleted, complete, problem } = await deletePrefix(prefix)
-    turnTo(state.pages.slice(0, 1))
+    turnTo([''])
     if (!complete) throw new Error(`Deleted at least ${counted(deleted, 'key')}, but not all. Repeat it for the rest: ${problem.detail}`)
     return 'The keys are deleted.' // deleted does not count those of an attempt that the browser repeated
   },
@@ -155,26 +176,57 @@ export const dataView = () => [
   h('form.row', { onsubmit: () => find(state.input) },
     field('Keys that begin with', state, 'input', { type: 'search' }),
     h('button.primary', 'Find'),
-    readablePrefixes().some(prefix => mayWrite(fromText(prefix))) && button('New key', () => openNewKey(state.input)),
-    state.rows?.length > 0 && button('Memory use…', () => propose(memoryUse(state.prefix))),
-    state.prefix !== '' && mayWrite(state.prefix) && state.rows?.length > 0 && button('Delete all found…', () => propose(deleteAll(state.prefix)))),
+    readablePrefixes().some(prefix => mayWrite(fromText(prefix))) && button('New key', () => { openNewKey(state.input); updateAddress() }),
+    state.page?.rows.length > 0 && button('Memory use…', () => propose(memoryUse(state.prefix))),
+    state.prefix !== '' && mayWrite(state.prefix) && state.page?.rows.length > 0 && button('Delete all found…', () => propose(deleteAll(state.prefix)))),
   !mayRead('') && h('div.row', h('span.muted', 'You may read:'), readablePrefixes().map(prefix => button(prefix, () => find(prefix)))),
-  h('div.columns', keysView(), h('div', editorView(load), changesView())),
+  h('div.columns', keysView(), h('div', editorView(() => { updateAddress(); load() }), changesView())),
 ]
 
 function keysView() {
-  const { rows, pages, cursor } = state
-  const cells = row => [
-    button(abridged(row.key), () => openKey(row.key), 'key'),
+  const { page, starts } = state
+  const turn = (text, possible, to) => h('button', { type: 'button', disabled: !possible, onclick: () => turnTo(to) }, text)
+  function setLayout(layout) {
+    state.layout = layout
+    return turnTo([''])
+  }
+  return h('section.card.keys',
+    h('div.heading', h('h2', pathView()), h('div.heading',
+      (starts.length > 1 || page?.next) && h('div',
+        turn('Previous', starts.length > 1, starts.slice(0, -1)), ` Page ${starts.length} `,
+        turn('Next', page?.next && page.start === starts.at(-1), [...starts, page?.next])),
+      choice('Layout', ['Tree', 'List'], state.layout, setLayout))),
+    errorBox(state.error),
+    page?.rows.length > 0 ? table(['Key', 'Value', 'Size', 'Expires'], tableRows(page, 0)) : !state.error && h('p.muted', page ? 'No keys found.' : 'Loading…'))
+}
+
+// pathView links to the folders above the prefix.
+function pathView() {
+  return [...new Set(['', ...foldersOf(state.prefix), state.prefix])].map((prefix, i, all) => {
+    const name = i === 0 ? 'Keys' : abridged(prefix.slice(all[i - 1].length))
+    return [i > 0 && ' › ', prefix !== state.prefix && mayRead(prefix) ? h('a', { href: linkTo(prefix, openedKey()) }, name) : name]
+  })
+}
+
+function tableRows(page, depth) {
+  const indented = element => h('div.branch', Array.from({ length: depth }, () => h('span.indent')), element)
+  const name = ({ key }) => abridged((depth > 0 && key.slice(page.prefix.length)) || key)
+  const keyRow = row => [
+    indented(h('a.key', { href: linkTo(state.prefix, row.key), 'aria-current': row.key === openedKey() && 'true' }, name(row))),
     h('span.preview', row.preview ?? h('em', 'binary')), size(row.bytes), timeLeft(row),
   ]
-  const turn = (text, possible, to) => h('button', { type: 'button', disabled: !possible, onclick: () => turnTo(to()) }, text)
-  return h('section.card.keys',
-    h('div.heading', h('h2', 'Keys'), h('div',
-      turn('Previous', pages.length > 1, () => pages.slice(0, -1)), ` Page ${pages.length} `,
-      turn('Next', cursor, () => cursor === pages.at(-1).cursor ? pages : [...pages, { cursor, after: rows.at(-1).key }]))),
-    errorBox(state.error),
-    rows?.length > 0 ? table(['Key', 'Value', 'Size', 'Expires'], rows.map(cells)) : !state.error && h('p.muted', rows ? 'No keys found.' : 'Loading…'))
+  const folderRows = row => [
+    [indented(h('button.key.folder', { type: 'button', 'aria-expanded': String(state.open.has(row.key)), onclick: () => toggleFolder(row.key) }, name(row))), '', '', ''],
+    ...row.page && state.open.has(row.key) ? tableRows(row.page, depth + 1) : [],
+  ]
+  const rows = page.rows.flatMap(row => row.isFolder ? folderRows(row) : [keyRow(row)])
+  if (depth > 0 && page.next) rows.push([indented(h('a', { href: linkTo(page.prefix, openedKey()) }, 'All keys of this folder…')), '', '', ''])
+  return rows
+}
+
+function toggleFolder(folder) {
+  if (!state.open.delete(folder)) state.open.add(folder)
+  return load()
 }
 
 function changesView() {
@@ -188,5 +240,5 @@ function changesView() {
       : !mayRead(state.prefix) ? h('p.muted', 'Choose keys that you may read.')
       : state.live && state.upToDate ? h('p.muted', 'Changes appear as they happen.')
       : h('p.box.warning', 'Not connected to all shards. The keys may be out of date.'),
-    h('ul', state.changes.map(({ at, kind, key }) => h('li', h('span.muted', at.toLocaleTimeString()), ` ${kind} `, h('code', abridged(key))))))
+    h('ul', state.changes.map(({ at, kind, key }) => h('li', h('span.muted', at.toLocaleTimeString()), ` ${kind} `, key && h('a.key', { href: linkTo(state.prefix, key) }, abridged(key))))))
 }

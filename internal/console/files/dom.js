@@ -48,8 +48,10 @@ function updateText(old, child) {
   return old
 }
 
+const createElement = tag => ['svg', 'path'].includes(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag)
+
 function updateElement(old, { tag, attributes, children }) {
-  const element = old?.localName === tag ? old : document.createElement(tag)
+  const element = old?.localName === tag ? old : createElement(tag)
   const before = drawnAttributes.get(element) ?? {}
   updateChildren(element, children) // first, because the value of a select needs its options
   for (const name in { ...before, ...attributes }) {

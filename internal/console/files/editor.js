@@ -73,13 +73,20 @@ async function attempt(e, action) {
 
 const mayDiscard = () => !editor?.unsaved || confirm('Discard your changes to the value?')
 
-export const openKey = key => mayDiscard() && load(key)
+export const openedKey = () => editor?.key
+
+// openKey closes the editor if there is no key.
+export function openKey(key) {
+  if (!mayDiscard()) return
+  if (key) load(key)
+  else editor = null
+}
 
 async function load(key) {
   const e = editor = newEditor({ key })
   await attempt(e, async () => {
     e.row = await get(key)
-    if (!e.row) throw new Error('this key does not exist any more')
+    if (!e.row) throw new Error('this key does not exist')
     e.value = e.row.value
     showAs(e, toText(e.value) === null ? 'Hex' : 'Text')
   })
@@ -143,16 +150,18 @@ const deleteKey = (e, onWritten) => ({
   },
 })
 
-export function editorView(onWritten) {
+// editorView calls onChange after a write, and when the editor closes.
+export function editorView(onChange) {
   const e = editor
-  if (!e || (e.key && !mayRead(e.key))) return null
+  if (!e) return null
+  if (e.key && !mayRead(e.key)) return errorBox(new Error(`you may not read the key ${printable(e.key)}`))
   const writable = !e.key || mayWrite(e.key)
-  return h('form.card.editor', { tabindex: -1, onsubmit: () => attempt(e, () => save(e)).then(onWritten) },
-    h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => { if (mayDiscard()) editor = null })),
+  return h('form.card.editor', { tabindex: -1, onsubmit: () => attempt(e, () => save(e)).then(onChange) },
+    h('div.heading', h('h2', e.key ? h('code', printable(e.key)) : 'New key'), button('Close', () => { openKey(); onChange() })),
     (e.row || !e.key) && h('div', valueView(e, writable), writable && h('div.row',
       field('Expires in or at', e, 'ttl', { readonly: e.busy, placeholder: e.row?.expires || e.row?.deadline ? 'as before; 30s, 7d, never' : 'never; 7d, 2030-01-31T18:00:00Z' }),
       h('button.primary', e.busy ? 'Saving…' : 'Save'),
-      e.row && button('Delete…', () => propose(deleteKey(e, onWritten))))),
+      e.row && button('Delete…', () => propose(deleteKey(e, onChange))))),
     errorBox(e.error),
     !e.busy && e.newestRevision > e.row?.revision
       ? h('div.box.warning', h('p', 'This key was changed or deleted after you opened it.'), button('Discard this and load it again', () => load(e.key)))

@@ -10,6 +10,11 @@ export function size(bytes) {
   return `${(bytes / 1024 ** power).toFixed(power ? 1 : 0)} ${units[power]}`
 }
 
+export function latency(microseconds) {
+  const [unit, divisor] = microseconds < 1e6 ? ['ms', 1e3] : ['s', 1e6]
+  return `${Number((microseconds / divisor).toPrecision(2))} ${unit}`
+}
+
 const secondsOf = { d: 86400, h: 3600, min: 60, m: 60, s: 1 }
 
 // duration rounds down.

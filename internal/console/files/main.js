@@ -2,7 +2,7 @@
 
 import { loadUser, readablePrefixes, signIn, signOut, user, userEvents } from './api.js'
 import { clusterView } from './cluster.js'
-import { dataView, followData } from './data.js'
+import { dataView, followData, openDataLink } from './data.js'
 import { closeDialog } from './dialog.js'
 import { h, mount, redraw } from './dom.js'
 import { operationsView } from './operations.js'
@@ -12,15 +12,17 @@ import { button, errorBox, field } from './widgets.js'
 const isAdmin = () => user.permissions.admin
 const pages = [
   { hash: '#cluster', title: 'Cluster', allowed: isAdmin, view: clusterView, follow: followOverview },
-  { hash: '#data', title: 'Data', allowed: () => readablePrefixes().length > 0, view: dataView, follow: followData },
+  { hash: '#data', title: 'Data', allowed: () => readablePrefixes().length > 0, view: dataView, follow: followData, openLink: openDataLink },
   { hash: '#operations', title: 'Operations', allowed: isAdmin, view: operationsView, follow: followOverview },
   { hash: '#sign-in', title: 'Sign in', allowed: () => user.has_tokens && !user.name, view: signInView },
 ]
 const state = { page: null, stopFollowing: null, token: '', error: null }
 
+const wantedHash = () => location.hash.split('?')[0]
+
 function openPage() {
   const allowed = pages.filter(page => page.allowed())
-  const wanted = user.expired ? '#sign-in' : location.hash
+  const wanted = user.expired ? '#sign-in' : wantedHash()
   state.page = allowed.find(page => page.hash === wanted) ?? allowed[0]
   state.stopFollowing?.()
   // Browsers allow six connections to a host, so hidden tabs close theirs.
@@ -75,7 +77,10 @@ mount(document.getElementById('page'), () => [
   h('main', errorBox(state.error), state.page?.view()),
 ])
 
-addEventListener('hashchange', openPage)
+addEventListener('hashchange', () => {
+  if (state.page?.openLink && state.page.hash === wantedHash()) state.page.openLink()
+  else openPage()
+})
 document.addEventListener('visibilitychange', openPage)
 userEvents.addEventListener('change', () => {
   closeDialog()

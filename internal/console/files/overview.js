@@ -3,6 +3,7 @@
 import { subscribe } from './api.js'
 import { h } from './dom.js'
 import { sentence } from './format.js'
+import { noteHistory } from './history.js'
 
 const maxSilence = 10_000 // ms; the node sends an overview each second
 
@@ -17,15 +18,18 @@ export function followOverview() {
     overview = now
     receivedAt = new Date()
     broken = false
+    noteHistory(now.history)
     const steps = now.plan.steps?.length
     mostSteps = steps ? Math.max(mostSteps, steps) : 0
   }
   return subscribe('/console/api/overview', { overview: receive }, () => { broken = true }, maxSilence)
 }
 
+export const isOld = () => broken || Date.now() - receivedAt > maxSilence
+
 // withOverview shows a view as soon as there is an overview, and says when that is out of date.
 export function withOverview(view) {
-  const old = overview && (broken || Date.now() - receivedAt > maxSilence)
+  const old = overview && isOld()
   return [
     (broken || old) && h('p.box.warning', { role: 'alert' },
       broken ? 'This node does not answer. The console keeps trying; other nodes have a console, too.' : 'Connecting.',
