@@ -115,6 +115,19 @@ func TestServiceFileStartsANode(t *testing.T) {
 	}
 }
 
+func TestREADMEHasTheMeasuredFigures(t *testing.T) {
+	_, section, _ := strings.Cut(readPage(t, "../../README.md"), "## How fast it is")
+	rows := regexp.MustCompile(`(?m)^(\|.*\| \d.*)\|$`).FindAllStringSubmatch(section, -1)
+	if len(rows) == 0 {
+		t.Error("the README has no figures")
+	}
+	for _, row := range rows {
+		if !strings.Contains(readPage(t, "../../docs/performance.md"), row[1]) {
+			t.Errorf("docs/performance.md does not have %s", row[0])
+		}
+	}
+}
+
 // TestAlertsAreExplained checks that docs/operate.md has a row for each alert, in the same order.
 func TestAlertsAreExplained(t *testing.T) {
 	var alerts, rows []string
