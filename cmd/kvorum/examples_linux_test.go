@@ -130,8 +130,8 @@ func (c *devCluster) runExamples(t *testing.T, examples []example) {
 func TestExamplesOfHTTPPageWork(t *testing.T) {
 	t.Parallel()
 	blocks := examplesOf(readPage(t, "../../docs/http-api.md"))
-	if len(blocks) != 4 {
-		t.Fatalf("%d console blocks, want four", len(blocks))
+	if len(blocks) != 5 {
+		t.Fatalf("%d console blocks, want five", len(blocks))
 	}
 	startDev(t).runExamples(t, slices.Concat(blocks...))
 }
