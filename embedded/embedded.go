@@ -30,7 +30,7 @@ const (
 // Config describes a node. The zero value is a private node with temporary data.
 type Config struct {
 	// DataDir keeps the data from one start to the next. It is created if it is missing, and takes
-	// at least 70 MiB. Default: a temporary directory, which Close removes.
+	// about 70 MiB when empty. Default: a temporary directory, which Close removes.
 	DataDir string
 	// Listen is a loopback address, such as 127.0.0.1:8080, for the HTTP API and the console.
 	// Every program on this machine may then read and change everything. Port 0 is any free one.

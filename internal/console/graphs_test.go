@@ -63,7 +63,7 @@ func TestGraphsGoOnWhenANodeStops(t *testing.T) {
 	b.WaitText(allServed)
 	waitLines(b, 3, points) // that of n3 stays
 	b.Screenshot("console-cluster")
-	b.Click(".graph svg")
+	b.Wait(`document.querySelector('.graph svg').dispatchEvent(new PointerEvent('pointermove', { clientX: 300 }))`)
 	b.WaitTextIn("h2 .muted", "at ") // the time under the pointer
 	b.Viewport(390, 844)
 	b.Wait(`document.documentElement.scrollWidth <= 390`)
