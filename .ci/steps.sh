@@ -78,11 +78,14 @@ run_tests() { report go test -json -count 1 -vet=off "$@"; }
 install_packages() {
 	local need missing=()
 	for need in ab:apache2-utils busybox:busybox-static chromium curl docker:docker.io fusermount3:fuse3 gcc haproxy jq \
-		losetup:mount make mkfs.ext4:e2fsprogs nft:nftables nsenter:util-linux tc:iproute2 wrk; do
+		losetup:mount make mkfs.ext4:e2fsprogs nft:nftables node:nodejs npm nsenter:util-linux tc:iproute2 tsc:node-typescript wrk; do
 		command -v "${need%:*}" >/dev/null || missing+=("${need#*:}")
 	done
 	for need in include/stdio.h:libc6-dev share/dict/words:wamerican share/fonts/truetype/dejavu:fonts-dejavu-core; do
 		[ -e "/usr/${need%:*}" ] || missing+=("${need#*:}")
+	done
+	for need in httpx mypy pip setuptools wheel; do
+		[ -e "/usr/lib/python3/dist-packages/$need" ] || missing+=("python3-$need")
 	done
 	{ docker compose version || command -v docker-compose; } &>/dev/null || missing+=(docker-compose)
 	if [ ${#missing[@]} -gt 0 ]; then

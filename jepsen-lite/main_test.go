@@ -66,9 +66,14 @@ func runDirectory(t *testing.T) string {
 // killed. The test fails if a node has ended by itself or panicked, and then prints the logs.
 func newCluster(t *testing.T, shards, nodes int, flags ...string) *cluster.Cluster {
 	t.Helper()
-	c, err := cluster.New(cluster.Options{
-		Binary: binary, Dir: runDirectory(t), Shards: shards, Nodes: nodes, Flags: append(cluster.FastRaft(), flags...),
-	})
+	return newClusterWith(t, cluster.Options{Shards: shards, Nodes: nodes, Flags: flags})
+}
+
+func newClusterWith(t *testing.T, options cluster.Options) *cluster.Cluster {
+	t.Helper()
+	options.Binary, options.Dir = binary, runDirectory(t)
+	options.Flags = append(cluster.FastRaft(), options.Flags...)
+	c, err := cluster.New(options)
 	check(t, err)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {

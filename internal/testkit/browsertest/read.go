@@ -17,6 +17,11 @@ func Eval[T any](b *Browser, expression string) T {
 	return run(b, expression, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 }
 
+// TryEval is like Eval, but returns an error. Any goroutine may call it.
+func TryEval[T any](b *Browser, expression string) (T, error) {
+	return try(b, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
+}
+
 // Text waits for an element, and returns its visible text.
 func (b *Browser) Text(selector string) string {
 	b.t.Helper()

@@ -16,12 +16,13 @@ import (
 // TLS returns what clients need to trust the cluster; nil without Options.TLS.
 func (c *Cluster) TLS() *tls.Config { return c.tls }
 
-func (c *Cluster) authorityFile() string { return filepath.Join(c.opt.Dir, "authority.pem") }
+// AuthorityFile returns the PEM file that other programs need to trust the cluster.
+func (c *Cluster) AuthorityFile() string { return filepath.Join(c.opt.Dir, "authority.pem") }
 
 // loopbackFile has a certificate and its key. On loopback a node makes none by itself.
 func (c *Cluster) loopbackFile() string { return filepath.Join(c.opt.Dir, "loopback.pem") }
 
-// makeCertificates derives authorityFile and loopbackFile from the secret.
+// makeCertificates derives AuthorityFile and loopbackFile from the secret.
 func (c *Cluster) makeCertificates() error {
 	secrets, err := access.ReadSecrets(c.secret)
 	if err != nil {
@@ -46,7 +47,7 @@ func (c *Cluster) makeCertificates() error {
 	c.tls.RootCAs.AppendCertsFromPEM(trusted)
 	both := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed.Certificate[0]})
 	both = append(both, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
-	return errors.Join(os.WriteFile(c.authorityFile(), trusted, 0o644), os.WriteFile(c.loopbackFile(), both, 0o600))
+	return errors.Join(os.WriteFile(c.AuthorityFile(), trusted, 0o644), os.WriteFile(c.loopbackFile(), both, 0o600))
 }
 
 // tlsFlags make a node or router refuse clients without TLS or without a token.
@@ -71,6 +72,6 @@ func (h *HAProxy) useTLS(c *Cluster) error {
 	return errors.Join(
 		h.Replace(bind, bind+" ssl alpn http/1.1 crt '"+c.loopbackFile()+"'"),
 		h.Replace("timeout connect 200ms", "timeout connect 1s"), // it includes the handshake
-		h.Replace(servers, servers+" ssl verify required ca-file '"+c.authorityFile()+"'"),
+		h.Replace(servers, servers+" ssl verify required ca-file '"+c.AuthorityFile()+"'"),
 	)
 }

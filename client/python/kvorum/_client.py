@@ -1,0 +1,222 @@
+import math
+import os
+import ssl
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
+from datetime import datetime
+
+import httpx
+
+from ._data import (
+    Data,
+    Item,
+    Json,
+    key_path,
+    milliseconds,
+    read_item,
+    read_revision,
+    timestamp,
+    to_bytes,
+)
+from ._errors import NotApplied
+from ._listing import PAGE_SIZE, fetch_page, scan
+from ._lock import Lock, hold
+from ._transaction import Compare, Operation, TransactionResult, transact
+from ._transport import Query, Request, T, Transport
+from ._watch import Watch
+
+
+class Client:
+    """A client of one cluster. Threads can share it. Reads are linearizable.
+
+    Keys have 1 to 1024 bytes, values by default at most 1 MiB. A str is stored as UTF-8.
+    Durations are in seconds. Each call may raise NotApplied, and each write UnknownOutcome.
+    A write runs at most once, under a random `idempotency_key` unless you give one.
+
+    `endpoints` are URLs such as "https://kv1:8080", in a list or separated by commas.
+    `token` is not sent over plain HTTP, except to this machine.
+    `ca_cert` is a PEM file with the authorities to trust, in place of those of the system.
+    `timeout` is how long a call keeps trying, at most 100.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] = "http://127.0.0.1:8080",
+        *,
+        token: str | None = None,
+        ca_cert: str | os.PathLike[str] | None = None,
+        timeout: float = 30,
+    ) -> None:
+        urls = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+        tls = ssl.create_default_context(cafile=ca_cert)
+        self._transport = Transport(urls, token, tls, timeout)
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the connections. End watches and locks first."""
+        self._transport.close()
+
+    def get(self, key: Data) -> Item | None:
+        """Read a key. Return None if it is absent."""
+        return self._if_found(Request("GET", key_path(key)), lambda reply: read_item(key, reply))
+
+    def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: float | None = None,
+        expires_at: datetime | None = None,
+        if_absent: bool = False,
+        if_present: bool = False,
+        if_revision: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> int:
+        """Store a value and return its revision. A condition may raise ConditionFailed.
+
+        Without `ttl` or `expires_at` the key does not expire, even if it did before.
+        """
+        query, headers = _expiry(ttl, expires_at), _condition(if_revision, if_absent, if_present)
+        request = Request("PUT", key_path(key), query, headers, to_bytes(value))
+        return self._transport.call(request.as_write(idempotency_key), read_revision)
+
+    def delete(
+        self, key: Data, *, if_revision: int | None = None, idempotency_key: str | None = None
+    ) -> bool:
+        """Delete a key and say whether it was there. A condition may raise ConditionFailed."""
+        request = Request("DELETE", key_path(key), headers=_condition(if_revision))
+        return self._if_found(request.as_write(idempotency_key), httpx.Response.read) is not None
+
+    def expire(
+        self,
+        key: Data,
+        *,
+        ttl: float | None = None,
+        expires_at: datetime | None = None,
+        if_revision: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> int | None:
+        """Set when a key expires: by default never. Return its new revision, or None if absent."""
+        query = _expiry(ttl, expires_at) or {"ttl": "none"}
+        request = Request("POST", key_path(key) + "/expiry", query, _condition(if_revision))
+        return self._if_found(request.as_write(idempotency_key), read_revision)
+
+    def increment(
+        self,
+        key: Data,
+        by: int = 1,
+        *,
+        min: int | None = None,
+        max: int | None = None,
+        ttl: float | None = None,
+        expires_at: datetime | None = None,
+        idempotency_key: str | None = None,
+    ) -> int:
+        """Add to a signed 64-bit counter and return the sum.
+
+        An absent key counts from 0, and only then gets the expiry. A sum below `min` or above
+        `max` raises NotApplied with the code "number-out-of-range".
+        """
+        query = {"by": by, "min": min, "max": max, **_expiry(ttl, expires_at)}
+        request = Request("POST", key_path(key) + "/increment", query).as_write(idempotency_key)
+        return self._transport.call(request, lambda response: int(response.read()))
+
+    def transact(
+        self,
+        *,
+        compare: Sequence[Compare] = (),
+        then: Sequence[Operation] = (),
+        otherwise: Sequence[Operation] = (),
+        idempotency_key: str | None = None,
+    ) -> TransactionResult:
+        """Execute `then` if all comparisons hold, else `otherwise`, as one atomic step.
+
+        The limits are 128 comparisons and operations, and 4 MiB. A branch can name a key once.
+        """
+        return transact(self._transport, compare, then, otherwise, idempotency_key)
+
+    def list(
+        self,
+        prefix: Data = "",
+        *,
+        start: Data = "",
+        end: Data = "",
+        reverse: bool = False,
+        keys_only: bool = False,
+        delimiter: Data = "",
+        snapshot: bool = False,
+        limit: int | None = None,
+        page_size: int = PAGE_SIZE,
+    ) -> Iterator[Item]:
+        """Yield the keys with a prefix in the order of their bytes, with start <= key < end.
+
+        Keys with `delimiter` after the prefix are grouped: see Item.is_prefix. `page_size` keys
+        are in memory at a time. A `snapshot` shows one moment: it is one page, and raises
+        NotApplied if that would have more than 100,000 keys.
+        """
+        keys: Query = {"prefix": prefix, "start": start, "end": end, "delimiter": delimiter}
+        query: Query = {**keys, "reverse": reverse, "keys_only": keys_only, "snapshot": snapshot}
+        return scan(self._transport, query, limit, page_size)
+
+    def count(
+        self, prefix: Data = "", *, start: Data = "", end: Data = "", snapshot: bool = False
+    ) -> int:
+        """Count the keys that `list` would yield, without fetching them."""
+        query: Query = {"prefix": prefix, "start": start, "end": end, "snapshot": snapshot}
+        _, last_line = fetch_page(self._transport, {**query, "count": True})
+        return int(last_line["count"])
+
+    def watch(
+        self,
+        *,
+        key: Data | None = None,
+        prefix: Data | None = None,
+        from_now: bool = False,
+        after: str = "",
+        previous: bool = False,
+    ) -> Watch:
+        """Watch a key or a prefix: the present keys, "ready", then each change of a key in order.
+
+        It connects when the iteration begins, and from then on resumes after any outage.
+        `previous` adds the value before each change. `from_now` leaves out the present keys, and
+        `after` continues after an Event.id. With these two, missed changes raise NotApplied with
+        the code "watch-gap" in place of the event "reset".
+        """
+        start = "now" if from_now else None
+        query: Query = {"key": key, "prefix": prefix, "from": start, "previous": previous}
+        return Watch(self._transport, query, after)
+
+    def lock(
+        self, name: str, *, ttl: float = 15, wait: float = math.inf, holder: str = ""
+    ) -> AbstractContextManager[Lock]:
+        """Hold a lock during a `with` block. It is not reentrant. Waiters get it in order.
+
+        It is free `ttl` after its holder has died, or has failed to release it. `holder` tells
+        others who has it. Entering raises LockHeld after `wait`; leaving may raise LockLost.
+        """
+        return hold(self._transport, name, ttl, wait, holder)
+
+    def _if_found(self, request: Request, read: Callable[[httpx.Response], T]) -> T | None:
+        try:
+            return self._transport.call(request, read)
+        except NotApplied as error:
+            if error.code != "not-found":
+                raise
+            return None
+
+
+def _expiry(ttl: float | None, expires_at: datetime | None) -> Json:
+    query = {} if ttl is None else {"ttl": f"{milliseconds(ttl)}ms"}
+    return query if expires_at is None else {**query, "expires_at": timestamp(expires_at)}
+
+
+def _condition(revision: int | None, absent: bool = False, present: bool = False) -> dict[str, str]:
+    headers = {"If-None-Match": "*"} if absent else {}
+    if present or revision is not None:
+        headers["If-Match"] = "*" if revision is None else f'"{revision}"'
+    return headers

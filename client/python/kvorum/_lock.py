@@ -1,0 +1,160 @@
+"""Locks, with the keys, values and queue of the Go package client/lock."""
+
+import json
+import re
+import threading
+import time
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+from ._data import key_path, milliseconds, read_revision
+from ._errors import ConditionFailed, KvorumError, LockHeld, LockLost
+from ._listing import scan
+from ._transaction import Compare, Delete, Expire, Get, Put, transact
+from ._transport import Query, Request, Transport, backoff
+
+# Times are in seconds.
+MIN_TTL = 0.1
+TICKET_TTL = 5.0
+QUEUE_TIMEOUT = 2.0  # a listing needs all shards, but a lock must work as long as its own does
+MAX_POLL_INTERVAL = 0.25
+
+
+class Lock:
+    """A lock that was acquired by Client.lock.
+
+    `token` is a fencing token: it is higher than those of all earlier holders.
+    `condition` holds in a transaction as long as nobody else can have the lock.
+    `lost` is set when a tenth of the ttl is left without a renewal, or the lock is gone.
+    """
+
+    def __init__(
+        self, transport: Transport, condition: Compare, token: int, ttl: float, begun: float
+    ) -> None:
+        self.token = token
+        self.condition = condition
+        self.lost = threading.Event()
+        self._transport = transport
+        self._ttl = ttl
+        self._renewed = begun  # before the request was sent, so the key outlives our deadline
+
+    def _time_left(self) -> float:
+        return self._renewed + 0.9 * self._ttl - time.monotonic()
+
+    def _renew(self, timeout: float | None = None) -> bool:
+        begun = time.monotonic()
+        renewal = Expire(self.condition.key, ttl=self._ttl)
+        if not transact(self._transport, [self.condition], [renewal], timeout=timeout).succeeded:
+            return False
+        self._renewed = begun
+        return True
+
+    def _keep_renewing(self) -> None:
+        ttl = self._ttl
+        while not self.lost.wait(max(self._renewed + ttl / 3 - time.monotonic(), ttl / 20)):
+            with suppress(KvorumError):  # it is repeated until the deadline
+                if not self._renew(ttl / 4):
+                    self.lost.set()
+
+    def _await_deadline(self) -> None:
+        while self._time_left() > 0 and not self.lost.wait(self._time_left()):
+            pass
+        self.lost.set()
+
+    def _release(self) -> None:
+        self.lost.set()
+        with suppress(KvorumError):  # then the key expires
+            deletion = Delete(self.condition.key)
+            transact(self._transport, [self.condition], [deletion], timeout=min(self._ttl, 30))
+
+
+class Waiter:
+    """A place in the queue of a lock. It decides only who tries next, so errors are ignored."""
+
+    def __init__(self, transport: Transport, key: str) -> None:
+        self._transport = transport
+        self._key = key.encode()
+        self._ticket = b""
+        self._next_number = 0  # 0: not known
+        self._store_at = 0.0
+
+    def has_turn(self) -> bool:
+        """Say whether the lock seems free, and nobody is ahead."""
+        prefix = self._key + b"/queue/"
+        query: Query = {"prefix": prefix, "keys_only": True}
+        numbers = []
+        with suppress(KvorumError):
+            for item in scan(self._transport, query, timeout=QUEUE_TIMEOUT):
+                match = re.match(rb"(\d{12})-", item.key_bytes[len(prefix) :])
+                if match and item.ttl and (not self._ticket or item.key_bytes < self._ticket):
+                    numbers.append(int(match[1]))
+            self._next_number = max(numbers, default=0) + 1
+        if numbers or not self._ticket:
+            return not numbers
+        # Polling with reads puts nothing into the log.
+        return transact(self._transport, [], [Get(self._key)]).results == [None]
+
+    def keep_place(self) -> None:
+        if not self._ticket and self._next_number:
+            self._ticket = self._key + f"/queue/{self._next_number:012}-{uuid.uuid4().hex}".encode()
+        if self._ticket and time.monotonic() >= self._store_at:
+            self._store_at = time.monotonic() + TICKET_TTL / 3
+            self._write(Put(self._ticket, "", ttl=TICKET_TTL))
+
+    def leave(self) -> None:
+        if self._ticket:
+            self._write(Delete(self._ticket))
+
+    def _write(self, operation: Put | Delete) -> None:
+        with suppress(KvorumError):
+            transact(self._transport, [], [operation], timeout=QUEUE_TIMEOUT)
+
+
+@contextmanager
+def hold(transport: Transport, name: str, ttl: float, wait: float, holder: str) -> Iterator[Lock]:
+    if ttl < MIN_TTL:
+        raise ValueError(f"the ttl of a lock must be at least {MIN_TTL} seconds")
+    split = max(name.rfind(":"), name.rfind("/")) + 1
+    key = name[:split] + "lock:" + name[split:]
+    waiter, deadline, polls = Waiter(transport, key), time.monotonic() + wait, 0
+    try:
+        while not (lock := try_lock(transport, key, ttl, holder) if waiter.has_turn() else None):
+            if time.monotonic() >= deadline:
+                raise LockHeld("lock-held", f"somebody else has the lock {name!r}", True)
+            waiter.keep_place()
+            polls += 1
+            time.sleep(min(backoff(polls), MAX_POLL_INTERVAL))
+    except BaseException:
+        waiter.leave()
+        raise
+    # Each has its own thread: a request that hangs must delay neither the block nor `lost`.
+    tasks = waiter.leave, lock._keep_renewing, lock._await_deadline
+    threads = [threading.Thread(target=task, daemon=True) for task in tasks]
+    try:
+        for thread in threads:
+            thread.start()
+        yield lock
+        if lock.lost.is_set() or lock._time_left() <= 0:
+            raise LockLost("lock-lost", f"the lock {name!r} was lost before its block ended")
+    finally:
+        lock._release()
+        for thread in filter(threading.Thread.is_alive, threads):
+            thread.join()
+
+
+def try_lock(transport: Transport, key: str, ttl: float, holder: str) -> Lock | None:
+    value = json.dumps({"value": holder, "id": uuid.uuid4().hex}).encode()
+    query, begun = {"ttl": f"{milliseconds(ttl)}ms"}, time.monotonic()
+    request = Request("PUT", key_path(key), query, {"If-None-Match": "*"}, value, write=True)
+    try:
+        token = transport.call(request, read_revision)
+    except ConditionFailed:
+        return None
+    lock = Lock(transport, Compare(key, value=value), token, ttl, begun)
+    if lock._time_left() < ttl / 2:  # the reply took long
+        lock._renew()
+    if lock._time_left() < ttl / 2:
+        lock._release()
+        return None
+    return lock

@@ -1,0 +1,264 @@
+"""Endpoints, retries and outcomes. The rules are in client/README.md of the repository."""
+
+import ipaddress
+import random
+import ssl
+import time
+import uuid
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TypeVar
+from urllib.parse import quote, urlencode
+
+import httpx
+
+from ._data import Data
+from ._errors import ConditionFailed, KvorumError, NotApplied, UnknownOutcome
+
+T = TypeVar("T")
+Query = Mapping[str, Data | int | None]
+
+# Times are in seconds.
+FIRST_ATTEMPT_TIMEOUT = 2.0
+MAX_SILENCE = 15.0  # a node answers, or sends a heartbeat, within 10 s
+KEY_LIFETIME = 100.0  # nodes keep an idempotency key for at least 120 s
+
+# Nodes store these refusals of a single write under its idempotency key.
+RECORDED = {"precondition-failed", "not-found", "not-a-number", "number-out-of-range"}
+RETRY_STATUSES = {408, 421, 429, 500, 502, 503, 504}
+# Nodes and proxies send these for the form or the token of a request, before executing it.
+INVALID_STATUSES = {400, 401, 403, 405, 413, 414, 422, 431}
+
+
+@dataclass(frozen=True)
+class Request:
+    method: str
+    path: str
+    query: Query = field(default_factory=dict)
+    headers: Mapping[str, str] = field(default_factory=dict)
+    body: bytes = b""
+    write: bool = False
+    idempotency_key: str | None = None  # the caller's own
+    timeout: float | None = None  # in place of the client's
+    stream: bool = False  # the body has no end
+
+    def as_write(self, idempotency_key: str | None) -> "Request":
+        return replace(self, write=True, idempotency_key=idempotency_key)
+
+    def target(self) -> str:
+        given = {k: v for k, v in self.query.items() if v is not None and v is not False}
+        query = urlencode(
+            {k: "true" if v is True else v for k, v in given.items()}, quote_via=quote
+        )
+        return f"{self.path}?{query}" if query else self.path
+
+
+@dataclass
+class Failure(Exception):
+    """The failure of one attempt."""
+
+    code: str
+    detail: str
+    may_be_applied: bool = True
+    status: int = 0  # 0: no complete reply
+    retry_after: float = 0
+    revision: int = 0
+
+    @property
+    def temporary(self) -> bool:
+        return not self.status or self.status in RETRY_STATUSES or self.is_conflict
+
+    @property
+    def is_conflict(self) -> bool:
+        return self.code == "transaction-conflict"
+
+
+class Attempts:
+    """What the attempts of one call have shown, and what follows from it."""
+
+    def __init__(self, request: Request, timeout: float, endpoints: int) -> None:
+        self.idempotency_key = request.idempotency_key or uuid.uuid4().hex
+        self._request = request
+        self._endpoints = endpoints
+        self._deadline = time.monotonic() + timeout
+        # The wall clock goes on while this machine is suspended.
+        self._key_deadline = time.time() + KEY_LIFETIME
+        self._failures: list[Failure] = []
+        self._timeouts = 0
+
+    def _time_left(self) -> float:
+        return self._deadline - time.monotonic()
+
+    def next_timeout(self) -> float:
+        if self._request.stream:
+            return MAX_SILENCE  # httpx uses the same timeout for the body
+        first = FIRST_ATTEMPT_TIMEOUT if self._endpoints > 1 else MAX_SILENCE
+        return max(min(first * 2.0**self._timeouts, self._time_left()), 0.001)
+
+    def wait_for_retry(self, failure: Failure, took: float) -> bool:
+        """Wait until the next attempt is due. Return False if there is none."""
+        self._failures.append(failure)
+        self._timeouts += isinstance(failure.__cause__, httpx.TimeoutException)
+        count = len(self._failures)
+        misconfigured = self._is_misconfigured()
+        if not failure.temporary or misconfigured and count >= 2 * self._endpoints:
+            return False
+        pause = backoff(count)
+        if failure.status == 429 or count >= self._endpoints and not misconfigured:
+            pause = max(pause, min(failure.retry_after, self._time_left() / 2))
+        # An attempt that is cut off before a node can refuse it makes the outcome unknown.
+        needed = took + 0.1 if self._request.write and self._is_not_applied() else 0
+        if pause + needed >= self._time_left():
+            return False
+        time.sleep(pause)
+        return self._time_left() > 0 and time.time() < self._key_deadline
+
+    def error(self) -> KvorumError:
+        reason = next((f for f in reversed(self._failures) if f.status), self._failures[-1])
+        if self._request.write and not self._is_not_applied():
+            detail = f"the write may or may not take effect: {reason.detail}"
+            return UnknownOutcome(reason.code, detail, self.idempotency_key)
+        if reason.code == "precondition-failed":
+            return ConditionFailed(reason.code, reason.detail, reason.revision)
+        temporary = reason.temporary and not self._is_misconfigured()
+        return NotApplied(reason.code, reason.detail, temporary)
+
+    def _is_misconfigured(self) -> bool:
+        return all(f.code in ("wrong-cluster", "bad-certificate") for f in self._failures)
+
+    def _is_not_applied(self) -> bool:
+        last = self._failures[-1]
+        recorded = last.code in RECORDED and self._request.path != "/v1/txn"
+        if recorded and time.time() < self._key_deadline:
+            return True
+        if self._request.idempotency_key and last.status not in INVALID_STATUSES:
+            return False  # an earlier call may have sent the same write
+        return not any(failure.may_be_applied for failure in self._failures)
+
+
+class Transport:
+    """Sends requests to the endpoints of one cluster."""
+
+    def __init__(
+        self, endpoints: Sequence[str], token: str | None, tls: ssl.SSLContext, timeout: float
+    ) -> None:
+        if not endpoints:
+            raise ValueError("give at least one endpoint, such as http://127.0.0.1:8080")
+        if not 0 < timeout <= KEY_LIFETIME:
+            raise ValueError(f"timeout must be above 0 and at most {KEY_LIFETIME:g} seconds")
+        urls = (parse_endpoint(text, bool(token)) for text in endpoints)
+        self._endpoints = list({url.netloc: url for url in urls}.values())
+        self._preferred = 0
+        self._timeout = timeout
+        self._cluster: dict[str, str] = {}  # a header, from the first reply on
+        self._http = httpx.Client(
+            headers={"Authorization": f"Bearer {token.strip()}"} if token else None,
+            verify=tls,
+            limits=httpx.Limits(max_connections=None, keepalive_expiry=60),
+            trust_env=False,  # a proxy from the environment could read the token
+        )
+
+    def close(self) -> None:
+        self._http.close()
+
+    def call(self, request: Request, read: Callable[[httpx.Response], T]) -> T:
+        """Send a request until `read` returns. `read` may raise Failure for another attempt."""
+        attempts = Attempts(request, request.timeout or self._timeout, len(self._endpoints))
+        endpoint = self._endpoints[self._preferred]
+        while True:
+            begun = time.monotonic()
+            try:
+                return self._attempt(endpoint, request, attempts, read)
+            except Failure as failure:
+                if failure.temporary and not failure.is_conflict:
+                    endpoint = self.leave(endpoint)
+                if not attempts.wait_for_retry(failure, time.monotonic() - begun):
+                    raise attempts.error() from failure.__cause__
+
+    def leave(self, url: httpx.URL) -> httpx.URL:
+        """Let later calls avoid the endpoint of a URL, and return the next one."""
+        index = [endpoint.netloc for endpoint in self._endpoints].index(url.netloc)
+        following = (index + 1) % len(self._endpoints)
+        if self._preferred == index:
+            self._preferred = following
+        return self._endpoints[following]
+
+    def _attempt(
+        self,
+        endpoint: httpx.URL,
+        request: Request,
+        attempts: Attempts,
+        read: Callable[[httpx.Response], T],
+    ) -> T:
+        headers = {**request.headers, **self._cluster}
+        if request.write:
+            headers["Idempotency-Key"] = f'"{attempts.idempotency_key}"'
+        url = str(endpoint).rstrip("/") + request.target()
+        built = self._http.build_request(
+            request.method,
+            url,
+            headers=headers,
+            content=request.body,
+            timeout=attempts.next_timeout(),
+        )
+        try:
+            response = self._http.send(built, stream=True)
+            try:
+                self._check(response)
+                return read(response)
+            except BaseException:
+                response.close()
+                raise
+        except (httpx.ConnectError, httpx.ConnectTimeout) as error:
+            if "CERTIFICATE_VERIFY_FAILED" in str(error):
+                detail = f"{endpoint}: {error}: give the output of 'kvorum secret ca' as ca_cert"
+                raise Failure("bad-certificate", detail, may_be_applied=False) from error
+            raise Failure("no-reply", f"{endpoint}: {error}", may_be_applied=False) from error
+        except httpx.LocalProtocolError:  # its text may have the token
+            raise ValueError("use visible ASCII in tokens, ids and idempotency keys") from None
+        except (httpx.RequestError, OSError, ValueError, LookupError) as error:
+            raise Failure("no-reply", f"{endpoint}: {error!r}") from error
+
+    def _check(self, response: httpx.Response) -> None:
+        cluster = response.headers.get("Kvorum-Cluster")
+        if cluster and response.status_code not in (401, 403, 503):
+            if self._cluster.setdefault("Kvorum-Cluster", cluster) != cluster:
+                raise Failure("wrong-cluster", "the endpoints belong to different clusters")
+        if not response.is_success or response.headers.get("Kvorum-Outcome") != "applied":
+            raise read_failure(response)
+
+
+def read_failure(response: httpx.Response) -> Failure:
+    status, outcome = response.status_code, response.headers.get("Kvorum-Outcome")
+    body = response.read()
+    if not outcome:
+        detail = f"status {status} from a proxy or another server: {body[:200]!r}"
+        return Failure("no-reply", detail, status not in INVALID_STATUSES, status)
+    problem = response.json()
+    code, wait = problem["code"], response.headers.get("Retry-After", "")
+    # For these a node says "unknown" only because it cannot know of earlier attempts.
+    refused = code in ("overloaded", "transaction-conflict") or status in (503, 507)
+    may_be_applied = outcome != "not-applied" and not refused
+    detail = problem.get("detail") or problem["title"]
+    retry_after = int(wait) if wait.isdigit() else 0
+    return Failure(code, detail, may_be_applied, status, retry_after, problem.get("revision", 0))
+
+
+def backoff(failures: int) -> float:
+    return min(0.0125 * 2.0 ** min(failures, 7), 1.0) * random.uniform(0.5, 1)
+
+
+def parse_endpoint(text: str, has_token: bool) -> httpx.URL:
+    url = httpx.URL(text.strip())
+    if url.scheme not in ("http", "https") or not url.host or url.userinfo or url.raw_path != b"/":
+        raise ValueError("write each endpoint as http://host:port or https://host:port")
+    if has_token and url.scheme == "http" and not is_loopback(url.host):
+        raise ValueError(f"a token is not sent over plain HTTP to {url.host}: use https://")
+    return url
+
+
+def is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
