@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 )
 
@@ -18,9 +19,9 @@ import (
 var ErrNotDurable = errors.New("the file is written, but a power cut may undo that")
 
 // Write replaces the file, or makes it with these permissions (umask does not apply). When it
-// returns without an error, the new content survives a power cut. After an error the old content is
-// still there or, with ErrNotDurable, the new one. Concurrent calls for one file are
-// safe; the last one wins.
+// returns without an error, the new content survives a power cut, except on Windows. After an error
+// the old content is still there or, with ErrNotDurable, the new one. Concurrent calls for one file
+// are safe; the last one wins.
 func Write(path string, content []byte, permissions fs.FileMode) error {
 	return WriteFrom(path, permissions, func(file io.Writer) error {
 		_, err := file.Write(content)
@@ -62,8 +63,12 @@ func IsTemporary(name, path string) bool {
 	return found && ended && random != "" && strings.Trim(random, "0123456789") == ""
 }
 
-// syncDirectory makes a rename in the directory durable.
+// syncDirectory makes a rename in the directory durable. Windows refuses to sync a directory, so
+// there a power cut may bring back the old content.
 func syncDirectory(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err

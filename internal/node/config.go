@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -144,9 +145,9 @@ func (c Config) check() error {
 	return errors.Join(errs...)
 }
 
-// checkStorage checks DataDir, SlotFunction and Tuning.
+// checkStorage checks the operating system, DataDir, SlotFunction and Tuning.
 func (c Config) checkStorage() error {
-	errs := []error{required("--data", c.DataDir)}
+	errs := []error{checkSystem(runtime.GOOS), required("--data", c.DataDir)}
 	if _, err := ParseSlotFunction(c.SlotFunction.String()); err != nil && c.SlotFunction != 0 {
 		errs = append(errs, err)
 	}
@@ -154,6 +155,14 @@ func (c Config) checkStorage() error {
 		errs = append(errs, fmt.Errorf("leave Tuning out, or begin with DefaultTuning: %w", err))
 	}
 	return errors.Join(errs...)
+}
+
+// checkSystem refuses a GOOS on which a node can neither sync nor lock its data directory.
+func checkSystem(goos string) error {
+	if goos == "windows" {
+		return errors.New("a node cannot store its data safely on Windows: run it in WSL 2 or in a Linux container")
+	}
+	return nil
 }
 
 func required(what, value string) error {

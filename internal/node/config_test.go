@@ -45,3 +45,11 @@ func TestIncompleteConfigurationsAreRefused(t *testing.T) {
 		t.Errorf("written: %v", written)
 	}
 }
+
+func TestOnlyWindowsIsRefused(t *testing.T) {
+	for goos, isRefused := range map[string]bool{"linux": false, "darwin": false, "wasip1": false, "windows": true} {
+		if err := checkSystem(goos); (err != nil) != isRefused {
+			t.Errorf("%s: %v", goos, err)
+		}
+	}
+}
