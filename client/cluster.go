@@ -107,12 +107,13 @@ func (c *Client) Snapshot(ctx context.Context, shard uint32) (wire.SnapshotReply
 	return reply, c.call(ctx, shardRequest("snapshot", shard, "snapshot"), nil, &reply)
 }
 
-// Health asks one endpoint once whether it is "live", "ready" or "leader". nil means yes.
+// Health asks one endpoint once whether it is "live", "ready", "replicated" or "leader". nil means
+// yes.
 func (c *Client) Health(ctx context.Context, check string) error {
 	switch check {
-	case "live", "ready", "leader":
+	case "live", "ready", "replicated", "leader":
 	default:
-		return refuse("health", check, wire.CodeInvalidRequest, "want live, ready or leader")
+		return refuse("health", check, wire.CodeInvalidRequest, "want live, ready, replicated or leader")
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()

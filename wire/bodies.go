@@ -357,6 +357,6 @@ type SnapshotReply struct {
 // Health is the reply of GET /v1/health/{check} when the check passes; when it does not, the reply
 // is a Problem.
 type Health struct {
-	Status string `json:"status"` // live, ready or leader
+	Status string `json:"status"` // live, ready, replicated or leader
 	Node   string `json:"node"`
 }

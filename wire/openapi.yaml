@@ -1143,6 +1143,21 @@ paths:
       tags: [health]
       summary: The node may be sent requests
       responses: *healthHeadResponses
+  /v1/health/replicated:
+    get:
+      operationId: replicated
+      tags: [health]
+      summary: No shard waits for a voting replica on this node
+      description: |
+        A node that has lost its data is ready at once, because it forwards requests. This check fails until it has its votes
+        again, or other nodes have them. Ask it after a start, before you stop the next node. Routers and non-voting nodes pass
+        when they know the cluster.
+      responses: *healthResponses
+    head:
+      operationId: headReplicated
+      tags: [health]
+      summary: No shard waits for a voting replica on this node
+      responses: *healthHeadResponses
   /v1/health/leader:
     get:
       operationId: leader
@@ -2101,5 +2116,5 @@ components:
       additionalProperties: false
       required: [status, node]
       properties:
-        status: {type: string, enum: [live, ready, leader]}
+        status: {type: string, enum: [live, ready, replicated, leader]}
         node: {type: string}

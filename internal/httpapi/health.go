@@ -12,6 +12,7 @@ import (
 // Health answers the health checks. Each method returns why its check fails; nil if it passes.
 type Health interface {
 	NotReady(context.Context) []string
+	NotReplicated() []string
 	// NotLeader takes the number of a shard, or "" for any shard.
 	NotLeader(shard string) []string
 }
@@ -29,6 +30,10 @@ func (h healthHandlers) live(w http.ResponseWriter, _ *http.Request) error {
 
 func (h healthHandlers) ready(w http.ResponseWriter, req *http.Request) error {
 	return h.reply(w, "ready", h.health.NotReady(req.Context()))
+}
+
+func (h healthHandlers) replicated(w http.ResponseWriter, _ *http.Request) error {
+	return h.reply(w, "replicated", h.health.NotReplicated())
 }
 
 func (h healthHandlers) leader(w http.ResponseWriter, req *http.Request) error {

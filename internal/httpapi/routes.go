@@ -113,6 +113,7 @@ func (s *Server) routes() []route {
 		// Monitoring is needed most when the limiter refuses requests.
 		{path: pathHealth + "live", methods: "GET", operation: "health", permission: auth.Health, handle: health.live, unlimited: true, uncounted: true},
 		{path: pathHealth + "ready", methods: "GET", operation: "health", permission: auth.Health, handle: health.ready, unlimited: true, uncounted: true},
+		{path: pathHealth + "replicated", methods: "GET", operation: "health", permission: auth.Health, handle: health.replicated, unlimited: true, uncounted: true},
 		{path: pathHealth + "leader", methods: "GET", operation: "health", permission: auth.Health, handle: health.leader, unlimited: true, uncounted: true},
 		{path: pathMetrics, methods: "GET", operation: "metrics", permission: auth.Metrics, handle: scrape.serve, unlimited: true, uncounted: true},
 		// Files.

@@ -176,6 +176,26 @@ func reasonsOfEach[T any](items []T, check func(T) []string) []string {
 	return slices.Concat(reasons...)
 }
 
+// NotReplicated names the shards that wait for a voter on this node: those that count on its vote,
+// and those with too few voters.
+func (h *health) NotReplicated() (reasons []string) {
+	routing, self := h.dir.Routing(), h.dir.Self()
+	if routing.Table.Version == 0 || h.replicas != nil && self == nil {
+		return []string{"it has not joined a cluster yet"}
+	}
+	if self == nil || self.NonVoting {
+		return nil
+	}
+	for _, shard := range routing.Shards() {
+		voters := routing.Table.Shards[shard]
+		isNeeded := len(voters) < int(routing.Table.Settings.Replicas) || slices.ContainsFunc(voters, func(m wire.Member) bool { return m.ID == h.node })
+		if local := h.replicas.Get(shard); isNeeded && (local == nil || !local.Controller().IsVoter()) {
+			reasons = append(reasons, fmt.Sprintf("shard %d has no voting replica here yet", shard))
+		}
+	}
+	return reasons
+}
+
 // NotLeader says why the node does not lead the shard with this number, or any shard for "". A
 // leader must have applied an entry of its term.
 func (h *health) NotLeader(shard string) []string {

@@ -49,6 +49,29 @@ func testFirstNodeThatLostItsDiskJoinsAgain(t *testing.T) {
 	}
 }
 
+// TestReplicatedNodeLetsAnotherOneStop does what Kubernetes does: it stops the next node as soon as
+// the check passes at one that has lost its disk.
+func TestReplicatedNodeLetsAnotherOneStop(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := newClusterInMemory(t, 3, 0)
+		c.replicasOn("n3", 2)
+		c.awaitStoredTable()
+		start := c.stopAndKeepPorts("n3")
+		if err := os.RemoveAll(filepath.Join(c.directory, "n3")); err != nil {
+			t.Fatal(err)
+		}
+		start()
+		c.connect("n3")
+		waitUntil(t, "the check to pass", func() bool { return c.client.Health(t.Context(), "replicated") == nil })
+		c.stop("n2")
+		for _, key := range []string{"a", "b"} {
+			if _, err := c.client.Put(t.Context(), key, nil); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
 // TestAddressInJoinIsRegistered: a node that began alone on one address gets another one, which the
 // others have in --join. They must learn it, though the cluster was created with the first.
 func TestAddressInJoinIsRegistered(t *testing.T) {

@@ -88,6 +88,8 @@ var permissionsTable = []struct{ method, path, body, needs string }{
 	{"HEAD", "/v1/health/live", "", nothing},
 	{"GET", "/v1/health/ready", "", nothing},
 	{"HEAD", "/v1/health/ready", "", nothing},
+	{"GET", "/v1/health/replicated", "", nothing},
+	{"HEAD", "/v1/health/replicated", "", nothing},
 	{"GET", "/v1/health/leader", "", nothing},
 	{"HEAD", "/v1/health/leader", "", nothing},
 	{"GET", "/v1/openapi.yaml", "", nothing},

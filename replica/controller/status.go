@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -28,6 +29,11 @@ func (c *Controller) HasSnapshot() bool { return c.stores.Snapshots.Durable() }
 
 // HasCaughtUp reports whether the replica has once applied everything since it was opened.
 func (c *Controller) HasCaughtUp() bool { return c.life.caughtUp.Load() }
+
+// IsVoter reports whether the replica has a vote in the newest configuration of its log.
+func (c *Controller) IsVoter() bool {
+	return slices.Contains(raftguard.Voters(c.role.servers()), c.cfg.ID)
+}
 
 // FromSplit reports whether the replica was opened with a split snapshot, see Config.SplitSnapshot.
 func (c *Controller) FromSplit() bool { return c.fromSplit }

@@ -110,6 +110,8 @@ func (d *driver) health() {
 	d.got("live", live, err, want{status: 200, check: named(live.GetBody(), kvorum.HealthStatusLive)})
 	ready, err := d.c.ReadyWithResponse(d.ctx)
 	d.got("ready", ready, err, want{status: 200, check: named(ready.GetBody(), kvorum.HealthStatusReady)})
+	replicated, err := d.c.ReplicatedWithResponse(d.ctx)
+	d.got("replicated", replicated, err, want{status: 200, check: named(replicated.GetBody(), kvorum.HealthStatusReplicated)})
 	leads, err := d.c.LeaderWithResponse(d.ctx, &kvorum.LeaderParams{})
 	w := want{status: 200, check: named(leads.GetBody(), kvorum.HealthStatusLeader)}
 	if err == nil && leads.StatusCode() != 200 {
@@ -120,6 +122,8 @@ func (d *driver) health() {
 	d.got("headLive", hl, err, want{status: 200})
 	hr, err := d.c.HeadReadyWithResponse(d.ctx)
 	d.got("headReady", hr, err, want{status: 200})
+	hp, err := d.c.HeadReplicatedWithResponse(d.ctx)
+	d.got("headReplicated", hp, err, want{status: 200})
 	hw, err := d.c.HeadLeaderWithResponse(d.ctx, &kvorum.HeadLeaderParams{})
 	d.got("headLeader", hw, err, want{status: w.status})
 	o, err := d.c.OpenapiWithResponse(d.ctx)
