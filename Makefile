@@ -9,6 +9,8 @@ PACKAGES ?= ./...
 # The release before this one. There is none yet, so it is an earlier commit.
 PREVIOUS ?= c6b08ac8
 
+GORELEASER ?= $(GO) run github.com/goreleaser/goreleaser/v2@v2.17.0
+
 SEED     ?= 1
 SEEDS    ?= +200
 ONLY     ?=
@@ -19,7 +21,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
+.PHONY: release audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
 
 help:
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -28,6 +30,12 @@ help:
 build: ## all programs, into bin/
 	$(GO) build -o bin/ ./cmd/...
 	@if command -v cc >/dev/null; then $(MAKE) --no-print-directory kvsim; fi # the fast one, where there is a C compiler
+
+# A commit without a tag gets a version that ends in -dev and its time. GoReleaser ignores a
+# repository without a remote, so it gets one.
+release: ## archives and Debian packages, into dist/
+	GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=remote.origin.url GIT_CONFIG_VALUE_0=. \
+		$(GORELEASER) release --clean $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
 
 check: ## before a commit: gofmt, vet, staticcheck, go test ./...
 	.ci/run format vet staticcheck
@@ -149,4 +157,4 @@ compose-v2-check: # docker-compose.yml read and run by docker compose v2, built 
 	deploy/compose-v2-check.sh
 
 clean:
-	rm -rf bin
+	rm -rf bin dist

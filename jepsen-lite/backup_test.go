@@ -4,9 +4,7 @@ package jepsenlite
 
 import (
 	"context"
-	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -55,14 +53,6 @@ func takeBackup(ctx context.Context, t *testing.T, c *cluster.Cluster, file stri
 		args = append(args, "--endpoint="+endpoint)
 	}
 	check(t, cluster.WaitFor(ctx, "a backup", func(ctx context.Context) error { return runKvorum(ctx, args...) }))
-}
-
-func runKvorum(ctx context.Context, args ...string) error {
-	said, err := exec.CommandContext(ctx, binary, args...).CombinedOutput()
-	if err != nil {
-		return errors.Join(err, errors.New(string(said)))
-	}
-	return nil
 }
 
 // restoredItems restores a backup into a new cluster and returns all items.

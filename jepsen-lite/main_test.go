@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -115,6 +116,14 @@ func newDisk(t *testing.T, c *cluster.Cluster, size int64) *cluster.Disk {
 		}
 	})
 	return d
+}
+
+func runKvorum(ctx context.Context, args ...string) error {
+	said, err := exec.CommandContext(ctx, binary, args...).CombinedOutput()
+	if err != nil {
+		return errors.Join(err, errors.New(string(said)))
+	}
+	return nil
 }
 
 // size returns long in the nightly run, else short.

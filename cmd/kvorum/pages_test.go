@@ -101,7 +101,7 @@ func TestCommandsInPagesParse(t *testing.T) {
 func TestServiceFileStartsANode(t *testing.T) {
 	directory := t.TempDir()
 	writeSettings(t, readPage(t, "../../docs/deploy.md"), directory)
-	start := regexp.MustCompile(`(?m)^ExecStart=\S*/kvorum (.*)$`).FindStringSubmatch(readPage(t, "../../deploy/kvorum.service"))
+	start := regexp.MustCompile(`(?m)^ExecStart=kvorum (.*)$`).FindStringSubmatch(readPage(t, "../../deploy/kvorum.service"))
 	if start == nil {
 		t.Fatal("the service does not start kvorum")
 	}

@@ -115,13 +115,16 @@ func versionLine() string {
 	return fmt.Sprintf("kvorum %s %s %s/%s", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// builtFrom is the commit, for builds in which the Go toolchain cannot determine it. It is set by
-// go build -ldflags "-X main.builtFrom=COMMIT".
+// builtFrom is the commit or the tag, for builds in which the Go toolchain cannot determine it. It
+// is set by go build -ldflags "-X main.builtFrom=COMMIT".
 var builtFrom string
 
 // version returns the version that the Go toolchain recorded in the binary: a module version, or
 // "devel" with the commit.
 func version() string {
+	if strings.HasPrefix(builtFrom, "v") {
+		return builtFrom
+	}
 	if builtFrom != "" {
 		return "devel-" + builtFrom[:min(12, len(builtFrom))]
 	}

@@ -8,4 +8,5 @@ _kvorum() {
 	done < <("${words[1]}" complete -- "${(@)words[2,CURRENT]}" 2>/dev/null)
 	if (( ${#found} )); then _describe kvorum found; else _files; fi
 }
-compdef _kvorum kvorum
+# As a file in fpath, this runs at the first completion, and must do that one, too.
+if [[ $funcstack[1] == _kvorum ]]; then _kvorum; else compdef _kvorum kvorum; fi
