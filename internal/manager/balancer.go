@@ -162,6 +162,9 @@ func (b *balancer) takeStep(ctx context.Context, o observation, step placement.S
 	case placement.AddReadReplica:
 		return b.addLearner(ctx, leader, step.Node)
 	case placement.RemoveReplica:
+		if o.needsVote(leader, memberOn(leader, step.Node)) {
+			return errors.New("without node " + step.Node + " too few voters are ready")
+		}
 		if leader.Node == step.Node {
 			return b.transferLeader(ctx, leader.Shard, "")
 		}

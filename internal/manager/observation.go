@@ -97,6 +97,14 @@ func (o *observation) isReady(shard uint32, id string) bool {
 	return report != nil && slices.ContainsFunc(report.Replicas, func(s wire.NodeStatus) bool { return s.Shard == shard && s.ReplicaID == id && s.Ready })
 }
 
+// needsVote reports whether the voters that remain after the removal of a ready one would have no
+// ready majority. A plan does not see that: a node that starts answers before its replicas do.
+func (o *observation) needsVote(leader wire.NodeStatus, id string) bool {
+	voters := leader.Configuration.Voters
+	ready := slices.DeleteFunc(slices.Clone(voters), func(voter string) bool { return !o.isReady(leader.Shard, voter) })
+	return slices.Contains(ready, id) && 2*(len(ready)-1) <= len(voters)-1
+}
+
 // memberOn is the Raft id of a shard's member on a node; "" if there is none.
 func memberOn(leader wire.NodeStatus, node string) string {
 	for _, id := range slices.Concat(leader.Configuration.Voters, leader.Configuration.Learners) {
