@@ -1,9 +1,12 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kvorum/kvorum/store"
 )
 
 // answer is what the node at an address said, or why it did not.
@@ -92,9 +95,17 @@ func disagreement(answers []answer) string {
 		if !slices.Equal(a.info.Join, answers[0].info.Join) {
 			return fmt.Sprintf("node %s was started with --join=%s, node %s with --join=%s: use the same list everywhere", answers[0].info.Name, strings.Join(answers[0].info.Join, ","), a.info.Name, strings.Join(a.info.Join, ","))
 		}
+		if first, own := answers[0].info.Settings.flags(), a.info.Settings.flags(); own != first {
+			return fmt.Sprintf("node %s was started with %s, node %s with %s: use the same values everywhere", answers[0].info.Name, first, a.info.Name, own)
+		}
 	}
 	if !slices.ContainsFunc(answers, func(a answer) bool { return !a.info.NonVoting }) {
 		return "all nodes of --join have --non-voting: name at least one that votes"
 	}
 	return ""
+}
+
+// flags leaves out IdempotencyBytes, whose default depends on the memory of a node.
+func (s Settings) flags() string {
+	return fmt.Sprintf("--shards=%d --replicas=%d --slot-function=%s", s.ShardCount, cmp.Or(s.Replicas, store.DefaultReplicas), s.SlotFunction)
 }

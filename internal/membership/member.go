@@ -52,6 +52,7 @@ type Info struct {
 	APIAddress string   `json:"api_address"`
 	Capacity   uint64   `json:"capacity_bytes,omitempty"`
 	Join       []string `json:"join"`
+	Settings   Settings `json:"settings"` // by its flags, for a new cluster
 	Plan       *Plan    `json:"plan,omitempty"`
 	Created    bool     `json:"created"`
 }
@@ -123,7 +124,7 @@ func (m *Member) change(change func(*record) bool) (changed bool, err error) {
 // Info is what this node says of itself.
 func (m *Member) Info() Info {
 	r := m.record()
-	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, NonVoting: r.NonVoting, Capacity: m.cfg.Capacity, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Plan: r.Plan, Created: r.Created}
+	return Info{Name: r.Name, Disk: r.Disk, Zone: m.cfg.Zone, NonVoting: r.NonVoting, Capacity: m.cfg.Capacity, APIAddress: m.cfg.APIAddress, Join: m.cfg.Join, Settings: m.cfg.Settings, Plan: r.Plan, Created: r.Created}
 }
 
 // FirstReplicas are the replicas that the node had when its cluster was created, by shard. There

@@ -280,3 +280,15 @@ func TestProposerGivesUpItsPlan(t *testing.T) {
 		t.Errorf("the next step is %+v", next)
 	}
 }
+
+func TestFoundersMustAgreeOnTheirSettings(t *testing.T) {
+	first := answer{address: "a:1", info: Info{Name: "n1", Disk: "d1"}}
+	for other, agrees := range map[Settings]bool{
+		{Replicas: 3}: true, {IdempotencyBytes: 1}: true, {Replicas: 5}: false, {ShardCount: 2}: false, {SlotFunction: "hash"}: false,
+	} {
+		next := decide(record{Disk: "d1"}, []answer{first, {address: "b:1", info: Info{Name: "n2", Disk: "d2", Settings: other}}})
+		if (next.founders != nil) != agrees {
+			t.Errorf("with %+v the next step is %+v", other, next)
+		}
+	}
+}
