@@ -5,7 +5,8 @@
 # --profile grow adds three nodes. Replicas move to them, and HAProxy uses them without a reload.
 # --profile observe adds Prometheus (KVORUM_PROMETHEUS_PORT 9090) and Grafana (KVORUM_GRAFANA_PORT 3000).
 # Settings, by the environment or .env: KVORUM_PORT (8080, the API), KVORUM_ALLOWED_HOSTS, KVORUM_OPS_PORT (8404: /metrics, /stats, /healthz),
-# KVORUM_IMAGE, HAPROXY_IMAGE, KVORUM_ANONYMOUS (write: what clients without a token may do). All ports are on loopback only; nothing else is published.
+# KVORUM_IMAGE, HAPROXY_IMAGE, KVORUM_ANONYMOUS (write: what clients without a token may do), KVORUM_SLOT_FUNCTION (of a new cluster).
+# All ports are on loopback only; nothing else is published.
 
 x-confined: &confined
   read_only: true

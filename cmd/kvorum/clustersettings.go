@@ -35,6 +35,9 @@ func (c *clusterSettingsCmd) Run(p *program) error {
 	if err != nil {
 		return err
 	}
+	if c.Replicas != nil && now.Replicas == 1 {
+		fmt.Fprintln(p.stderr, "kvorum: with one replica, a lost disk loses its data, and a restart stops its shards")
+	}
 	autoSplit := map[bool]string{true: "on", false: "off"}[now.AutoSplit]
 	_, err = fmt.Fprintf(p.stdout, "replicas: %d\nleader zone: %s\nauto split: %s\n", now.Replicas, cmp.Or(now.LeaderZone, "any"), autoSplit)
 	if err == nil && change != (wire.SettingsChange{}) {

@@ -158,5 +158,13 @@ func printShard(out io.Writer, shard wire.ShardStatus, allSlots int) {
 		}
 	}
 	slices.Sort(names) // not the order in which they became members
-	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%.0f %%\n", shard.Shard, cmp.Or(shard.Leader, "none"), strings.Join(names, " "), up, len(names), behind, keys, 100*float64(shard.Slots)/float64(max(allSlots, 1)))
+	fmt.Fprintf(out, "%d\t%s\t%s\t%d of %d\t%d\t%d\t%s\n", shard.Shard, cmp.Or(shard.Leader, "none"), strings.Join(names, " "), up, len(names), behind, keys, percentText(float64(shard.Slots)/float64(max(allSlots, 1))))
+}
+
+// percentText does not round to 0: a part of one slot can have most of the keys.
+func percentText(share float64) string {
+	if 0 < share && share < 0.01 {
+		return "<1 %"
+	}
+	return fmt.Sprintf("%.0f %%", 100*share)
 }

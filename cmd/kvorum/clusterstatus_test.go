@@ -159,7 +159,7 @@ func TestClusterStatusShowsZones(t *testing.T) {
 	err := printStatus(&out, status, wire.PlacementPlan{})
 	for _, want := range []string{
 		"leaders shall be in zone a\nsurvives the loss of any 1 node, but not that of zone a\n", "NODE  ZONE  READY", "n4    c     yes    1 non-voting  0",
-		"n1 n2 n3  3 of 3", "the loss of zone a would stop shard 0: add a node in a third zone\n",
+		"n1 n2 n3  3 of 3", "the loss of zone a would stop shard 0: add a voting node in a third zone\n",
 	} {
 		if !strings.Contains(out.String(), want) || err != nil {
 			t.Errorf("%v; no %q in\n%s", err, want, &out)

@@ -20,7 +20,7 @@ func TestConsoleShowsZonesAndWhatTheClusterSurvives(t *testing.T) {
 	c.start("n4")
 	b.Open(c.url + "/console")
 	b.WaitText("Survives the loss of any 1 node, but not that of zone a.")
-	b.WaitText("The loss of zone a would stop shards 0, 1: add a node in a third zone.")
+	b.WaitText("The loss of zone a would stop shards 0, 1: add a voting node in a third zone.")
 	b.WaitTextIn(".zone:last-child", "Zone far")
 	b.WaitTextIn(".zone:last-child .read-replica:last-child", "1")
 	b.Screenshot("console-zones")

@@ -64,7 +64,7 @@ func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
 			failedNodes[i].Remedies = nil
 		}
 	}
-	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofZones(status), ofReplicaCount(status.Table), ofMemory(nodes), ofSmallDisks(nodes, plan), ofKeys(status), ofJoin(plan), ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
+	return slices.Concat(noLeaders, failedNodes, ofLinks(nodes, plan), ofZones(status), ofReplicaCount(status.Table), ofLeaderZone(status.Table), ofMemory(nodes), ofSmallDisks(nodes, plan), ofKeys(status), ofJoin(plan), ofMissingJoin(plan), ofPlan(plan), ofCopies(plan), ofSplits(status), ofAutomaticSplits(plan))
 }
 
 func ofNodes(nodes []*Node, plan wire.PlacementPlan, hasLeaders bool) (all []Finding) {

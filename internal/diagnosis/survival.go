@@ -84,7 +84,7 @@ func ofZones(status wire.ClusterStatus) (all []Finding) {
 	}
 	advice := "unless replicas are still moving, add nodes in other zones"
 	if len(zones) == 2 {
-		advice = "add a node in a third zone"
+		advice = "add a voting node in a third zone"
 	}
 	for _, zone := range zones {
 		if shards := stoppedWithout(status, zone, func(wire.ReplicaStatus) bool { return true }); len(shards) > 0 {
@@ -107,4 +107,14 @@ func ofReplicaCount(table wire.Table) []Finding {
 	}
 	text := fmt.Sprintf("each shard shall have %d replicas, but only %s can vote: add %s", wanted, counted(len(voting), "node"), counted(wanted-len(voting), "node"))
 	return []Finding{{ID: "too-few-nodes", Severity: Warning, Text: text}}
+}
+
+// ofLeaderZone finds that the zone of leaders has no effect, because its nodes were removed.
+func ofLeaderZone(table wire.Table) []Finding {
+	zone := table.Settings.LeaderZone
+	if zone == "" || slices.Contains(votingZones(table), zone) {
+		return nil
+	}
+	text := fmt.Sprintf("leaders shall be in zone %s, but no node votes there: add one, or choose another zone", zone)
+	return []Finding{{ID: "leader-zone", Severity: Warning, Text: text}}
 }

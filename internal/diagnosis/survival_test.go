@@ -29,7 +29,7 @@ func statusInZones(zones string) (status wire.ClusterStatus) {
 }
 
 func TestWhatAClusterSurvives(t *testing.T) {
-	const third = "the loss of zone a would stop shard 0: add a node in a third zone"
+	const third = "the loss of zone a would stop shard 0: add a voting node in a third zone"
 	for _, test := range []struct{ zones, survival, warning string }{
 		{"-", "the loss of one node can stop a shard", ""},
 		{"- - -", "survives the loss of any 1 node", ""},
@@ -42,7 +42,7 @@ func TestWhatAClusterSurvives(t *testing.T) {
 		{"a b c a b", "survives the loss of any 2 nodes, or of any one zone", ""},
 		{"a b c! a b", "survives the loss of any 1 more node, but not that of zone a or zone b", ""},
 		{"a b c a a", "survives the loss of any 2 nodes, but not that of zone a", "the loss of zone a would stop shard 0: unless replicas are still moving, add nodes in other zones"},
-		{"- - b", "survives the loss of any 1 node, but not that of the nodes without a zone", "the loss of the nodes without a zone would stop shard 0: add a node in a third zone"},
+		{"- - b", "survives the loss of any 1 node, but not that of the nodes without a zone", "the loss of the nodes without a zone would stop shard 0: add a voting node in a third zone"},
 	} {
 		status, warning := statusInZones(test.zones), ""
 		for _, f := range Findings(status, wire.PlacementPlan{}) {
@@ -61,5 +61,14 @@ func TestTooFewNodesForTheReplicas(t *testing.T) {
 	table.Settings.Replicas = 5
 	if got := ofReplicaCount(table); len(got) != 1 || !strings.HasSuffix(got[0].Text, "only 3 nodes can vote: add 2 nodes") {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestZoneOfLeadersWithoutAVoter(t *testing.T) {
+	table := statusInZones("a b c d~").Table
+	for zone, want := range map[string]int{"": 0, "a": 0, "d": 1, "e": 1} {
+		if table.Settings.LeaderZone = zone; len(ofLeaderZone(table)) != want {
+			t.Errorf("zone %q: got %+v", zone, ofLeaderZone(table))
+		}
 	}
 }

@@ -82,7 +82,7 @@ func halfOfWeight(owned store.PlaceSet, weights kv.Weights) (leaving store.Place
 		}
 	}
 	if total == 0 {
-		return "", "it has none in any slot"
+		return "", "there is nothing to divide"
 	}
 	slots := slices.SortedFunc(maps.Keys(bySlot), func(a, b store.Slot) int { return cmp.Or(cmp.Compare(bySlot[b], bySlot[a]), cmp.Compare(a, b)) })
 	best := lighterSide(owned, slots, bySlot)

@@ -121,7 +121,7 @@ func TestSlotIsDividedOnlyIfThatIsNeededAndHelps(t *testing.T) {
 		"three equal slots":      {slices.Concat(many("a", 500), many("b", 500), many("c", 500)), true, ""},
 		"two hot keys":           {slices.Repeat([]string{"hot-a", "hotter-a"}, 500), true, ""},
 		"one hot key":            {append(many("a", 100), slices.Repeat([]string{"hot-a"}, 900)...), false, `90 % of it is in bucket`},
-		"nothing":                {nil, false, "it has none"},
+		"nothing":                {nil, false, "nothing to divide"},
 	} {
 		weights := weightsOf(test.keys...)
 		leaving, problem := halfOfWeight(store.AllPlaces(), weights)
