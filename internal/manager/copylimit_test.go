@@ -19,6 +19,7 @@ func TestLargeCopiesToOneNodeWait(t *testing.T) {
 	}{
 		"large shards":               {large, unchanged, false},
 		"small shards":               {maxIncomingBytes / 2, unchanged, true},
+		"no room yet":                {1, func(_ *observation, s *placement.Step) { s.Waits = true }, false},
 		"another node":               {large, func(_ *observation, s *placement.Step) { s.Node = "n5" }, true},
 		"the copy that is under way": {large, func(_ *observation, s *placement.Step) { s.Shard = 1 }, true},
 		"no copy":                    {large, func(_ *observation, s *placement.Step) { s.Kind = placement.RemoveReplica }, true},

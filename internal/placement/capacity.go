@@ -10,7 +10,7 @@ import (
 // goes back and forth.
 const (
 	evenUpTo     = 0.70 // a copy that only evens out numbers or bytes may fill a node so far
-	almostFull   = 0.80 // beyond this a node gives replicas away
+	almostFull   = 0.80 // beyond this a node gives replicas away, which may fill another so far
 	zonesUpTo    = 0.85 // a copy into another zone may fill a node so far
 	quiteFull    = 0.95 // beyond this a node gives replicas away even if they lose a zone
 	reliefMargin = 0.10 // who takes such a replica stays so much less full than the node was
@@ -84,17 +84,14 @@ type relief struct {
 type reliefMove struct {
 	shard    int
 	from, to choice
-	rank     [4]float64 // less is better, from left to right
+	rank     [5]float64 // less is better, from left to right
 }
 
 // relieve changes the places of replicas until no node that is almost full can give one away.
 //
 // It ends, because each move leaves both nodes less full than the fuller one was.
 func (c *Cluster) relieve(items []item, at [][]int) {
-	r := relief{cluster: c, items: items, at: at, held: make([]int64, len(c.Nodes)), free: make([]int64, len(c.Nodes))}
-	for place, n := range c.Nodes {
-		r.free[place] = n.FreeBytes
-	}
+	r := relief{cluster: c, items: items, at: at, held: make([]int64, len(c.Nodes)), free: c.room(almostFull)}
 	each(items, at, func(i int, to choice) { r.count(i, to, 1) })
 	for move, found := r.best(); found; move, found = r.best() {
 		r.count(move.shard, move.from, -1)
@@ -125,7 +122,7 @@ func (r *relief) best() (best reliefMove, found bool) {
 }
 
 // judge prefers moves that keep the zones, then those that have begun, then those from the fullest
-// node, then those that leave both nodes least full.
+// node, then those that leave both nodes least full, then those to the emptiest node.
 func (r *relief) judge(shard int, from, to choice) (move reliefMove, helps bool) {
 	size, was := r.cluster.Shards[shard].Bytes, r.fullness(from.place, 0)
 	if size == 0 || to.cost[leaving] > 0 || slices.Contains(r.at[shard], to.place) ||
@@ -145,7 +142,8 @@ func (r *relief) judge(shard int, from, to choice) (move reliefMove, helps bool)
 		morePairs++ // to lose the zone of leaders counts alike, or the replica would come back
 	}
 	after := max(r.fullness(from.place, -size), r.fullness(to.place, size))
-	return reliefMove{shard, from, to, [4]float64{float64(morePairs), float64(to.cost[moves]), -was, after}}, morePairs == 0 || was > quiteFull
+	rank := [5]float64{float64(morePairs), float64(to.cost[moves]), -was, after, r.fullness(to.place, size)}
+	return reliefMove{shard, from, to, rank}, morePairs == 0 || was > quiteFull
 }
 
 func (r *relief) fullness(place int, more int64) float64 {

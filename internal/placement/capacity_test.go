@@ -60,6 +60,7 @@ func TestNodesAreKeptFromFillingUp(t *testing.T) {
 		{"that copy goes on", sized(100, 100, 100, 50), []string{"n1* n2 n4 +n3 bytes=41", "n1 n2* n3", "n1 n2 n3*"},
 			[]string{"add a replica of shard 0 on node n3: node n4 is 82 % full", "add a replica of shard 2 on node n4: node n4 has no replicas yet"}},
 		{"the other node would be as full", sized(100, 100, 100, 100), []string{"n1* n2 n3 bytes=85"}, nil},
+		{"the other node would be full, too", sized(100, 100, 40, 50), []string{"n1* n2 n3 bytes=50"}, nil},
 		{"even numbers fill no node", sized(100, 100, 100, 52), []string{"n1* n2 n3 bytes=38", "n1 n2* n3 bytes=38"}, nil},
 		{"a missing replica may fill one", sized(100, 100, 50), []string{"n1* n2 bytes=49"},
 			[]string{"add a replica of shard 0 on node n3: the shard has 2 replicas, and shall have 3"}},
@@ -109,28 +110,71 @@ func TestAddingANodeCostsNoRoom(t *testing.T) {
 	})
 }
 
-// TestPlansEndWhileTheyAreCarriedOut takes one step of each shard and plans anew, as the balancer
-// does. A copy must not be begun by one rule and given up by another.
+// checkPlansEnd plans anew after the next step of at most so many shards, as the balancer does.
+func checkPlansEnd(t rapid.TB, c Cluster, shards int) {
+	c = c.normal()
+	for range 100 {
+		plan, isBusy := Rebalance(c), map[int]bool{}
+		if len(plan.Steps) == 0 {
+			return
+		}
+		for _, step := range plan.Steps {
+			switch s := c.shard(step.Shard); {
+			case isBusy[step.Shard] || len(isBusy) >= shards || step.Waits:
+			case step.Kind == AddReplica && !slices.Contains(s.Learners, step.Node):
+				s.Learners = append(s.Learners, step.Node)
+				c.node(step.Node).FreeBytes -= step.Bytes
+			default:
+				c.apply(step)
+			}
+			isBusy[step.Shard] = true
+		}
+	}
+	t.Fatalf("it goes on with %q in %v", Rebalance(c).Steps, c)
+}
+
+// TestPlansEndWhileTheyAreCarriedOut: a copy must not be begun by one rule and given up by another.
 func TestPlansEndWhileTheyAreCarriedOut(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := drawCluster(t).normal()
-		for range 60 {
-			plan, isBusy := Rebalance(c), map[int]bool{}
-			if len(plan.Steps) == 0 {
-				return
-			}
-			for _, step := range plan.Steps {
-				switch s := c.shard(step.Shard); {
-				case isBusy[step.Shard]:
-				case step.Kind == AddReplica && !slices.Contains(s.Learners, step.Node):
-					s.Learners = append(s.Learners, step.Node)
-					c.node(step.Node).FreeBytes -= step.Bytes
-				default:
-					c.apply(step)
-				}
-				isBusy[step.Shard] = true
-			}
-		}
-		t.Fatalf("it goes on with %q in %v", Rebalance(c).Steps, c)
+		c := drawCluster(t)
+		checkPlansEnd(t, c, len(c.Shards))
 	})
+}
+
+// TestNoCopyIsBegunAndGivenUpForEver has clusters that the random test draws too rarely.
+func TestNoCopyIsBegunAndGivenUpForEver(t *testing.T) {
+	for _, test := range []struct {
+		name, zones string // one letter for each node
+		factor      int
+		capacities  []int
+		shards      []string
+	}{
+		{"a full node would fill another", "cbaaaa", 3, []int{15, 20, 10, 40, 40, 15},
+			[]string{"n1* n3 n4 bytes=3", "n1* n5 n6 bytes=8", "n1 n4* n5 bytes=11", "n2* n4 n5 bytes=9"}},
+		{"an exchange would prefer the emptier node", "bbcdcc", 2, []int{10, 20, 30, 10, 20, 20},
+			[]string{"n1 n5* bytes=10", "n2* n3 bytes=9", "n2 n3* bytes=3", "n1* n4 bytes=12", "n4* n6 bytes=8", "n3 n4* bytes=5"}},
+		{"the learner would change the target", "dbcdd", 2, []int{20, 20, 40, 40, 40},
+			[]string{"n2* n4 bytes=5", "n1 n4* bytes=11", "n3* n5", "n1 n4* bytes=11", "n1* n5 bytes=7", "n1* n4"}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := parse(t, sized(test.capacities...), test.shards)
+			c.Factor = test.factor
+			for i := range c.Nodes {
+				c.Nodes[i].Zone = test.zones[i : i+1]
+			}
+			checkPlansEnd(t, c, len(c.Shards))
+			checkPlansEnd(t, c, 1) // the steps of the others take long
+		})
+	}
+}
+
+func TestCopyWaitsForItsRoom(t *testing.T) {
+	c := parse(t, sized(100, 100, 100, 50), []string{"n1* n2 n4 bytes=50", "n1 n2* n3", "n1 n2 n3*"})
+	var got []string
+	for _, s := range Rebalance(c).Steps {
+		if s.Kind == AddReplica {
+			got = append(got, fmt.Sprint(s.Node, " waits: ", s.Waits))
+		}
+	}
+	compare(t, got, []string{"n3 waits: false", "n4 waits: true"})
 }

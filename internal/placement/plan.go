@@ -24,6 +24,8 @@ type Step struct {
 	Node   string
 	Bytes  int64  // how much is copied to the node
 	Reason string // for people
+	// Waits says that the copy counts on room that earlier steps of other shards have yet to free.
+	Waits bool
 }
 
 func (s Step) String() string {
@@ -89,6 +91,9 @@ func (c Cluster) rebalance() (after Cluster, plan Plan) {
 	for more := true; more; {
 		before := len(p.steps)
 		p.pass()
+		for i := before; before > 0 && i < len(p.steps); i++ {
+			p.steps[i].Waits = p.steps[i].Kind == AddReplica
+		}
 		more = len(p.steps) > before
 	}
 	p.placeReadReplicas() // last: no voter and no leader waits for them
@@ -102,7 +107,7 @@ type planner struct {
 }
 
 func (p *planner) pass() {
-	voters, leaders := p.cluster.target()
+	voters, leaders := p.cluster.continuedTarget()
 	for _, i := range p.cluster.urgent() {
 		s := &p.cluster.Shards[i]
 		if p.cluster.waits(s) == (reason{}) && s.Leader != "" {
@@ -114,6 +119,25 @@ func (p *planner) pass() {
 			p.do(Step{Kind: MoveLeader, Shard: s.Number, Node: leaders[i], Reason: p.cluster.whyLead(s, leaders[i])})
 		}
 	}
+}
+
+// continuedTarget is the target as it was before the present copies began, if that needs them all.
+// Capacity and exchanges are judged greedily, so a copy that has begun could lead to another
+// target, which gives that copy up, and so on for ever.
+func (c *Cluster) continuedTarget() (voters [][]string, leaders []string) {
+	before := c.normal()
+	for _, s := range c.Shards {
+		for _, name := range s.Learners {
+			before.apply(Step{Kind: RemoveReplica, Shard: s.Number, Node: name})
+		}
+	}
+	voters, leaders = before.target()
+	for i, s := range c.Shards {
+		if len(without(s.Learners, voters[i])) > 0 {
+			return c.target()
+		}
+	}
+	return voters, leaders
 }
 
 // urgent lists the indexes of the shards, those with the fewest voters that answer first.
