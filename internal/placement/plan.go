@@ -111,7 +111,11 @@ func (p *planner) pass() {
 	for _, i := range p.cluster.urgent() {
 		s := &p.cluster.Shards[i]
 		if p.cluster.waits(s) == (reason{}) && s.Leader != "" {
-			p.moveReplicas(s, voters[i], leaders[i])
+			if p.removeSpare(s, voters[i], leaders[i]) {
+				p.moveReplicas(s, voters[i], leaders[i])
+			} else {
+				leaders[i] = s.Leader
+			}
 		}
 	}
 	for i := range p.cluster.Shards {
@@ -150,19 +154,37 @@ func (c *Cluster) urgent() []int {
 	return order
 }
 
-// moveReplicas brings a shard's replicas from where they are to the target. Spare replicas are
-// removed first, so that majorities stay small. Each other one goes after a new one was added.
-func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
-	added := without(target, s.Voters)
-	removed := without(s.Voters, target)
+// removeSpare removes the replicas that no other one replaces. That comes first, so that majorities
+// stay small. It reports false if the shard cannot do without one of them at the moment.
+func (p *planner) removeSpare(s *Shard, target []string, leader string) bool {
 	for _, name := range without(s.Learners, target) {
 		p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: name, Reason: "it was begun for an earlier plan"})
 	}
-	for len(removed) > len(added) {
-		from := p.cluster.nextRemoved(s, removed, "")
+	for len(s.Voters) > len(target) {
+		spare := without(s.Voters, slices.Concat(target, p.cluster.neededForMajority(s)))
+		if len(spare) == 0 {
+			return false
+		}
+		from := p.cluster.nextRemoved(s, spare, "")
 		p.remove(s, from, p.cluster.successor(s, from, target, leader), fmt.Sprintf("the shard has %d replicas, and shall have %d", len(s.Voters), p.cluster.Factor))
-		removed = without(removed, []string{from})
 	}
+	return true
+}
+
+// neededForMajority lists the working voters of a shard if they are a majority, but would be none
+// after one of them is removed. A voter whose disk fails answers, but stores no entry.
+func (c *Cluster) neededForMajority(s *Shard) []string {
+	working := slices.DeleteFunc(c.reachableVoters(s), func(name string) bool { return c.node(name).DiskFails })
+	if 2*len(working) != len(s.Voters)+1 {
+		return nil
+	}
+	return working
+}
+
+// moveReplicas brings a shard without spare replicas to the target. Each replica goes after a new
+// one was added.
+func (p *planner) moveReplicas(s *Shard, target []string, leader string) {
+	added, removed := without(target, s.Voters), without(s.Voters, target)
 	if slices.Contains(added, leader) { // first, so that it can take over before the old one is removed
 		added = append([]string{leader}, without(added, []string{leader})...)
 	}

@@ -339,3 +339,37 @@ func compare(t *testing.T, got, want []string) {
 		t.Errorf("got\n%s\nwant\n%s", g, w)
 	}
 }
+
+// TestFewerReplicasKeepAWorkingMajority: a voter whose disk fails answers, but stores no entry.
+// If a majority needs it, the shard stops, and its members cannot be changed any more.
+func TestFewerReplicasKeepAWorkingMajority(t *testing.T) {
+	for _, test := range []struct {
+		factor       int
+		nodes        []string
+		voters, want string
+	}{
+		{1, []string{"n1", "n2", "n3 disk-fails"}, "n1* n2 n3", "n1*"},
+		{3, []string{"n1", "n2", "n3", "n4 disk-fails", "n5 disk-fails"}, "n1* n2 n3 n4 n5", "n1* n2 n3"},
+		{3, []string{"n1", "n2", "n3", "n4 zone=b disk-fails", "n5 zone=c disk-fails"}, "n1* n2 n3 n4 n5", "n1* n2 n3 n4 n5"},
+		{1, []string{"n1 drained", "n2 drained", "n3 disk-fails"}, "n1* n2 n3", "n1* n2 n3"},
+	} {
+		c := parse(t, test.nodes, []string{test.voters})
+		c.Factor = test.factor
+		plan, s := Rebalance(c), &c.Shards[0]
+		for _, step := range plan.Steps {
+			c.apply(step)
+			working := 0
+			for _, name := range s.Voters {
+				if !c.node(name).DiskFails {
+					working++
+				}
+			}
+			if 2*working <= len(s.Voters) {
+				t.Errorf("%q: the voters %v have no working majority", test.nodes, s.Voters)
+			}
+		}
+		if got := write(*s); got != test.want || (len(plan.Blocked) > 0) != (got == test.voters) {
+			t.Errorf("%q: voters %s, blocked %q; want %s", test.nodes, got, plan.Blocked, test.want)
+		}
+	}
+}
