@@ -159,6 +159,7 @@ const prepareTimeout = 3 * time.Second
 // prepareSplit has the nodes of a shard prepare their replicas of the new one, so that its keys
 // are without a leader for as short as possible. It fails if a majority could not.
 func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, split store.Split) error {
+	defer sp.prepareReadReplicas(ctx, split)()
 	ready, err := sp.prepareReplicas(ctx, members, split)
 	if err != nil {
 		return err
@@ -176,6 +177,17 @@ func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, sp
 		}
 	}
 	return nil
+}
+
+// prepareReadReplicas has them divide their slots while the voters do, or their reads would wait
+// for that later. No split waits for a read replica: stop ends the calls, but not their work.
+func (sp *splitter) prepareReadReplicas(ctx context.Context, split store.Split) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var calls sync.WaitGroup
+	for _, m := range sp.dir.Routing().Table.ReadReplicas[uint32(split.Parent)] {
+		calls.Go(func() { _ = sp.dir.TargetFor(uint32(split.Parent), m).Admin.PrepareSplit(ctx, split.Places) })
+	}
+	return func() { cancel(); calls.Wait() }
 }
 
 // prepareReplicas returns the members whose nodes have made the files of the new replica.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
@@ -93,4 +94,36 @@ func TestSplitWaitsForAReplicaThatStillPrepares(t *testing.T) {
 			t.Errorf("after %v: commands %v (%v)", refusal, c.leader.changes, err)
 		}
 	}
+}
+
+// hangingReader is a cluster whose replica on node r never finishes a preparation.
+type hangingReader struct {
+	*fakeCluster
+	kv.ReplicaAdmin
+	wasAsked bool
+}
+
+func (h *hangingReader) TargetFor(shard uint32, m wire.Member) kv.Target {
+	if m.ID == "r" {
+		return kv.Target{Admin: h}
+	}
+	return h.fakeCluster.TargetFor(shard, m)
+}
+
+func (h *hangingReader) PrepareSplit(ctx context.Context, _ store.PlaceSet) error {
+	h.wasAsked = true
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestReadReplicaPreparesASplitWithoutDelayingIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := &hangingReader{fakeCluster: newFakeCluster("a")}, time.Now()
+		c.routing.Table.ReadReplicas = map[uint32][]wire.Member{0: {{ID: "r"}}}
+		sp := splitter{dir: c, timeout: time.Second}
+		err := sp.prepareSplit(t.Context(), []store.Member{{ID: "a"}}, store.Split{NewShard: 2})
+		if err != nil || !c.wasAsked || time.Since(began) > 0 {
+			t.Errorf("asked: %t, after %s: %v", c.wasAsked, time.Since(began), err)
+		}
+	})
 }

@@ -30,7 +30,7 @@ func (n *Node) fullness(bytes int64) float64 {
 // stored is the bytes of all replicas on a node, as if learners had caught up.
 func (c *Cluster) stored(node string) (bytes int64) {
 	for _, s := range c.Shards {
-		if slices.Contains(s.Voters, node) || slices.Contains(s.Learners, node) {
+		if slices.Contains(s.Voters, node) || slices.Contains(s.Learners, node) || slices.Contains(s.ReadReplicas, node) || slices.Contains(s.NewReadReplicas, node) {
 			bytes += s.Bytes
 		}
 	}
@@ -41,11 +41,16 @@ func (c *Cluster) stored(node string) (bytes int64) {
 func (c *Cluster) room(share float64) []int64 {
 	room := make([]int64, len(c.Nodes))
 	for i, n := range c.Nodes {
-		if room[i] = n.FreeBytes; n.Capacity > 0 {
-			room[i] = min(room[i], int64(share*float64(n.Capacity))-c.stored(n.Name))
-		}
+		room[i] = c.roomOn(n, share)
 	}
 	return room
+}
+
+func (c *Cluster) roomOn(n Node, share float64) int64 {
+	if n.Capacity <= 0 {
+		return n.FreeBytes
+	}
+	return min(n.FreeBytes, int64(share*float64(n.Capacity))-c.stored(n.Name))
 }
 
 // shares says how much one replica counts on each node: the smaller the node, the more. A node

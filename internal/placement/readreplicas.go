@@ -58,7 +58,7 @@ func (z *readZone) emptiest(s *Shard) (best string) {
 	holders := z.holders(s)
 	for _, n := range z.cluster.Nodes {
 		_, isOfZone := z.held[n.Name]
-		if isOfZone && n.isHealthy() && s.Bytes <= n.FreeBytes && !slices.Contains(holders, n.Name) && (best == "" || z.load(n.Name, 1) < z.load(best, 1)) {
+		if isOfZone && n.isHealthy() && s.Bytes <= z.cluster.roomOn(n, 1) && !slices.Contains(holders, n.Name) && (best == "" || z.load(n.Name, 1) < z.load(best, 1)) {
 			best = n.Name
 		}
 	}

@@ -138,3 +138,16 @@ func TestReadReplicasSettle(t *testing.T) {
 		}
 	})
 }
+
+func TestReadReplicasMustFitTheDisk(t *testing.T) {
+	for capacity, want := range map[int64]int{50: 0, 150: 1, 250: 2} {
+		plan := Rebalance(Cluster{
+			Factor: 1,
+			Nodes:  []Node{{Name: "v", FreeBytes: 1000}, {Name: "r", NonVoting: true, FreeBytes: 1000, Capacity: capacity}},
+			Shards: []Shard{{Number: 0, Bytes: 100, Leader: "v", Voters: []string{"v"}}, {Number: 1, Bytes: 100, Leader: "v", Voters: []string{"v"}}},
+		})
+		if len(plan.Steps) != want {
+			t.Errorf("with a capacity of %d the steps are %v", capacity, plan.Steps)
+		}
+	}
+}
