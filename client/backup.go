@@ -55,10 +55,10 @@ func (r timeoutReader) Read(p []byte) (int, error) {
 }
 
 // PrepareRestore makes an empty cluster ready for the operations "restore" of Batch, which name the
-// same slotRevision. It can be repeated. ErrConflict: the cluster is not empty.
-func (c *Client) PrepareRestore(ctx context.Context, slotRevision uint64) error {
+// same baseRevision. It can be repeated. ErrConflict: the cluster is not empty.
+func (c *Client) PrepareRestore(ctx context.Context, baseRevision uint64) error {
 	r := &request{operation: "restore", method: http.MethodPost, path: "/v1/restore", write: true, repeatable: true}
-	body := wire.RestoreRequest{SlotRevision: slotRevision}
+	body := wire.RestoreRequest{BaseRevision: baseRevision}
 	return c.call(ctx, r, body, &body)
 }
 

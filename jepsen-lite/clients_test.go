@@ -35,7 +35,7 @@ func TestClients(t *testing.T) {
 		startProcessDriver(t, "node", c.command(t, c.Token(), "node", "testdata/clients/driver.mjs")),
 		startBrowserDriver(t, files.URL),
 	}
-	check(t, c.goClient.PrepareRestore(t.Context(), wire.MaxSlotRevision)) // for the largest revisions
+	check(t, c.goClient.PrepareRestore(t.Context(), wire.MaxBaseRevision)) // for the largest revisions
 	var examples sync.WaitGroup
 	examples.Go(func() { t.Run("examples", func(t *testing.T) { installedExamplesRun(t, c) }) })
 	runClientTests(t, c, drivers, map[string]func(clientTest){

@@ -51,8 +51,8 @@ func (a *Admin) ReleaseWrites(_ context.Context, id string) error {
 }
 
 // PrepareRestore implements kv.ReplicaAdmin.
-func (a *Admin) PrepareRestore(ctx context.Context, slotRevision store.Revision) error {
-	applied, err := a.controller.Propose(ctx, store.Command{Kind: store.CommandPrepareRestore, SlotRevision: slotRevision})
+func (a *Admin) PrepareRestore(ctx context.Context, baseRevision store.Revision) error {
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: store.CommandPrepareRestore, BaseRevision: baseRevision})
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func TestEventIDOfTwelveShardsIsShort(t *testing.T) {
 		most     int
 	}{
 		"new cluster":     {func(shard store.Revision) store.Revision { return shard % 3 }, 50},
-		"after a restore": {func(shard store.Revision) store.Revision { return wire.MaxSlotRevision + shard*shard%7*1e6 }, 90},
+		"after a restore": {func(shard store.Revision) store.Revision { return wire.MaxBaseRevision + shard*shard%7*1e6 }, 90},
 		"worst case":      {func(shard store.Revision) store.Revision { return shard % 2 * (1<<53 - 1) }, 150},
 	} {
 		var position store.Position

@@ -22,7 +22,7 @@ func (m *StateMachine) dispatch(c *Command) Result {
 	case c.Kind == CommandFinish:
 		return m.finish(c.Transaction)
 	case c.Kind == CommandPrepareRestore:
-		return m.prepareRestore(c.SlotRevision)
+		return m.prepareRestore(c.BaseRevision)
 	case c.Kind.changesTable():
 		return m.state.changeTable(c)
 	case c.Kind == CommandSplit:

@@ -107,8 +107,8 @@ type Command struct {
 	Number, After uint64
 
 	// Restore: Revision is that of the row. The row is stored only while its shard counts from
-	// SlotRevision, as CommandPrepareRestore with the same SlotRevision has made it.
-	SlotRevision Revision
+	// BaseRevision, as CommandPrepareRestore with the same BaseRevision has made it.
+	BaseRevision Revision
 
 	Deletion    *PrefixDeletion // delete prefix
 	Transaction *Transaction    // all commands of transactions

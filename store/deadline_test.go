@@ -68,9 +68,9 @@ func TestLockedRowExpiresWhenItIsUnlocked(t *testing.T) {
 func TestRestoreKeepsDeadlines(t *testing.T) {
 	m := started(t, identity(LastByte))
 	restore := func(key string, deadline uint64) Command {
-		return Command{Kind: CommandRestore, Key: []byte(key), Revision: 3, SlotRevision: 50, Deadline: deadline}
+		return Command{Kind: CommandRestore, Key: []byte(key), Revision: 3, BaseRevision: 50, Deadline: deadline}
 	}
-	for _, r := range do(t, m, 200, Command{Kind: CommandPrepareRestore, SlotRevision: 50}, restore("past-a", 100), restore("past-a", 100), restore("later-a", 300)) {
+	for _, r := range do(t, m, 200, Command{Kind: CommandPrepareRestore, BaseRevision: 50}, restore("past-a", 100), restore("past-a", 100), restore("later-a", 300)) {
 		if !r.Code.Applied() {
 			t.Errorf("%+v", r)
 		}

@@ -12,7 +12,7 @@ func (v *View) DryRun(c *Command) (Result, bool) {
 	case c.Kind.writesKey():
 		return v.dryRunWrite(c)
 	case c.Kind == CommandPrepareRestore:
-		return v.dryRunPreparation(c.SlotRevision)
+		return v.dryRunPreparation(c.BaseRevision)
 	case c.Kind == CommandRegisterShard:
 		return v.dryRunRegistration(c)
 	}

@@ -65,7 +65,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = binary.AppendUvarint(dst, uint64(c.Shard))
 		dst = appendMembers(dst, c.Members)
 	case CommandPrepareRestore:
-		dst = binary.AppendUvarint(dst, uint64(c.SlotRevision))
+		dst = binary.AppendUvarint(dst, uint64(c.BaseRevision))
 	case CommandRegisterNode, CommandCancelDrain:
 		dst = appendNode(dst, c.ClusterNode)
 	case CommandDrainNode, CommandRemoveNode:
@@ -150,7 +150,7 @@ func appendRestore(dst []byte, c *Command) []byte {
 		dst = binary.AppendUvarint(dst, c.Deadline)
 	}
 	dst = binary.AppendUvarint(dst, uint64(c.Revision))
-	dst = binary.AppendUvarint(dst, uint64(c.SlotRevision))
+	dst = binary.AppendUvarint(dst, uint64(c.BaseRevision))
 	dst = binary.AppendUvarint(dst, c.TTL)
 	return appendBytes(appendBytes(dst, c.Key), c.Value)
 }
@@ -302,7 +302,7 @@ func decodeCommand(c *cursor, cmd *Command) {
 		cmd.Shard = Shard(c.uvarint32())
 		cmd.Members = decodeMembers(c)
 	case CommandPrepareRestore:
-		cmd.SlotRevision = Revision(c.uvarint())
+		cmd.BaseRevision = Revision(c.uvarint())
 	case CommandPlanSplit, CommandPlanAutomaticSplit, CommandAdvanceSplit, CommandSplit, CommandReleaseSplit:
 		decodeSplitCommand(c, cmd)
 	case CommandRegisterNode, CommandCancelDrain:
@@ -327,7 +327,7 @@ func decodeRestore(c *cursor, cmd *Command) {
 			c.fail()
 		}
 	}
-	cmd.Revision, cmd.SlotRevision, cmd.TTL = Revision(c.uvarint()), Revision(c.uvarint()), c.uvarint()
+	cmd.Revision, cmd.BaseRevision, cmd.TTL = Revision(c.uvarint()), Revision(c.uvarint()), c.uvarint()
 	cmd.Key, cmd.Value = c.bytes(), c.bytes()
 }
 

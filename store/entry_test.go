@@ -83,8 +83,8 @@ func TestEntryFormat(t *testing.T) {
 		put("k", "v").when(IfRevision, 200).under("i"),
 		del("k").when(IfAbsent, 0),
 		{Kind: CommandRegisterShard, Shard: 1, Members: []Member{{"a", "b", "c"}}},
-		{Kind: CommandPrepareRestore, SlotRevision: 200},
-		{Kind: CommandRestore, Revision: 200, SlotRevision: 201, Key: []byte("k"), Value: []byte("v")},
+		{Kind: CommandPrepareRestore, BaseRevision: 200},
+		{Kind: CommandRestore, Revision: 200, BaseRevision: 201, Key: []byte("k"), Value: []byte("v")},
 	}}
 	check := func(want string) {
 		t.Helper()

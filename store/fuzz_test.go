@@ -21,7 +21,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	for _, c := range []Command{
 		{Kind: CommandInit, Identity: &id}, {Kind: CommandTermStart, Node: "n"}, put("k", "v").when(IfRevision, 3).under("i"),
 		del("k").under("i").in(7, 5), {Kind: CommandRegisterShard, Members: []Member{{"a", "b", "c"}}},
-		{Kind: CommandPrepareRestore, SlotRevision: 9}, {Kind: CommandRestore, Key: []byte("k"), Revision: 1, SlotRevision: 9},
+		{Kind: CommandPrepareRestore, BaseRevision: 9}, {Kind: CommandRestore, Key: []byte("k"), Revision: 1, BaseRevision: 9},
 		{Kind: CommandPlanSplit, Split: &Split{Places: WholeSlots('a', 'b')}},
 		{Kind: CommandAdvanceSplit, Split: &Split{NewShard: 1, State: SplitHandedOver}},
 		{Kind: CommandSplit, Split: &Split{NewShard: 1, Places: WholeSlots('a', 'b'), Epoch: 2}},

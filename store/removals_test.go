@@ -59,8 +59,8 @@ func TestRestoredRowsAreNotSkipped(t *testing.T) {
 	do(t, m, 1, put("a", "x"), del("a"))
 	var positions []Revision
 	for _, c := range []Command{
-		{Kind: CommandPrepareRestore, SlotRevision: 100},
-		{Kind: CommandRestore, Key: []byte("watched:a"), Revision: 1, SlotRevision: 100},
+		{Kind: CommandPrepareRestore, BaseRevision: 100},
+		{Kind: CommandRestore, Key: []byte("watched:a"), Revision: 1, BaseRevision: 100},
 		put("other:a", "x"),
 	} {
 		positions = append(positions, m.View().Revision())

@@ -3,18 +3,18 @@ package store
 import "bytes"
 
 // A restore brings rows back with the revisions that they had. First it prepares the shards: each
-// empty one counts its revisions from Command.SlotRevision on, which is above all revisions in the
+// empty one counts its revisions from Command.BaseRevision on, which is above all revisions in the
 // archive. Then it stores the rows. A shard takes them until the first ordinary write, so that
 //   - a shard that takes rows was empty when it was prepared, and nobody else has written to it;
 //   - a copy of a restore command that comes late can't bring back a key that was deleted since.
 
 // restoreState is the last restore for which a shard was prepared.
 type restoreState struct {
-	from   Revision // its Command.SlotRevision; 0: there was none
+	from   Revision // its Command.BaseRevision; 0: there was none
 	isOpen bool     // no client has written since
 }
 
-// RestoreStep divides the difference between two Command.SlotRevision for the same backup.
+// RestoreStep divides the difference between two Command.BaseRevision for the same backup.
 const RestoreStep = 1 << 20
 
 // Continues reports whether a restore that counts from r may go on with the rows of one that
@@ -44,7 +44,7 @@ func (m *StateMachine) prepareRestore(at Revision) Result {
 // restoring is what a restore command comes to in its slot: Created, or, if it changes nothing, OK
 // (the row is there already) or RestoreConflict.
 func (c *Command) restoring(restore restoreState, s *slotContent) Code {
-	if !restore.isOpen || restore.from != c.SlotRevision || c.Revision == 0 || c.Revision > c.SlotRevision {
+	if !restore.isOpen || restore.from != c.BaseRevision || c.Revision == 0 || c.Revision > c.BaseRevision {
 		return RestoreConflict
 	}
 	present := s.rows.get(c.Key)
@@ -91,7 +91,7 @@ func (v *View) dryRunPreparation(at Revision) (Result, bool) {
 	return Result{Code: OK, Epoch: v.epoch}, v.restore.from == at
 }
 
-// RestoreRevision is the Command.SlotRevision for which this shard takes rows; 0 if it takes none.
+// RestoreRevision is the Command.BaseRevision for which this shard takes rows; 0 if it takes none.
 func (v *View) RestoreRevision() Revision {
 	if !v.restore.isOpen {
 		return 0

@@ -34,7 +34,7 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 	}
 	line = appendUnlessZero(line, `,"idempotency_number":`, o.IdempotencyNumber)
 	line = appendUnlessZero(line, `,"revision":`, o.Revision)
-	line = appendUnlessZero(line, `,"slot_revision":`, o.SlotRevision)
+	line = appendUnlessZero(line, `,"base_revision":`, o.BaseRevision)
 	return append(line, "}\n"...)
 }
 

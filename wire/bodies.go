@@ -58,9 +58,9 @@ type BatchOperation struct {
 	// IdempotencyNumber, 1 to MaxIdempotencyNumber, makes the write one of many under one
 	// IdempotencyKey; 0 = none. See openapi.yaml.
 	IdempotencyNumber uint64
-	// Restore only: Revision is that of the key in the backup, SlotRevision that of the
+	// Restore only: Revision is that of the key in the backup, BaseRevision that of the
 	// RestoreRequest which came before.
-	Revision, SlotRevision uint64
+	Revision, BaseRevision uint64
 }
 
 // PrefixDeleted is the reply of DELETE /v1/kv?prefix=.
@@ -72,15 +72,15 @@ type PrefixDeleted struct {
 }
 
 // RestoreRequest is the body of POST /v1/restore. It makes an empty cluster ready for the keys of a
-// backup: whatever is written afterwards gets revisions above SlotRevision. An interrupted restore
+// backup: whatever is written afterwards gets revisions above BaseRevision. An interrupted restore
 // can go on with the same number, or with one that is higher by a multiple of store.RestoreStep.
 type RestoreRequest struct {
-	SlotRevision uint64 `json:"slot_revision"`
+	BaseRevision uint64 `json:"base_revision"`
 }
 
-// MaxSlotRevision bounds RestoreRequest.SlotRevision, so that JSON holds all later revisions
+// MaxBaseRevision bounds RestoreRequest.BaseRevision, so that JSON holds all later revisions
 // exactly.
-const MaxSlotRevision = 1 << 52
+const MaxBaseRevision = 1 << 52
 
 // BatchResult is one line of the reply to POST /v1/batch, in the order of the operations.
 type BatchResult struct {

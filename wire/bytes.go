@@ -118,12 +118,12 @@ type batchOperationJSON struct {
 	IdempotencyKey *string `json:"idempotency_key,omitempty"`
 	Number         *uint64 `json:"idempotency_number,omitempty"`
 	Revision       uint64  `json:"revision,omitempty"`
-	SlotRevision   uint64  `json:"slot_revision,omitempty"`
+	BaseRevision   uint64  `json:"base_revision,omitempty"`
 }
 
 // MarshalJSON writes text where it can, base64 where it must.
 func (o BatchOperation) MarshalJSON() ([]byte, error) {
-	j := batchOperationJSON{Op: o.Op, IfAbsent: o.IfAbsent, IfPresent: o.IfPresent, Min: o.Min, Max: o.Max, Revision: o.Revision, SlotRevision: o.SlotRevision}
+	j := batchOperationJSON{Op: o.Op, IfAbsent: o.IfAbsent, IfPresent: o.IfPresent, Min: o.Min, Max: o.Max, Revision: o.Revision, BaseRevision: o.BaseRevision}
 	if o.IdempotencyKey != "" {
 		j.IdempotencyKey = &o.IdempotencyKey
 	}
@@ -148,7 +148,7 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 }
 
 // batchFields are the names of batchOperationJSON's fields.
-var batchFields = [...]string{"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms", "expires_at", "by", "min", "max", "idempotency_key", "idempotency_number", "revision", "slot_revision"}
+var batchFields = [...]string{"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms", "expires_at", "by", "min", "max", "idempotency_key", "idempotency_number", "revision", "base_revision"}
 
 // UnmarshalJSON is the inverse of MarshalJSON. It refuses what could be meant otherwise than it
 // would be taken: fields that are unknown, spelt in another case, given twice or null, an empty
@@ -163,7 +163,7 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 	if err := j.validate(); err != nil {
 		return err
 	}
-	*o = BatchOperation{Op: j.Op, IfAbsent: j.IfAbsent, IfPresent: j.IfPresent, Min: j.Min, Max: j.Max, Revision: j.Revision, SlotRevision: j.SlotRevision}
+	*o = BatchOperation{Op: j.Op, IfAbsent: j.IfAbsent, IfPresent: j.IfPresent, Min: j.Min, Max: j.Max, Revision: j.Revision, BaseRevision: j.BaseRevision}
 	if j.IdempotencyKey != nil {
 		o.IdempotencyKey = *j.IdempotencyKey
 	}
@@ -215,12 +215,12 @@ func (j *batchOperationJSON) validate() error {
 		return fmt.Errorf("ttl_ms is from 1 to %d; leave it out for a key that does not expire", MaxTTL/time.Millisecond)
 	case j.Op != "increment" && (j.By != nil || j.Min != nil || j.Max != nil):
 		return errors.New("only an increment takes by, min and max")
-	case j.Op == "restore" && (j.Revision == 0 || j.SlotRevision < j.Revision):
-		return errors.New("a restore needs revision, and a slot_revision that is not below it")
+	case j.Op == "restore" && (j.Revision == 0 || j.BaseRevision < j.Revision):
+		return errors.New("a restore needs revision, and a base_revision that is not below it")
 	case j.Op == "restore" && (j.IfAbsent || j.IfPresent || j.IfRevision != nil || j.IdempotencyKey != nil):
 		return errors.New("a restore takes no condition and no idempotency_key: it can be repeated without")
-	case j.Op != "restore" && j.Revision+j.SlotRevision > 0:
-		return errors.New("only a restore takes revision and slot_revision")
+	case j.Op != "restore" && j.Revision+j.BaseRevision > 0:
+		return errors.New("only a restore takes revision and base_revision")
 	}
 	return nil
 }

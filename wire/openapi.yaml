@@ -692,8 +692,8 @@ paths:
       tags: [cluster]
       summary: Make an empty cluster ready for the keys of a backup
       description: |
-        Afterwards `POST /v1/batch` takes operations `restore` with the same `slot_revision`, until the first other write to the
-        shard of the key. Later writes get revisions above `slot_revision`. It can be repeated, also with a number that is higher
+        Afterwards `POST /v1/batch` takes operations `restore` with the same `base_revision`, until the first other write to the
+        shard of the key. Later writes get revisions above `base_revision`. It can be repeated, also with a number that is higher
         by a multiple of 2^20. Restore the access tokens last, with `POST /v1/tokens`.
       parameters:
         - $ref: '#/components/parameters/RequestID'
@@ -713,7 +713,7 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '409':
-          description: The cluster is not empty, or was written to since a restore with this slot_revision began
+          description: The cluster is not empty, or was written to since a restore with this base_revision began
           headers: *plain
           content: *problem
         '411': {$ref: '#/components/responses/LengthRequired'}
@@ -1597,7 +1597,7 @@ components:
             idempotency-number-passed: it was executed earlier, if they were sent in order. One whose predecessor in the batch was
             not executed gets 409 idempotency-number-gap: send both again
         revision: {type: integer, minimum: 1, description: 'Restore only: that of the key in the backup'}
-        slot_revision: {type: integer, minimum: 1, description: 'Restore only: as in POST /v1/restore before'}
+        base_revision: {type: integer, minimum: 1, description: 'Restore only: as in POST /v1/restore before'}
     TransactionRequest:
       type: object
       additionalProperties: false
@@ -2104,9 +2104,9 @@ components:
     RestoreRequest:
       type: object
       additionalProperties: false
-      required: [slot_revision]
+      required: [base_revision]
       properties:
-        slot_revision:
+        base_revision:
           type: integer
           minimum: 1
           maximum: 4503599627370496

@@ -174,7 +174,7 @@ func (c *backupVerifyCmd) Run(p *program) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
-	if r.Header.HighestRevision > wire.MaxSlotRevision-store.RestoreStep {
+	if r.Header.HighestRevision > wire.MaxBaseRevision-store.RestoreStep {
 		return fmt.Errorf("%s is undamaged, but cannot be restored: %w", c.File, errRevisionsTooHigh)
 	}
 	if r.Header.Loss.IsPartial() {

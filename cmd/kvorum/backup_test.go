@@ -135,10 +135,10 @@ func TestRestoreTellsOfOtherWrites(t *testing.T) {
 			}
 			for i := range c.entries {
 				if c.entries[i].Revision < 7 { // of a client
-					c.entries[i].Revision += request.SlotRevision
+					c.entries[i].Revision += request.BaseRevision
 				}
 			}
-			serveBackup(t, s, request.SlotRevision+c.writes, c.entries...)
+			serveBackup(t, s, request.BaseRevision+c.writes, c.entries...)
 			wire.NewProblem(wire.CodeConflict, "not empty").Write(w)
 			return true
 		}

@@ -116,7 +116,7 @@ func TestRestoreNeedsClockOrLowerBound(t *testing.T) {
 		"bound is too high":          {1, 7, 1 << 53, true},
 	} {
 		revision, err := slotRevisionFor(&archive.Header{Time: taken, HighestRevision: c.highest}, "0123456789", taken.AddDate(c.years, 0, 0), c.above)
-		if (err != nil) != c.isRefused || err == nil && (revision < max(c.highest, c.above) || revision > wire.MaxSlotRevision) {
+		if (err != nil) != c.isRefused || err == nil && (revision < max(c.highest, c.above) || revision > wire.MaxBaseRevision) {
 			t.Errorf("%s: %d, %v", name, revision, err)
 		}
 	}

@@ -120,7 +120,7 @@ func (f temporaryFile) Close() error { return errors.Join(f.File.Close(), os.Rem
 type restoreJob struct {
 	cmd          *restoreCmd
 	kv           *client.Client
-	slotRevision uint64
+	baseRevision uint64
 	stored       atomic.Int64
 }
 
@@ -133,11 +133,11 @@ func (j *restoreJob) prepare(p *program, backup *archive.Reader) (err error) {
 	if err := j.checkTokenNames(p.ctx, backup.Header.Tokens); err != nil {
 		return err
 	}
-	if j.slotRevision, err = slotRevisionFor(&backup.Header, backup.SHA256(), time.Now(), j.cmd.RevisionsAbove); err != nil {
+	if j.baseRevision, err = slotRevisionFor(&backup.Header, backup.SHA256(), time.Now(), j.cmd.RevisionsAbove); err != nil {
 		return err
 	}
-	awaitClock(p.ctx, j.slotRevision)
-	return j.kv.PrepareRestore(p.ctx, j.slotRevision)
+	awaitClock(p.ctx, j.baseRevision)
+	return j.kv.PrepareRestore(p.ctx, j.baseRevision)
 }
 
 // checkTokenNames returns an error if the cluster has other tokens with the same names.
@@ -215,7 +215,7 @@ func (j *restoreJob) feed(ctx context.Context, in io.Reader, sha256 string, batc
 			}
 			size = len(entry.Key) + len(entry.Value)
 		}
-		batch = append(batch, wire.BatchOperation{Op: "restore", Key: entry.Key, Value: entry.Value, TTL: entry.TTL, ExpiresAt: entry.ExpiresAt, Revision: entry.Revision, SlotRevision: j.slotRevision})
+		batch = append(batch, wire.BatchOperation{Op: "restore", Key: entry.Key, Value: entry.Value, TTL: entry.TTL, ExpiresAt: entry.ExpiresAt, Revision: entry.Revision, BaseRevision: j.baseRevision})
 		if time.Since(shown) > meterPause {
 			shown = time.Now()
 			show(r.Bytes())

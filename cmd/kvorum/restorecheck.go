@@ -15,7 +15,7 @@ import (
 // The servers refuse to restore a key into a shard that a client wrote to, but no key may have been
 // left for that shard. It also refuses to be prepared again.
 func (j *restoreJob) checkUndisturbed(p *program) error {
-	err := j.kv.PrepareRestore(p.ctx, j.slotRevision)
+	err := j.kv.PrepareRestore(p.ctx, j.baseRevision)
 	if errors.Is(err, client.ErrConflict) {
 		return fmt.Errorf("a client wrote to the cluster during the restore (%s): restore into a new cluster", j.describeWrites(p))
 	}
@@ -35,7 +35,7 @@ func (j *restoreJob) describeWrites(p *program) string {
 			return err
 		}
 		return readEntries(p, now, "looking for other writes", "keys checked", -1, func(entry wire.Entry) {
-			if entry.Revision <= j.slotRevision {
+			if entry.Revision <= j.baseRevision {
 				return
 			}
 			if count++; count <= 3 {

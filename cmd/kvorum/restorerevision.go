@@ -15,7 +15,7 @@ import (
 
 // A restored cluster counts its revisions from the time of the restore, in microseconds since 1970.
 // No shard takes a million writes a second, so the revisions of all earlier clusters are behind the
-// clock, whatever they did after the backup. The time reaches wire.MaxSlotRevision in 2112.
+// clock, whatever they did after the backup. The time reaches wire.MaxBaseRevision in 2112.
 
 // toleratedClockSkew is how far the time of a backup may be ahead of this machine's clock.
 const toleratedClockSkew = time.Minute
@@ -30,7 +30,7 @@ func slotRevisionFor(header *archive.Header, sha256 string, now time.Time, above
 	if err != nil {
 		return 0, err
 	}
-	const limit = wire.MaxSlotRevision - store.RestoreStep
+	const limit = wire.MaxBaseRevision - store.RestoreStep
 	clock := uint64(now.UnixMicro())
 	if clock > limit {
 		clock = 0

@@ -11,11 +11,11 @@ import (
 )
 
 // PrepareRestore makes all shards ready for the rows of a backup: later writes get revisions above
-// slotRevision. It can be repeated. It fails with wire.CodeConflict if the cluster has other data,
+// baseRevision. It can be repeated. It fails with wire.CodeConflict if the cluster has other data,
 // and with wire.CodeUnknownOutcome if only some shards may be prepared.
-func (c *Coordinator) PrepareRestore(ctx context.Context, slotRevision store.Revision) error {
-	if slotRevision == 0 || slotRevision > wire.MaxSlotRevision {
-		return wire.Invalid("slot_revision is missing, or above %d: give one that is far above all revisions in the backup", uint64(wire.MaxSlotRevision))
+func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Revision) error {
+	if baseRevision == 0 || baseRevision > wire.MaxBaseRevision {
+		return wire.Invalid("base_revision is missing, or above %d: give one that is far above all revisions in the backup", uint64(wire.MaxBaseRevision))
 	}
 	if len(c.Directory.Routing().Table.Slots) == 0 {
 		return kv.ErrNoTable
@@ -24,21 +24,21 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, slotRevision store.Rev
 	defer cancel()
 	changed := false
 	err := c.Shards.WhileSplitting(ctx, func(shards []uint32) (bool, error) {
-		before, err := c.surveyShards(ctx, shards, slotRevision)
+		before, err := c.surveyShards(ctx, shards, baseRevision)
 		if err != nil || !before.hasAllKeys {
 			return false, err
 		}
 		// Shards that are likely to refuse come first: then a cluster in use stays as it is.
-		if _, err := c.prepareShards(ctx, before.raised, slotRevision); err != nil {
+		if _, err := c.prepareShards(ctx, before.raised, baseRevision); err != nil {
 			return false, err
 		}
 		for _, group := range [][]uint32{before.used, before.empty, before.resumed} {
-			some, err := c.prepareShards(ctx, group, slotRevision)
+			some, err := c.prepareShards(ctx, group, baseRevision)
 			if changed = changed || some; err != nil {
 				return false, err
 			}
 		}
-		after, err := c.surveyShards(ctx, shards, slotRevision) // a shard may have split meanwhile
+		after, err := c.surveyShards(ctx, shards, baseRevision) // a shard may have split meanwhile
 		return after.hasAllKeys, err
 	})
 	if err != nil && changed {
@@ -57,7 +57,7 @@ type shardSurvey struct {
 }
 
 // surveyShards asks shards for their state after all acknowledged writes.
-func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, slotRevision store.Revision) (survey shardSurvey, err error) {
+func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, baseRevision store.Revision) (survey shardSurvey, err error) {
 	summaries := make([]kv.ShardSummary, len(shards))
 	err = await.All(shards, func(i int, shard uint32) (err error) {
 		summaries[i], err = c.summary(ctx, shard)
@@ -66,9 +66,9 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, slotRev
 	var places []store.PlaceSet
 	for i, summary := range summaries {
 		switch {
-		case slotRevision.Continues(summary.Restoring):
+		case baseRevision.Continues(summary.Restoring):
 			survey.resumed = append(survey.resumed, shards[i])
-		case summary.HighestRevision >= slotRevision:
+		case summary.HighestRevision >= baseRevision:
 			survey.raised = append(survey.raised, shards[i])
 		case summary.InUse:
 			survey.used = append(survey.used, shards[i])
@@ -82,11 +82,11 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, slotRev
 }
 
 // prepareShards prepares shards. some says that one of them was prepared, or may have been.
-func (c *Coordinator) prepareShards(ctx context.Context, shards []uint32, slotRevision store.Revision) (some bool, err error) {
+func (c *Coordinator) prepareShards(ctx context.Context, shards []uint32, baseRevision store.Revision) (some bool, err error) {
 	prepared := make([]bool, len(shards))
 	err = await.All(shards, func(i int, shard uint32) error {
 		err := kv.FinalError(c.Shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) error {
-			return to.Admin.PrepareRestore(ctx, slotRevision)
+			return to.Admin.PrepareRestore(ctx, baseRevision)
 		}))
 		prepared[i] = err == nil || wire.AsError(err).Outcome() != wire.NotApplied
 		return err

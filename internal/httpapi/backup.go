@@ -58,7 +58,7 @@ func (h backupHandlers) prepareRestore(w http.ResponseWriter, req *http.Request)
 	if err := h.bodies.read(w, req, &request); err != nil {
 		return err
 	}
-	if err := h.coordinator.PrepareRestore(req.Context(), store.Revision(request.SlotRevision)); err != nil {
+	if err := h.coordinator.PrepareRestore(req.Context(), store.Revision(request.BaseRevision)); err != nil {
 		return err
 	}
 	return httpio.WriteJSON(w, request)

@@ -106,7 +106,7 @@ func batchRequest(op wire.BatchOperation, maxValue int64) (kv.Request, error) {
 		req.Operation = kv.SetExpiry
 	case "restore":
 		req.Operation, req.Value = kv.Restore, op.Value
-		req.Revision, req.SlotRevision = store.Revision(op.Revision), store.Revision(op.SlotRevision)
+		req.Revision, req.BaseRevision = store.Revision(op.Revision), store.Revision(op.BaseRevision)
 		return req, checkBatchKey(op, maxValue)
 	case "":
 		return req, wire.Invalid("op is missing: give put, get, delete, increment or expiry")

@@ -22,7 +22,7 @@ func FuzzTransaction(f *testing.F) {
 		`{"compare":[{"key":"c","present":true}],"then":[{"op":"increment","key":"a","by":-2}],"else":[{"op":"get","key":"a"},{"op":"delete","key":"b"}]}`,
 		`{"compare":[{"key":"a","greater":0},{"key":"b","less":9}],"then":[{"op":"increment","key":"a","min":0,"max":5}]}`,
 		`{"then":[{"op":"expiry","key":"a","ttl_ms":1},{"op":"get","key":"a"}]}`, `{"then":[{"op":"put","key":"a","value":"1","if_absent":true}]}`,
-		`{"then":[{"op":"restore","key":"a","value":"1","revision":1,"slot_revision":1}]}`, `{"compare":[null],"then":[null]}`, `null`,
+		`{"then":[{"op":"restore","key":"a","value":"1","revision":1,"base_revision":1}]}`, `{"compare":[null],"then":[null]}`, `null`,
 	} {
 		f.Add([]byte(body))
 	}

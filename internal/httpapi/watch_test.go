@@ -243,11 +243,11 @@ func TestWatchDuringRestore(t *testing.T) {
 	t.Parallel()
 	c := openCluster(t, memdir.New(t), 2, 1, longTimeouts())
 	defer func() { _ = c.close() }()
-	if r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":100}`)}); r.status != 200 {
+	if r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":100}`)}); r.status != 200 {
 		t.Fatalf("%d %s", r.status, r.body)
 	}
 	restore := func(key string) {
-		c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, SlotRevision: 100}})
+		c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, BaseRevision: 100}})
 	}
 	restore("1a")
 	writer := connect(t, c.front())

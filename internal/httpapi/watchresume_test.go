@@ -86,11 +86,11 @@ func TestQuietWatchGoesOnAfterItsNodeStops(t *testing.T) {
 func TestWatchGoesOnAfterEachEventOfARestore(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := memoryCluster(t, 1, 1)
-		if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/restore", body: []byte(`{"slot_revision":100}`)}); r.status != http.StatusOK {
+		if r := c.do(t, request{method: http.MethodPost, base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":100}`)}); r.status != http.StatusOK {
 			t.Fatalf("%d %s", r.status, r.body)
 		}
 		restore := func(key string, ttl uint64) {
-			c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, SlotRevision: 100, TTL: ttl}})
+			c.batch(t, c.front(), []wire.BatchOperation{{Op: "restore", Key: []byte(key), Value: []byte("x"), Revision: 7, BaseRevision: 100, TTL: ttl}})
 		}
 		kv := connectInMemory(t, c.front())
 		live := watch(t, kv, client.WatchOptions{Prefix: "w"})

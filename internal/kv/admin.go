@@ -51,7 +51,7 @@ type ReplicaAdmin interface {
 	HoldWrites(context.Context, Hold) error
 	ReleaseWrites(ctx context.Context, id string) error
 	// PrepareRestore makes the leader propose store.CommandPrepareRestore.
-	PrepareRestore(ctx context.Context, slotRevision store.Revision) error
+	PrepareRestore(ctx context.Context, baseRevision store.Revision) error
 }
 
 // Leadership is the shard's leader as this replica knows it, and the term

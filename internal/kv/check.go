@@ -40,7 +40,7 @@ func (r *Request) Check(maxValue int64) error {
 
 func (r *Request) hasValidCondition() bool {
 	if r.Operation == Restore {
-		return r.Condition == store.Always && !r.NeedsRead && r.Revision > 0 && r.Revision <= r.SlotRevision
+		return r.Condition == store.Always && !r.NeedsRead && r.Revision > 0 && r.Revision <= r.BaseRevision
 	}
 	switch r.Condition {
 	case store.Always, store.IfAbsent, store.IfPresent:

@@ -48,7 +48,7 @@ type Request struct {
 	Condition store.Condition
 	Revision  store.Revision // with IfRevision; restore: of the key
 	// restore: see store.Command
-	SlotRevision store.Revision
+	BaseRevision store.Revision
 
 	Ranges *Ranges // get; nil: the whole value
 
@@ -81,7 +81,7 @@ func (r *Request) Command() store.Command {
 		kind = store.CommandSetExpiry
 	}
 	return store.Command{
-		Kind: kind, Key: r.Key, Value: r.Value, TTL: uint64(r.TTL.Milliseconds()), Step: r.Step, Condition: r.Condition, Revision: r.Revision, SlotRevision: r.SlotRevision,
+		Kind: kind, Key: r.Key, Value: r.Value, TTL: uint64(r.TTL.Milliseconds()), Step: r.Step, Condition: r.Condition, Revision: r.Revision, BaseRevision: r.BaseRevision,
 		IdempotencyKey: r.IdempotencyKey, Number: r.IdempotencyNumber, Deadline: wire.DeadlineMilliseconds(r.ExpiresAt), Bounds: r.Bounds,
 	}
 }

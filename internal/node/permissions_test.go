@@ -59,7 +59,7 @@ var permissionsTable = []struct{ method, path, body, needs string }{
 	{"HEAD", "/v1/watch?prefix=app&from=now", "", readAll},
 	{"POST", "/v1/batch", `{"op":"get","key":"app:1"}`, readOwn},
 	{"POST", "/v1/batch", `{"op":"put","key":"other","value":"1"}`, writeAll},
-	{"POST", "/v1/batch", `{"op":"restore","key":"app:1","value":"1","revision":1,"slot_revision":1}`, everything},
+	{"POST", "/v1/batch", `{"op":"restore","key":"app:1","value":"1","revision":1,"base_revision":1}`, everything},
 	{"GET", "/v1/operations/x", "", somePermission},
 	{"HEAD", "/v1/operations/x", "", somePermission},
 	{"GET", "/v1/backup", "", readAll},

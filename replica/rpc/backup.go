@@ -50,6 +50,6 @@ func (c adminClient) ReleaseWrites(ctx context.Context, id string) error {
 	return c.post(ctx, pathReleaseWrites, id)
 }
 
-func (c adminClient) PrepareRestore(ctx context.Context, slotRevision store.Revision) error {
-	return c.post(ctx, pathPrepareRestore, slotRevision)
+func (c adminClient) PrepareRestore(ctx context.Context, baseRevision store.Revision) error {
+	return c.post(ctx, pathPrepareRestore, baseRevision)
 }

@@ -29,7 +29,7 @@ func (c *codec) request(id *uint64, r *kv.Request) {
 	}
 	number(c, &r.Condition)
 	number(c, &r.Revision)
-	number(c, &r.SlotRevision)
+	number(c, &r.BaseRevision)
 	c.flag(&r.NeedsRead)
 	number(c, &r.TTL)
 	c.deadline(&r.ExpiresAt)

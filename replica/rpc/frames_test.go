@@ -54,7 +54,7 @@ func TestRequestsSurviveARoundTrip(t *testing.T) {
 		want := kv.Request{Operation: kv.Operation(rapid.IntRange(0, int(kv.Operations)-1).Draw(t, "operation")), Consistency: wire.Linearizable}
 		unused := "Consistency MaxStale AttemptTimeout Session Ranges"
 		if want.Operation.Reads() {
-			unused = "Condition Revision SlotRevision NeedsRead TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
+			unused = "Condition Revision BaseRevision NeedsRead TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
 		}
 		if want.Operation == kv.Increment {
 			unused, want.Value = unused+" Value", []byte{}

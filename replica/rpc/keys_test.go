@@ -108,7 +108,7 @@ func smallWrites() []*kv.Request {
 		{Operation: kv.Put, Key: key, ExpiresAt: wire.DeadlineAt(5), IdempotencyKey: "i"},
 		{Operation: kv.Increment, Key: key, Step: math.MinInt64},
 		{Operation: kv.SetExpiry, Key: key},
-		{Operation: kv.Restore, Key: key, Revision: 1, SlotRevision: 2},
+		{Operation: kv.Restore, Key: key, Revision: 1, BaseRevision: 2},
 		{Operation: kv.Put, Key: make([]byte, wire.MaxKeyBytes), Value: make([]byte, maxStreamedBytes)},
 		{Operation: kv.Delete, Key: key, NeedsRead: true, Condition: store.IfRevision, Revision: kv.NoRevision, Conditions: kv.Conditions{Match: &kv.Tags{Revisions: []store.Revision{1, 2}}}},
 	}

@@ -27,7 +27,7 @@ func (s *Shard) prepareRestore(from store.Revision) store.Result {
 func (s *Shard) restore(c *store.Command) store.Result {
 	key := string(c.Key)
 	old, present := s.Rows[key]
-	isExpected := s.restoring && s.restored == c.SlotRevision && 0 < c.Revision && c.Revision <= c.SlotRevision
+	isExpected := s.restoring && s.restored == c.BaseRevision && 0 < c.Revision && c.Revision <= c.BaseRevision
 	switch {
 	case isExpected && !present:
 		row := s.newRow(c)

@@ -104,7 +104,7 @@ func (s *Shard) execute(c *store.Command) store.Result {
 	case store.CommandDeletePrefix:
 		return s.deletePrefix(c.Deletion)
 	case store.CommandPrepareRestore:
-		return s.prepareRestore(c.SlotRevision)
+		return s.prepareRestore(c.BaseRevision)
 	case store.CommandTransact:
 		return s.ifOwner(c, s.transact)
 	case store.CommandPrepare:

@@ -98,7 +98,7 @@ const (
 	// restoreTime limits the restore. All other clients wait for it. It is the longest operation.
 	restoreTime = 11 * time.Second
 
-	restoreSlotRevision = 1 << 41
+	restoreBaseRevision = 1 << 41
 	restoredRevision    = 100 // of the first key, and so on
 )
 
@@ -106,7 +106,7 @@ const (
 func restoreLines(keys []string) (lines []wire.BatchOperation) {
 	for i := 0; i < len(keys); i += 2 {
 		lines = append(lines, wire.BatchOperation{Op: "restore", Key: []byte(keys[i]), Value: []byte("restored:" + keys[i]),
-			Revision: restoredRevision + uint64(i), SlotRevision: restoreSlotRevision})
+			Revision: restoredRevision + uint64(i), BaseRevision: restoreBaseRevision})
 	}
 	return lines
 }
@@ -151,7 +151,7 @@ func (w *worker) restoreAll(ctx context.Context, lines []wire.BatchOperation) bo
 	prepared := false
 	for ctx.Err() == nil {
 		if !prepared {
-			err := w.client.PrepareRestore(ctx, restoreSlotRevision)
+			err := w.client.PrepareRestore(ctx, restoreBaseRevision)
 			if errors.Is(err, client.ErrConflict) {
 				w.reportUnexpected(RestoreOnce.errorf("an empty cluster refused a restore: %v", err))
 				return false

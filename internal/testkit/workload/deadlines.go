@@ -114,7 +114,7 @@ func (p *application) isPresent(key string) (bool, error) {
 		}
 		return false, nil
 	case 1:
-		_, err := p.client.Delete(ctx, key, client.IfRevision(wire.MaxSlotRevision)) // no key has it
+		_, err := p.client.Delete(ctx, key, client.IfRevision(wire.MaxBaseRevision)) // no key has it
 		if refusal := (*client.Error)(nil); errors.Is(err, client.ErrPreconditionFailed) && errors.As(err, &refusal) && refusal.Problem != nil {
 			return refusal.Problem.Revision > 0, nil
 		}

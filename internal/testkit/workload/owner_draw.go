@@ -198,7 +198,7 @@ func (o *owner) drawIdempotencyKey() string {
 }
 
 // unusedRevision is one that no key has.
-const unusedRevision = wire.MaxSlotRevision
+const unusedRevision = wire.MaxBaseRevision
 
 // drawRevision returns the present revision of a key, an earlier one, or a higher one.
 func (o *owner) drawRevision(k *ownedKey) uint64 {

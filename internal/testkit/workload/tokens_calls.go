@@ -72,7 +72,7 @@ func (u *tokenUser) drawGuardedCall(r wire.Permissions) (httpRequest, bool) {
 		return parse("GET /v1/tokens", "POST /v1/tokens {}", "DELETE /v1/tokens/none", "POST /v1/restore {}", "GET /metrics", "GET /v1/cluster", "GET /v1/cluster/plan",
 			"GET /v1/cluster/findings", "POST /v1/cluster/init", "POST /v1/cluster/shards/99/split", "POST /v1/cluster/shards/99/snapshot",
 			"POST /v1/cluster/shards/99/transfer-leader {}", "POST /v1/cluster/nodes/none/drain {}", "DELETE /v1/cluster/nodes/none",
-			fmt.Sprintf(`POST /v1/batch {"op":"restore","key":%q,"value":"1","revision":1,"slot_revision":1}`, key)), false
+			fmt.Sprintf(`POST /v1/batch {"op":"restore","key":%q,"value":"1","revision":1,"base_revision":1}`, key)), false
 	}
 	return u.drawGuardedOperations(r, key, value)
 }

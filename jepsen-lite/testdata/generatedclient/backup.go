@@ -16,7 +16,7 @@ func (d *driver) restore() {
 	const at = 1000
 	d.prepare(0, want{status: 400, code: kvorum.ProblemCodeInvalidRequest})
 	d.prepare(at, want{status: 200})
-	old := kvorum.BatchOperation{Op: kvorum.Restore, Key: to("restored:a"), Value: to("old"), Revision: to(7), SlotRevision: to(at)}
+	old := kvorum.BatchOperation{Op: kvorum.Restore, Key: to("restored:a"), Value: to("old"), Revision: to(7), BaseRevision: to(at)}
 	results := d.batch(lines(old, old), kvorum.BatchParams{}, want{status: 200})
 	if len(results) != 2 || results[0].Status != 201 || results[1].Status != 200 {
 		d.same("batch", "other results of a restore", "201 and 200")
@@ -38,8 +38,8 @@ func withQuery(query string) kvorum.RequestEditorFn {
 	}
 }
 
-func (d *driver) prepare(slotRevision int, w want) {
-	r, err := d.c.PrepareRestoreWithResponse(d.ctx, &kvorum.PrepareRestoreParams{}, kvorum.RestoreRequest{SlotRevision: slotRevision})
+func (d *driver) prepare(baseRevision int, w want) {
+	r, err := d.c.PrepareRestoreWithResponse(d.ctx, &kvorum.PrepareRestoreParams{}, kvorum.RestoreRequest{BaseRevision: baseRevision})
 	d.got("prepareRestore", r, err, w)
 }
 
