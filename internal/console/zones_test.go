@@ -23,6 +23,6 @@ func TestConsoleShowsZonesAndWhatTheClusterSurvives(t *testing.T) {
 	b.WaitText("The loss of zone a would stop shards 0, 1: add a node in a third zone.")
 	b.WaitTextIn(".zone:last-child", "Zone far")
 	b.WaitTextIn(".zone:last-child .read-replica:last-child", "1")
-	b.Viewport(1280, 1050)
+	b.Viewport(1280, 1125)
 	b.Screenshot("console-zones")
 }
