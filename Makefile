@@ -6,8 +6,9 @@ FUZZ     ?= .
 BENCH    ?= .
 PACKAGES ?= ./...
 
-# The release before this one. There is none yet, so it is an earlier commit.
-PREVIOUS ?= c6b08ac8
+# The release before this one: the commit that made the newest fixtures.
+FIXTURES  = jepsen-lite/testdata/formats
+PREVIOUS ?= $(shell cat $$(ls -d $(FIXTURES)/v* | sort -V | tail -n 1)/commit)
 
 GORELEASER ?= $(GO) run github.com/goreleaser/goreleaser/v2@v2.17.0
 
@@ -21,7 +22,7 @@ OUTAGES  ?= 18m
 DISKS     = disk,mixture,kill,pause,partition
 NODISKS   = kill,pause,slow,restart,partition,link,proxy,router,mixture
 
-.PHONY: release audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
+.PHONY: release fixtures audit grow upgrade kvsim test-wasmtime test-sim-wasmtime jepsen soak jepsen-compose soak-compose outages sim campaign mutants help check nightly wasm bench bench-keys bench-applications microbench fuzz images nettools readable compose-v2-check build clean
 
 help:
 	@grep -E '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -75,7 +76,13 @@ grow: ## what clients notice while a cluster changes (hours)
 	$(GO) build -o bin/ ./cmd/kvorum ./cmd/jepsen-lite
 	bin/jepsen-lite grow --kvorum bin/kvorum --keys 1000000 --clients 64 --many-clients 1024 --baseline 20s --runs 10 $(GROW)
 
-upgrade: ## a rolling upgrade under load; PREVIOUS=commit
+fixtures: # keep data directories and a backup in the formats of a release; VERSION=v1.2.3
+	@git diff --quiet HEAD -- '*.go' go.mod || { echo "commit first: the fixtures name the commit that made them"; exit 1; }
+	$(GO) test -vet=off -tags integration,record -run '^TestRecordFormats$$' ./jepsen-lite -version '$(VERSION)'
+	git rev-parse HEAD >$(FIXTURES)/$(VERSION)/commit
+
+upgrade: ## open the fixtures, then a rolling upgrade under load; PREVIOUS=commit
+	$(GO) test -vet=off -count 1 -tags integration -run '^TestFormatsOfAllReleasesAreRead$$' ./jepsen-lite
 	rm -rf bin/previous && mkdir -p bin/previous/source && git archive -o bin/previous/source.tar $(PREVIOUS)
 	tar -x -f bin/previous/source.tar -C bin/previous/source
 	$(GO) build -C bin/previous/source -buildvcs=false -ldflags "-X main.builtFrom=$(PREVIOUS)" -o ../kvorum ./cmd/kvorum
