@@ -64,7 +64,7 @@ func commandsOf(kinds []CommandKind, keys *rapid.Generator[[]byte]) *rapid.Gener
 			c.Revision = pick[Revision](t, "revision", 1, 2, 3, 0)
 			fallthrough
 		case CommandPrepareRestore:
-			c.BaseRevision = pick[Revision](t, "slot revision", 50, 50, 2, 50+RestoreStep, 0)
+			c.BaseRevision = pick[Revision](t, "base revision", 50, 50, 2, 50+RestoreStep, 0)
 		case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 			c.Key, c.Transaction = keys.Draw(t, "primary"), drawTransaction(t, c.Kind, keys)
 			c.IdempotencyKey = drawIdempotencyKey(t)
