@@ -246,3 +246,46 @@ func clientLostLock(t clientTest) {
 	kv.want(`count "~lock:kept"`, "1") // it is older, so it was renewed
 	kept.want("release", "null")
 }
+
+// No renewal is due, so only the release can notice the loss.
+func clientDeletedLock(t clientTest) {
+	kv := t.connect()
+	first := kv.open(`lock "~a", {"ttlMs":3600000}`)
+	kv.want(`delete "~lock:a"`, "true")
+	second := kv.open(`lock "~a", {"ttlMs":3600000}`)
+	first.want("release", "!LockLost *")
+	second.want("release", "null")
+}
+
+// The key is created, but the caller gets an error. The lock must not stay taken for an hour.
+func clientFailedAcquire(t clientTest) {
+	afterCreation := func(step proxyStep) remote {
+		return t.connect(t.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+			if r.Method != http.MethodPut {
+				passOn(w, r, node)
+				return
+			}
+			node.ServeHTTP(httptest.NewRecorder(), r)
+			step(w, r, node)
+		}))
+	}
+	afterCreation(replyWith(200, "", "")).want(`lock "~a", {"ttlMs":3600000}`, "!UnknownOutcome *")
+	t.connect().await(`get "~lock:a"`, "null")
+	if t.driver.name != "python" {
+		afterCreation(freeze).want(`lock "~b", {"signal":"1000"}`, "!LockHeld *")
+	}
+}
+
+func clientClosesWatchInOutage(t clientTest) {
+	asked := make(chan struct{})
+	notify := sync.OnceFunc(func() { close(asked) })
+	watch := t.connect(t.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		notify()
+		refuseWith("no-leader")(w, r, node)
+	})).open(`watch {"prefix":"~"}`)
+	go func() {
+		<-asked
+		watch.call("close")
+	}()
+	watch.want("next", "null")
+}

@@ -46,7 +46,8 @@ func TestClients(t *testing.T) {
 	// These have timeouts of a few seconds, so they do not compete with the others for the CPU.
 	timed := map[string]func(clientTest){
 		"outcomes": clientOutcomes, "frozen": clientFrozenEndpoint, "cut-watch": clientCutWatch,
-		"lock-queue": clientLockQueue, "lost-lock": clientLostLock,
+		"lock-queue": clientLockQueue, "lost-lock": clientLostLock, "deleted-lock": clientDeletedLock,
+		"failed-acquire": clientFailedAcquire, "close-in-outage": clientClosesWatchInOutage,
 	}
 	if nightly {
 		timed["silent-watch"] = clientSilentWatch

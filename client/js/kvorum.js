@@ -104,13 +104,15 @@ export class Client {
     const waiter = new Waiter(this, name.replace(/[^:/]*$/, 'lock:$&'))
     const lock = await waiter.acquire(options)
     const left = waiter.leave() // it can take longer than the lock lasts
+    let result, wasHeld
     try {
-      const result = await work(lock)
-      if (lock.isLost()) throw new LockLost('lock-lost', `${name} was lost before the work ended`)
-      return result
+      result = await work(lock)
     } finally {
-      await Promise.all([left, lock.release()])
+      wasHeld = await lock.release()
+      await left
     }
+    if (!wasHeld) throw new LockLost('lock-lost', `${name} was lost before the work ended`)
+    return result
   }
 
   /**
@@ -624,6 +626,7 @@ const MIN_TTL_MS = 100
 const TICKET_TTL_MS = 5000
 const QUEUE_TIMEOUT_MS = 2000 // a listing needs all shards, but a lock must work with its own
 const MAX_POLL_INTERVAL_MS = 250
+const CLEANUP_TIMEOUT_MS = 2000 // to delete the key after an acquisition has failed
 
 class Lock {
   #client
@@ -640,15 +643,18 @@ class Lock {
     this.condition = { key, value: JSON.stringify({ value: holder, id: randomId() }) }
   }
 
-  async tryAcquire() {
+  /** @param {AbortSignal} [signal] */
+  async tryAcquire(signal) {
     const { key, value } = this.condition
     try {
-      this.token = await this.#client.put(key, value, { ifAbsent: true, ttlMs: this.#ttlMs })
+      const options = { ifAbsent: true, ttlMs: this.#ttlMs, signal }
+      this.token = await this.#client.put(key, value, options)
+      if (this.#timeLeft() < this.#ttlMs / 2) await this.#renew(signal) // the reply took long
     } catch (error) {
       if (error instanceof ConditionFailed) return false
+      await this.release(CLEANUP_TIMEOUT_MS) // the key may be there
       throw error
     }
-    if (this.#timeLeft() < this.#ttlMs / 2) await this.#renew() // the reply took long
     if (this.#timeLeft() < this.#ttlMs / 2) return this.release().then(() => false)
     void this.#keepRenewing()
     void this.#awaitDeadline()
@@ -659,10 +665,14 @@ class Lock {
     return this.lost.aborted || this.#timeLeft() <= 0
   }
 
-  async release() {
+  /** Returns false if the lock is known to have been lost before. */
+  async release(timeoutMs = this.#ttlMs) {
+    const wasHeld = !this.isLost()
     this.#lose()
-    // After an error the key expires.
-    await this.#ifHeld({ op: 'delete' }, this.#ttlMs).catch(ignoreKvorumError)
+    const signal = abortAfter(timeoutMs) // after an error the key expires
+    const found = await this.#ifHeld({ op: 'delete' }, signal).catch(ignoreKvorumError)
+    // After the deadline the key may have expired during this call.
+    return wasHeld && (found !== false || this.#timeLeft() <= 0)
   }
 
   async #keepRenewing() {
@@ -670,7 +680,7 @@ class Lock {
     for (;;) {
       await sleep(Math.max(this.#renewed + ttl / 3 - performance.now(), ttl / 20), this.lost)
       if (this.isLost()) return
-      await this.#renew(ttl / 4).catch(ignoreKvorumError) // it is repeated until the deadline
+      await this.#renew(abortAfter(ttl / 4)).catch(ignoreKvorumError) // repeated until the deadline
     }
   }
 
@@ -679,15 +689,15 @@ class Lock {
     this.#lose()
   }
 
-  async #renew(timeoutMs = Infinity) {
+  /** @param {AbortSignal} [signal] */
+  async #renew(signal) {
     const begun = performance.now()
-    if (await this.#ifHeld({ op: 'expiry', ttlMs: this.#ttlMs }, timeoutMs)) this.#renewed = begun
+    if (await this.#ifHeld({ op: 'expiry', ttlMs: this.#ttlMs }, signal)) this.#renewed = begun
     else this.#lose()
   }
 
-  /** @param {{op: 'delete'} | {op: 'expiry', ttlMs: number}} step @param {number} timeoutMs */
-  async #ifHeld(step, timeoutMs) {
-    const signal = abortAfter(timeoutMs)
+  /** @param {{op: 'delete'} | {op: 'expiry', ttlMs: number}} step @param {AbortSignal} [signal] */
+  async #ifHeld(step, signal) {
     const then = [{ ...step, key: this.condition.key }]
     return (await this.#client.transact({ compare: [this.condition], then, signal })).succeeded
   }
@@ -721,27 +731,31 @@ class Waiter {
     const deadline = performance.now() + waitMs
     try {
       for (let polls = 1; !signal?.aborted; polls++) {
-        const lock = (await this.#hasTurn()) && new Lock(this.client, this.key, ttlMs, holder)
-        if (lock && (await lock.tryAcquire())) return lock
+        const lock = (await this.#hasTurn(signal)) && new Lock(this.client, this.key, ttlMs, holder)
+        if (lock && (await lock.tryAcquire(signal))) return lock
         if (performance.now() >= deadline) break
         await this.#keepPlace()
         await sleep(Math.min(backoff(polls), MAX_POLL_INTERVAL_MS), signal)
       }
-      throw new LockHeld('lock-held', `somebody else has ${this.key}`)
     } catch (error) {
-      await this.leave()
-      throw error
+      if (!signal?.aborted) {
+        await this.leave()
+        throw error
+      }
     }
+    await this.leave()
+    throw new LockHeld('lock-held', `somebody else has ${this.key}`)
   }
 
   async leave() {
     if (this.ticket) await this.#write({ op: 'delete', key: this.ticket })
   }
 
-  async #hasTurn() {
+  /** @param {AbortSignal} [signal] */
+  async #hasTurn(signal) {
     if (await this.#isBehindOthers().catch(ignoreKvorumError)) return false
     // Polling with reads puts nothing into the log.
-    return !this.ticket || !(await this.client.get(this.key))
+    return !this.ticket || !(await this.client.get(this.key, { signal }))
   }
 
   async #isBehindOthers() {

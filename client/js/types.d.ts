@@ -211,7 +211,10 @@ export class NotApplied extends KvorumError {
 
 /** The write may have taken effect, or may still do so. */
 export class UnknownOutcome extends KvorumError {
-  /** To find out, repeat the call with this key within two minutes of its start. */
+  /**
+   * To find out, repeat the call with this key. The repetition must end within two minutes of the
+   * start of the first call: later, the write may run twice.
+   */
   readonly idempotencyKey: string
 }
 

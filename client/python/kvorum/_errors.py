@@ -25,7 +25,8 @@ class NotApplied(KvorumError):
 class UnknownOutcome(KvorumError):
     """The write may have taken effect, or may still do so.
 
-    To find out, repeat the call with `idempotency_key` within two minutes of its start.
+    To find out, repeat the call with `idempotency_key`. The repetition must end within two
+    minutes of the start of the first call: later, the write may run twice.
     """
 
     def __init__(self, code: str, detail: str, idempotency_key: str = "") -> None:

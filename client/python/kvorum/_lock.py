@@ -19,6 +19,7 @@ MIN_TTL = 0.1
 TICKET_TTL = 5.0
 QUEUE_TIMEOUT = 2.0  # a listing needs all shards, but a lock must work as long as its own does
 MAX_POLL_INTERVAL = 0.25
+CLEANUP_TIMEOUT = 2.0  # to delete the key after an acquisition has failed
 
 
 class Lock:
@@ -29,15 +30,13 @@ class Lock:
     `lost` is set when a tenth of the ttl is left without a renewal, or the lock is gone.
     """
 
-    def __init__(
-        self, transport: Transport, condition: Compare, token: int, ttl: float, begun: float
-    ) -> None:
-        self.token = token
+    def __init__(self, transport: Transport, condition: Compare, ttl: float) -> None:
+        self.token = 0
         self.condition = condition
         self.lost = threading.Event()
         self._transport = transport
         self._ttl = ttl
-        self._renewed = begun  # before the request was sent, so the key outlives our deadline
+        self._renewed = time.monotonic()  # before the request, so the key outlives our deadline
 
     def _time_left(self) -> float:
         return self._renewed + 0.9 * self._ttl - time.monotonic()
@@ -62,11 +61,16 @@ class Lock:
             pass
         self.lost.set()
 
-    def _release(self) -> None:
+    def _release(self, timeout: float = 30) -> bool:
+        """Free the lock. Return False if it is known to have been lost before."""
+        was_held = not self.lost.is_set() and self._time_left() > 0
         self.lost.set()
         with suppress(KvorumError):  # then the key expires
-            deletion = Delete(self.condition.key)
-            transact(self._transport, [self.condition], [deletion], timeout=min(self._ttl, 30))
+            deletion, timeout = Delete(self.condition.key), min(self._ttl, timeout)
+            reply = transact(self._transport, [self.condition], [deletion], timeout=timeout)
+            # After the deadline the key may have expired during this call.
+            return was_held and (reply.succeeded or self._time_left() <= 0)
+        return was_held
 
 
 class Waiter:
@@ -135,25 +139,28 @@ def hold(transport: Transport, name: str, ttl: float, wait: float, holder: str) 
         for thread in threads:
             thread.start()
         yield lock
-        if lock.lost.is_set() or lock._time_left() <= 0:
-            raise LockLost("lock-lost", f"the lock {name!r} was lost before its block ended")
     finally:
-        lock._release()
+        was_held = lock._release()
         for thread in filter(threading.Thread.is_alive, threads):
             thread.join()
+    if not was_held:
+        raise LockLost("lock-lost", f"the lock {name!r} was lost before its block ended")
 
 
 def try_lock(transport: Transport, key: str, ttl: float, holder: str) -> Lock | None:
     value = json.dumps({"value": holder, "id": uuid.uuid4().hex}).encode()
-    query, begun = {"ttl": f"{milliseconds(ttl)}ms"}, time.monotonic()
+    query = {"ttl": f"{milliseconds(ttl)}ms"}
     request = Request("PUT", key_path(key), query, {"If-None-Match": "*"}, value, write=True)
+    lock = Lock(transport, Compare(key, value=value), ttl)
     try:
-        token = transport.call(request, read_revision)
+        lock.token = transport.call(request, read_revision)
+        if lock._time_left() < ttl / 2:  # the reply took long
+            lock._renew()
     except ConditionFailed:
         return None
-    lock = Lock(transport, Compare(key, value=value), token, ttl, begun)
-    if lock._time_left() < ttl / 2:  # the reply took long
-        lock._renew()
+    except BaseException:  # the key may be there, also after Ctrl-C
+        lock._release(CLEANUP_TIMEOUT)
+        raise
     if lock._time_left() < ttl / 2:
         lock._release()
         return None

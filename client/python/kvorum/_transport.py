@@ -3,6 +3,7 @@
 import ipaddress
 import random
 import ssl
+import threading
 import time
 import uuid
 from collections.abc import Callable, Mapping, Sequence
@@ -41,6 +42,7 @@ class Request:
     idempotency_key: str | None = None  # the caller's own
     timeout: float | None = None  # in place of the client's
     stream: bool = False  # the body has no end
+    stop: threading.Event | None = None  # once it is set, there is no further attempt
 
     def as_write(self, idempotency_key: str | None) -> "Request":
         return replace(self, write=True, idempotency_key=idempotency_key)
@@ -110,7 +112,8 @@ class Attempts:
         needed = took + 0.1 if self._request.write and self._is_not_applied() else 0
         if pause + needed >= self._time_left():
             return False
-        time.sleep(pause)
+        if (self._request.stop or threading.Event()).wait(pause):
+            return False
         return self._time_left() > 0 and time.time() < self._key_deadline
 
     def error(self) -> KvorumError:

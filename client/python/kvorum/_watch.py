@@ -87,7 +87,7 @@ class Stream:
             except NotApplied as error:
                 if error.code == "watch-gap" and self._may_reset:
                     self._id = ""
-                elif not (was_connected and error.temporary):
+                elif not (was_connected and error.temporary or self.closed.is_set()):
                     raise
             if self._has_events and not self._id:
                 self._has_events = self._is_ready = False
@@ -98,7 +98,7 @@ class Stream:
     def _connect(self) -> httpx.Response:
         # close shuts the socket down, so no other request may get it.
         headers = {"Connection": "close"} | ({"Last-Event-ID": self._id} if self._id else {})
-        request = Request("GET", "/v1/watch", self._query, headers, stream=True)
+        request = Request("GET", "/v1/watch", self._query, headers, stream=True, stop=self.closed)
         response = self._transport.call(request, lambda response: response)
         self._socket = response.extensions["network_stream"].get_extra_info("socket")
         return response
