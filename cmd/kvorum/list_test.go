@@ -18,6 +18,7 @@ func TestListFlags(t *testing.T) {
 		"--delimiter=/": "a\tv\nb/\nc\tv\n",
 		"--delimiter=/ --end=c --keys-only --json": `{"key":"a","revision":1}` + "\n" + `{"prefix":"b/"}` + "\n",
 		"--count --start=b":                        "3\n",
+		"--snapshot --consistency=stale":           "",
 		"--count --limit=1":                        "",
 	} {
 		stdout, stderr, code := kvorum(t, "", append([]string{"list", endpoint}, strings.Fields(flags)...)...)
