@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"go/doc/comment"
 	"net"
 	"os"
 	"path/filepath"
@@ -160,6 +161,13 @@ func awaitReady(p *program, dev *node.Dev, limit time.Duration) error {
 		if time.Since(began) >= limit {
 			return fmt.Errorf("the cluster did not get ready within %s: %w", limit, err)
 		}
-		fmt.Fprintln(p.stdout, "Still waiting:", oneLine(err))
+		fmt.Fprint(p.stdout, stillWaiting(err))
 	}
+}
+
+// stillWaiting returns lines of at most 80 columns. The reason grows with the number of shards.
+func stillWaiting(reason error) string {
+	text := &comment.Paragraph{Text: []comment.Text{comment.Plain(oneLine(reason))}}
+	printer := comment.Printer{TextPrefix: "  "}
+	return "Still waiting:\n" + string(printer.Text(&comment.Doc{Content: []comment.Block{text}}))
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -162,6 +163,13 @@ func TestDevRemovesTemporaryData(t *testing.T) {
 	}
 	if _, err := os.Stat(directory[1]); !os.IsNotExist(err) {
 		t.Errorf("%s is still there: %v", directory[1], err)
+	}
+}
+
+func TestLongReasonToWaitIsWrapped(t *testing.T) {
+	text := stillWaiting(errors.New(strings.Repeat("shard 1 has no leader; ", 12)))
+	if regexp.MustCompile(`.{81}`).MatchString(text) || strings.Count(text, "leader") != 12 {
+		t.Error(text)
 	}
 }
 
