@@ -88,7 +88,7 @@ func worksByKeyboard(t *testing.T, b *browsertest.Browser, c *cluster) {
 	const tab, enter = browsertest.Tab, browsertest.Enter
 	find(b, "session:")
 	b.WaitText("No keys found")
-	b.Press(tab, tab, enter, "7", tab, tab, tab, tab, "online", tab, "5.5h", enter)
+	b.Press(tab, tab, enter, "7", tab, tab, tab, tab, "online", tab, "0.2d42m", enter)
 	b.WaitTextIn(".keys", "in 5 h")
 	b.WaitText("Saved as revision")
 	first, err := c.kv.Get(t.Context(), "session:7")

@@ -15,7 +15,7 @@ export function latency(microseconds) {
   return `${Number((microseconds / divisor).toPrecision(2))} ${unit}`
 }
 
-const secondsOf = { d: 86400, h: 3600, min: 60, m: 60, s: 1 }
+const secondsOf = { d: 86400, h: 3600, min: 60, m: 60, s: 1, ms: 0.001 }
 
 // duration rounds down.
 export function duration(seconds) {
@@ -23,11 +23,12 @@ export function duration(seconds) {
   return `${Math.max(0, Math.floor(seconds / secondsOf[unit]))} ${unit}`
 }
 
-// parseDuration returns milliseconds.
+// parseDuration returns milliseconds. The text is a sum of parts, such as 7d, 1d12h or 5 min.
 export function parseDuration(text) {
-  const [, amount, unit] = text.trim().match(/^(\d+(?:\.\d+)?) ?(d|h|min|m|s)$/) ?? []
-  if (!(amount > 0)) throw new Error(`"${text}" is not a time: write it as 30s, 5m, 12h or 7d`)
-  return Math.ceil(amount * secondsOf[unit] * 1000)
+  const part = /(\d+(?:\.\d+)?) ?(d|h|min|ms|m|s)/g
+  const sum = [...text.matchAll(part)].reduce((sum, [, amount, unit]) => sum + amount * (secondsOf[unit] * 1000), 0)
+  if (sum === 0 || text.replace(part, '').trim() !== '') throw new Error(`"${text}" is not a time: write it as 30s, 5m, 12h or 7d`)
+  return Math.ceil(sum)
 }
 
 export function shellWord(word) {
