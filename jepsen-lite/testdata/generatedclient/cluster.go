@@ -97,6 +97,21 @@ func (d *driver) cluster() {
 	d.got("headTable", ht, err, want{status: 200})
 }
 
+// settings changes one setting, and asks for changes that are refused.
+func (d *driver) settings() {
+	r, err := d.c.ChangeSettingsWithResponse(d.ctx, &kvorum.ChangeSettingsParams{}, kvorum.Settings{AutoSplit: to(false)})
+	d.got("changeSettings", r, err, want{status: 200, check: func() error {
+		return errors.Join(strict(r.Body, new(kvorum.Settings)), equal("auto_split", r.JSON200.AutoSplit, to(false)))
+	}})
+	for zone, w := range map[string]want{
+		"nowhere":                    {status: 409, code: kvorum.ProblemCodeConflict},
+		strings.Repeat("z", 128<<10): {status: 413, code: kvorum.ProblemCodeValueTooLarge},
+	} {
+		r, err := d.c.ChangeSettingsWithResponse(d.ctx, &kvorum.ChangeSettingsParams{}, kvorum.Settings{LeaderZone: &zone})
+		d.got("changeSettings", r, err, w)
+	}
+}
+
 // health reads the health, the API description and the metrics. The node may be the leader of shard
 // 0 or not: both replies are described.
 func (d *driver) health() {

@@ -37,6 +37,7 @@ func main() {
 		d.operations()
 		d.applications()
 		d.cluster()
+		d.settings()
 		d.tokens()
 		d.backup()
 		d.health()
