@@ -133,7 +133,7 @@ func (j *restoreJob) prepare(p *program, backup *archive.Reader) (err error) {
 	if err := j.checkTokenNames(p.ctx, backup.Header.Tokens); err != nil {
 		return err
 	}
-	if j.baseRevision, err = slotRevisionFor(&backup.Header, backup.SHA256(), time.Now(), j.cmd.RevisionsAbove); err != nil {
+	if j.baseRevision, err = baseRevisionFor(&backup.Header, backup.SHA256(), time.Now(), j.cmd.RevisionsAbove); err != nil {
 		return err
 	}
 	awaitClock(p.ctx, j.baseRevision)

@@ -22,10 +22,10 @@ const toleratedClockSkew = time.Minute
 
 var errRevisionsTooHigh = errors.New("revisions would get too high for JavaScript: give a lower --revisions-above, or move the keys with 'kvorum import', which gives new revisions")
 
-// slotRevisionFor returns the revision from which the restored cluster counts. above is the
+// baseRevisionFor returns the revision from which the restored cluster counts. above is the
 // operator's lower bound; 0: none. The lowest bits come from the backup's checksum, so that an
 // interrupted restore cannot be continued with a different backup.
-func slotRevisionFor(header *archive.Header, sha256 string, now time.Time, above uint64) (uint64, error) {
+func baseRevisionFor(header *archive.Header, sha256 string, now time.Time, above uint64) (uint64, error) {
 	sum, err := strconv.ParseUint(sha256[:10], 16, 64)
 	if err != nil {
 		return 0, err
