@@ -93,6 +93,7 @@ def transact(
     idempotency_key: str | None = None,
     timeout: float | None = None,
 ) -> TransactionResult:
+    then, otherwise = list(then), list(otherwise)  # a generator can be read only once
     lists = {
         "compare": [_encode(step) for step in compare],
         "then": [_encode(step) for step in then],
