@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/network"
@@ -24,7 +25,7 @@ type Config struct {
 	// Default: http://127.0.0.1:8080.
 	Endpoints []string
 	// Token proves who the client is. Neither it nor a password is sent over plain HTTP, except to
-	// this machine.
+	// this machine. White space around it, such as the newline of a file, is ignored.
 	Token string
 	// TLS is for endpoints with https://; nil: the authorities that the system trusts.
 	TLS *tls.Config
@@ -55,10 +56,11 @@ type Config struct {
 	// wire.Bounded.
 	Consistency wire.Consistency
 	MaxStale    time.Duration
-	// AutoIdempotency gives each write without an idempotency key a random one, so that it is
-	// executed once and yet can be repeated after any failure. The servers remember keys for at
-	// least ten minutes, in a bounded store.
-	AutoIdempotency bool
+	// DisableAutoIdempotency sends a write without an idempotency key, unless the call gives one.
+	// Its outcome is then unknown if the reply is lost, as in a failover. By default a write gets
+	// a random key, so that it can be repeated after any failure and is executed once. Servers keep
+	// these keys in a bounded store, which limits the lasting rate of writes: see README.md.
+	DisableAutoIdempotency bool
 	// Session makes this client read its own writes also with bounded and stale reads, at any node.
 	Session bool
 	// DisableAutoBatch gives each call a request of its own. By default, calls on keys of one shard
@@ -67,7 +69,7 @@ type Config struct {
 	// SetExpiry, and reads that are conditional, bounded or stale always go alone. A shared request
 	// does not carry the values of its callers' contexts, such as an httptrace.ClientTrace.
 	DisableAutoBatch bool
-	// Dial opens connections; nil is network.Dial.
+	// Dial opens connections; nil is network.Dial. If it returns ErrClosed, the call ends at once.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// MaxIdleConnections kept per endpoint. Default 64.
 	MaxIdleConnections int
@@ -101,6 +103,10 @@ type Client struct {
 // New checks config and makes a Client. It does not connect.
 func New(config Config) (*Client, error) {
 	config.fillDefaults()
+	config.Token = strings.TrimSpace(config.Token)
+	if err := config.checkHeaders(); err != nil {
+		return nil, err
+	}
 	if config.Zone != "" && !config.DirectRouting {
 		return nil, errors.New("client: Zone needs DirectRouting: set that too, or give endpoints in the zone")
 	}

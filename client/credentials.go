@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
+	"strings"
 )
 
 // authorize adds the headers of Config.Header, and what proves who the client is.
@@ -21,6 +23,28 @@ func (c *Config) authorize(h http.Header, endpoint *url.URL) {
 	case c.Token != "":
 		h["Authorization"] = []string{"Bearer " + c.Token}
 	}
+}
+
+var headerName = regexp.MustCompile("^[-0-9A-Za-z!#$%&'*+.^_`|~]+$")
+
+// checkHeaders refuses what http.Transport would not send. Its refusal looks like a failure to
+// connect, which a watch repeats for ever. The errors have no values, which may be secret.
+func (c *Config) checkHeaders() error {
+	for field, value := range map[string]string{"Token": c.Token, "UserAgent": c.UserAgent} {
+		if hasControl(value) {
+			return fmt.Errorf("client: %s has a line break or another control character: remove it", field)
+		}
+	}
+	for name, values := range c.Header {
+		if !headerName.MatchString(name) || slices.ContainsFunc(values, hasControl) {
+			return fmt.Errorf("client: Header %q: want a name such as X-Tenant, and values without control characters", name)
+		}
+	}
+	return nil
+}
+
+func hasControl(value string) bool {
+	return strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
 }
 
 // mayReceive returns an error if a secret of the client would cross the network unprotected.

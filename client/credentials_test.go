@@ -1,7 +1,9 @@
 package client
 
 import (
+	"errors"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -45,9 +47,10 @@ func TestRequestsCarryWhoTheClientIs(t *testing.T) {
 		user     string
 		name, is string
 	}{
-		"token":    {func(c *Config) { c.Token = "kvt_a_b" }, "", "Authorization", "Bearer kvt_a_b"},
-		"password": {func(*Config) {}, "me:word@", "Authorization", "Basic bWU6d29yZA=="},
-		"header":   {func(c *Config) { c.Header = http.Header{"X-Tenant": {"a"}} }, "", "X-Tenant", "a"},
+		"token":             {func(c *Config) { c.Token = "kvt_a_b" }, "", "Authorization", "Bearer kvt_a_b"},
+		"token from a file": {func(c *Config) { c.Token = " kvt_a_b\r\n" }, "", "Authorization", "Bearer kvt_a_b"},
+		"password":          {func(*Config) {}, "me:word@", "Authorization", "Basic bWU6d29yZA=="},
+		"header":            {func(c *Config) { c.Header = http.Header{"X-Tenant": {"a"}} }, "", "X-Tenant", "a"},
 	} {
 		c := Config{Endpoints: []string{"http://" + test.user + "127.0.0.1:1"}}
 		test.change(&c)
@@ -58,6 +61,27 @@ func TestRequestsCarryWhoTheClientIs(t *testing.T) {
 		request := kv.sender.newRequest(t.Context(), &request{method: http.MethodGet, path: "/"}, kv.routes.endpoints[0])
 		if got := request.Header.Get(test.name); got != test.is {
 			t.Errorf("%s: the header %s is %q, want %q", name, test.name, got, test.is)
+		}
+	}
+}
+
+func TestHeadersThatCannotBeSentAreRefused(t *testing.T) {
+	for _, config := range []Config{{Token: "secret\nsecret"}, {UserAgent: "a\n"}, {Header: http.Header{"A": {"secret\n"}}}, {Header: http.Header{"A:": {"secret"}}}} {
+		if _, err := New(config); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%+v: got %v", config, err)
+		}
+	}
+}
+
+func TestWatchThatCannotBeSentEnds(t *testing.T) {
+	untrusted := httptest.NewTLSServer(nil)
+	defer untrusted.Close()
+	for after, want := range map[string]string{"1\n": "line break", "": "unknown authority"} {
+		for _, err := range connect(t, nil, untrusted.URL).Watch(testContext(t), WatchOptions{Key: "k", After: after}) {
+			var e *Error
+			if !errors.As(err, &e) || e.Attempts > wrongClusterRounds+1 || !strings.Contains(e.Error(), want) {
+				t.Errorf("got %v, want %q soon", err, want)
+			}
 		}
 	}
 }

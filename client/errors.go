@@ -31,6 +31,9 @@ var (
 	ErrUnknownOutcome      = errors.New("outcome unknown")
 )
 
+// ErrClosed matches the error of a call to an embedded node that was closed.
+var ErrClosed = errors.New("the node is closed")
+
 // Error is the error of every method of Client.
 type Error struct {
 	Operation string        // put, get, ...

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
@@ -76,7 +77,7 @@ type attempts struct {
 	start         time.Time
 	mayBeApplied  bool   // one of them may have taken effect
 	foundListener bool   // one of them found a listener, or an address that is only silent
-	wrongClusters int    // how many in a row have reached another cluster
+	wrongClusters int    // how many in a row have reached another cluster, or an untrusted one
 	reason        *Error // the last one that a server gave a reason for
 }
 
@@ -142,7 +143,8 @@ func (s *attempts) provedBy(failure *Error) bool {
 }
 
 func (s *attempts) record(failure *Error) {
-	if failure.Code == wire.CodeWrongCluster {
+	// A watch has no timeout after which it would report a certificate.
+	if failure.Code == wire.CodeWrongCluster || s.request.longReply && isUntrusted(failure) {
 		s.wrongClusters++
 	} else {
 		s.wrongClusters = 0
@@ -223,7 +225,7 @@ func (r *request) repeatableAfter(e *Error, mayBeApplied bool) bool {
 		return false
 	}
 	if e.Status == 0 || e.Status/100 == 2 { // no reply, or a cut one
-		return e.Err != errNotKvorum
+		return e.Err != errNotKvorum && !errors.Is(e.Err, ErrClosed)
 	}
 	if e.Code == wire.CodeTransactionConflict {
 		return true
@@ -259,6 +261,11 @@ func onlyThisNode(e *Error) bool {
 		return true
 	}
 	return e.notConnected
+}
+
+// isUntrusted reports whether the certificate is of an unknown authority, or for another name.
+func isUntrusted(e *Error) bool {
+	return errors.As(e.Err, new(x509.UnknownAuthorityError)) || errors.As(e.Err, new(x509.HostnameError))
 }
 
 // noListener reports whether the address certainly has no listener now. An address that does not

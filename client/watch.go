@@ -44,12 +44,15 @@ type Event struct {
 
 // Watch yields the present keys, then EventReady, and then each change of a key once and in order.
 // It connects again after a break and goes on where it was. It ends with an error that a new
-// connection cannot fix: ErrWatchGap, a refusal, or the end of ctx.
+// connection cannot fix: ErrWatchGap, a refusal, untrusted certificates, or the end of ctx.
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := watcher{yield: yield, after: o.After}
 		query := url.Values{}
 		switch {
+		case hasControl(o.After):
+			yield(Event{}, refuse("watch", "", wire.CodeInvalidRequest, "After has a line break or another control character: give Event.ID as it is"))
+			return
 		case o.Key != "":
 			query.Set("key", o.Key)
 		case o.Prefix != "" || o.AllKeys:

@@ -14,11 +14,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/node"
 )
 
@@ -47,6 +50,7 @@ type Config struct {
 type Node struct {
 	node      *node.Node
 	client    *client.Client
+	closed    atomic.Bool
 	temporary string // the directory that Close removes, or ""
 }
 
@@ -55,7 +59,7 @@ type Node struct {
 func Start(ctx context.Context, config Config) (*Node, error) {
 	n := new(Node)
 	if err := n.start(ctx, config); err != nil {
-		return nil, fmt.Errorf("embedded kvorum: %w", errors.Join(err, n.Close()))
+		return nil, nodeError{errors.Join(err, n.Close())}
 	}
 	return n, nil
 }
@@ -83,13 +87,20 @@ func (n *Node) start(ctx context.Context, config Config) (err error) {
 	if n.node, err = node.Open(ctx, server); err != nil {
 		return err
 	}
-	if n.client, err = client.New(client.Config{Endpoints: []string{n.URL()}, Token: token, AutoIdempotency: true}); err != nil {
+	if n.client, err = client.New(client.Config{Endpoints: []string{n.URL()}, Token: token, Dial: n.dial}); err != nil {
 		return err
 	}
 	return n.node.AwaitReady(ctx)
 }
 
-// Client returns the node's client, which has client.Config.AutoIdempotency. Close closes it.
+func (n *Node) dial(ctx context.Context, address string) (net.Conn, error) {
+	if n.closed.Load() {
+		return nil, client.ErrClosed
+	}
+	return network.Dial(ctx, address)
+}
+
+// Client returns the node's client. After Close its calls and watches end with client.ErrClosed.
 func (n *Node) Client() *client.Client { return n.client }
 
 // URL is http://HOST:PORT, for other clients. They need Config.Listen.
@@ -97,13 +108,19 @@ func (n *Node) URL() string { return "http://" + n.node.APIAddress() }
 
 // Wait returns nil when ctx ends, or an error with which `kvorum serve` would exit. Then call
 // Close. Only one call gets the error.
-func (n *Node) Wait(ctx context.Context) error { return n.node.Wait(ctx) }
+func (n *Node) Wait(ctx context.Context) error {
+	if err := n.node.Wait(ctx); err != nil {
+		return nodeError{err}
+	}
+	return nil
+}
 
 // Close gives requests in flight 4 s to end, and stops the node. It may be called again.
 // Acknowledged writes in Config.DataDir are safe without it.
 func (n *Node) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
+	n.closed.Store(true)
 	var errs []error
 	if n.client != nil {
 		errs = append(errs, n.client.Close())

@@ -1,12 +1,16 @@
 package embedded
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 )
 
@@ -55,6 +59,8 @@ func TestFailedStartSaysWhyAndLeavesNothing(t *testing.T) {
 		"give a loopback address": {Listen: ":0"},
 		"address already in use":  {Listen: running.node.APIAddress()},
 		running.temporary:         {DataDir: running.temporary},
+		"Config.Listen":           {Listen: running.node.APIAddress()},
+		"Config.DataDir":          {DataDir: running.temporary},
 		"is gone":                 {DataDir: damaged},
 	} {
 		if _, err := Start(t.Context(), config); err == nil || !strings.Contains(err.Error(), want) {
@@ -64,5 +70,30 @@ func TestFailedStartSaysWhyAndLeavesNothing(t *testing.T) {
 	check(t, running.Close())
 	if left, err := os.ReadDir(temporary); len(left) > 0 || err != nil {
 		t.Errorf("left behind: %v (%v)", left, err)
+	}
+}
+
+func TestCallsAndWatchesEndAfterClose(t *testing.T) {
+	n := start(t, Config{})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, err := range n.Client().Watch(ctx, client.WatchOptions{Key: "a"}) {
+		if err == nil {
+			check(t, n.Close())
+		} else if !errors.Is(err, client.ErrClosed) {
+			t.Errorf("watch: got %v", err)
+		}
+	}
+	_, err := n.Client().Put(ctx, "a", nil)
+	var e *client.Error
+	if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(e, client.ErrClosed) || !errors.Is(e, client.ErrNotApplied) {
+		t.Errorf("put: got %v", err)
+	}
+}
+
+func TestErrorsKeepPathsAndCommands(t *testing.T) {
+	got := nodeError{errors.New("--data a--data: run 'kvorum inspect --data DIR'")}.Error()
+	if want := "embedded kvorum: Config.DataDir a--data: run 'kvorum inspect --data DIR'"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -50,7 +50,7 @@ func importRules() map[string]importRule {
 		"internal/httpserver":   {[]string{"internal/budget", "internal/network", "wire"}, none},
 		"internal/node/nodelog": {none, none},
 		"client":                {[]string{"internal/watchdog", "wire", "internal/network"}, none},
-		"embedded":              {[]string{"client", "internal/access", "internal/node"}, none},
+		"embedded":              {[]string{"client", "internal/access", "internal/network", "internal/node"}, none},
 		"kvorumtest":            {[]string{"client", "embedded"}, none},
 		"internal/history":      {[]string{"internal/await", "internal/kv"}, none},
 		// on top of what every client can do

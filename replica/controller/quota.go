@@ -70,7 +70,7 @@ func (q *quota) reserve(p *Proposal) *Error {
 				q.metrics.refused.Inc()
 				return newError(wire.CodeOverloaded, "writes under way need what is left of the memory quota: slow down and try again")
 			}
-			return newError(wire.CodeMemoryQuota, "the memory quota is used up: delete keys, raise --memory-quota, or add a node; deletes and reads go on")
+			return newError(wire.CodeMemoryQuota, "the memory quota is used up: delete keys, raise --memory-quota (embedded: Config.MemoryQuota), or add a node; deletes and reads go on")
 		}
 	}
 	p.reserved = n

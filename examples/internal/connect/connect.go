@@ -40,8 +40,7 @@ func Client() (*client.Client, error) {
 		}
 	}
 	return client.New(client.Config{
-		Endpoints:       endpoints,
-		AutoIdempotency: true,
+		Endpoints: endpoints,
 		// Without this a watch tries for ever, and says nothing, while no node runs.
 		Retry: client.RetryPolicy{UnreachableTimeout: 3 * time.Second},
 	})

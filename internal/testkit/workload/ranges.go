@@ -24,7 +24,7 @@ type rangeLister struct {
 
 // listRanges takes a new prefix whenever it does not know its keys.
 func (p *application) listRanges() {
-	once := p.newClient(p.number, func(c *client.Config) { c.AutoIdempotency = true })
+	once := p.newClient(p.number, func(c *client.Config) { c.DisableAutoIdempotency = false })
 	defer once.Close()
 	for round := 0; p.next(); round++ {
 		l := rangeLister{p, fmt.Sprintf("%sranges%d-%d/", applicationPrefix, p.number, round), map[string]client.Item{}}
