@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kvorum/kvorum/kvorumtest"
 )
@@ -49,7 +48,7 @@ func TestMoneyIsNeverLostNorMade(t *testing.T) {
 // TestContendedTransfersNeedNoRetry: move sends one transaction. Of 220 transfers from one account,
 // exactly those 200 succeed for which there is money.
 func TestContendedTransfersNeedNoRetry(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, Timeout: time.Minute})
+	c := kvorumtest.Start(t)
 	if _, _, err := c.Increment(t.Context(), account("alice"), 200*3); err != nil {
 		t.Fatal(err)
 	}
