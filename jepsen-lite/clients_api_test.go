@@ -147,6 +147,11 @@ func clientRefusals(t clientTest) {
 	kv.want(`delete ""`, "!* invalid-request*")
 	kv.want(`get "`+strings.Repeat("k", 1025)+`"`, "!NotApplied key-too-long*")
 	kv.want(`lock "~a", {"ttlMs":15}`, "!*at least*")
+	if t.driver.name != "python" {
+		for _, call := range []string{`expire "~a", 5000`, `expire "~a", "2200-01-01T00:00:00Z"`, `put "~a", "", "2200-01-01T00:00:00Z"`, `list "~", 5`, `lock "~a", 5000`, `transact []`, `watch "~"`} {
+			kv.want(call, "!TypeError give options as an object*")
+		}
+	}
 	stranger := t.connectWith("wrong", time.Minute, t.cluster.Endpoints()...)
 	stranger.want(`get "~a"`, "!NotApplied token-needed*")
 	stranger.open(`watch {"key":"~a"}`).want("next", "!NotApplied token-needed*")

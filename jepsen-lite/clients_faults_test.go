@@ -101,6 +101,9 @@ func clientOutcomes(t clientTest) {
 	try(replyWith(200, "", "1")).want(write, "!UnknownOutcome no-reply*")
 	try(replyWith(404, "", "")).want(`get "~a"`, "!NotApplied no-reply*")
 	t.connectWith("", 2*time.Second, "http://127.0.0.1:2").await(write, refused+"no-reply*")
+	if t.inBrowser() { // a page cannot tell a closed port from a node that refuses its origin
+		t.connectWith("", time.Second, "http://127.0.0.1:2").await(`get "~a"`, "!NotApplied no-reply*--allowed-hosts*")
+	}
 	t.connectWith("", 300*time.Millisecond, t.proxy(freeze)).await(write, "!UnknownOutcome no-reply*")
 
 	// The client names the cluster that has answered first, so another one refuses.

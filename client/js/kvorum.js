@@ -17,7 +17,9 @@ export class Client {
   #transport
 
   /** @param {string | string[]} endpoints @param {import('./types.js').ClientOptions} options */
-  constructor(endpoints = 'http://127.0.0.1:8080', { token, timeoutMs = 30_000, ...rest } = {}) {
+  constructor(endpoints = 'http://127.0.0.1:8080', options = {}) {
+    checkOptions(options, '{ token }')
+    const { token, timeoutMs = 30_000, ...rest } = options
     refuseOptions(rest)
     const urls = typeof endpoints === 'string' ? endpoints.split(',') : endpoints
     this.#transport = new Transport(urls, token, timeoutMs)
@@ -25,6 +27,7 @@ export class Client {
 
   /** @type {Api['get']} */
   async get(key, options = {}) {
+    checkOptions(options, '{ signal }')
     const { signal, ...query } = options
     const request = { method: 'GET', path: keyPath(key), query, signal }
     return this.#transport.call(request, reply => readItem(key, reply)).catch(nullIfAbsent)
@@ -32,6 +35,7 @@ export class Client {
 
   /** @type {Api['put']} */
   async put(key, value, options = {}) {
+    checkOptions(options, '{ ttlMs: 5000 }')
     // A copy, because each attempt must send the same bytes.
     const body = new Uint8Array(toBytes(value))
     const request = { ...writeRequest('PUT', keyPath(key), options), body }
@@ -40,12 +44,14 @@ export class Client {
 
   /** @type {Api['delete']} */
   async delete(key, options = {}) {
+    checkOptions(options, '{ ifRevision: 7 }')
     const request = writeRequest('DELETE', keyPath(key), options)
     return (await this.#transport.call(request, reply => reply.text()).catch(nullIfAbsent)) !== null
   }
 
   /** @type {Api['expire']} */
   async expire(key, options = {}) {
+    checkOptions(options, '{ ttlMs: 5000 } or { expiresAt: date }')
     const never = options.expiresAt ? {} : { ttl: 'none' }
     const request = writeRequest('POST', `${keyPath(key)}/expiry`, { ...never, ...options })
     return this.#transport.call(request, readRevision).catch(nullIfAbsent)
@@ -53,12 +59,15 @@ export class Client {
 
   /** @type {Api['increment']} */
   async increment(key, options = {}) {
+    checkOptions(options, '{ by: 5 }')
     const request = writeRequest('POST', `${keyPath(key)}/increment`, options)
     return this.#transport.call(request, async reply => BigInt(await reply.text()))
   }
 
   /** @type {Api['transact']} */
-  async transact({ compare = [], then = [], else: otherwise = [], ...options }) {
+  async transact(transaction) {
+    checkOptions(transaction, '{ then: [operation] }')
+    const { compare = [], then = [], else: otherwise = [], ...options } = transaction
     const request = {
       ...writeRequest('POST', '/v1/txn', options),
       body: stringifyTransaction({ compare, then, else: otherwise }),
@@ -73,12 +82,14 @@ export class Client {
   }
 
   /** @type {Api['list']} */
-  async *list(prefix = '', { limit = Infinity, pageSize = 1000, ...options } = {}) {
+  async *list(prefix = '', options = {}) {
+    checkOptions(options, '{ limit: 10 }')
+    let { limit = Infinity, pageSize = 1000, ...range } = options
     const size = options.snapshot ? MAX_SNAPSHOT : pageSize
     /** @type {string | undefined} */
     let cursor
     while (limit !== 0) {
-      const page = await this.#page({ prefix, ...options, cursor, limit: Math.min(limit, size) })
+      const page = await this.#page({ prefix, ...range, cursor, limit: Math.min(limit, size) })
       cursor = page.end.cursor
       limit -= page.entries.length
       if (options.snapshot && cursor && limit !== 0) {
@@ -91,16 +102,19 @@ export class Client {
 
   /** @type {Api['count']} */
   async count(prefix = '', options = {}) {
+    checkOptions(options, '{ snapshot: true }')
     return (await this.#page({ prefix, ...options, count: true })).end.count
   }
 
   /** @type {Api['watch']} */
   watch(options) {
+    checkOptions(options, '{ key } or { prefix }')
     return new Watch(this.#transport, options).events()
   }
 
   /** @type {Api['lock']} */
   async lock(name, work, options = {}) {
+    checkOptions(options, '{ ttlMs: 5000 }')
     const waiter = new Waiter(this, name.replace(/[^:/]*$/, 'lock:$&'))
     const lock = await waiter.acquire(options)
     const left = waiter.leave() // it can take longer than the lock lasts
@@ -176,6 +190,16 @@ function nullIfAbsent(error) {
 /** @param {unknown} error */
 function ignoreKvorumError(error) {
   if (!(error instanceof KvorumError)) throw error
+}
+
+/**
+ * A number or a Date has no fields, so it would otherwise count as no options.
+ * @param {unknown} options @param {string} example
+ */
+function checkOptions(options, example) {
+  if (Object.prototype.toString.call(options) !== '[object Object]') {
+    throw new TypeError(`give options as an object, as in ${example}`)
+  }
 }
 
 /** @param {Fields} unknown */
@@ -474,7 +498,7 @@ async function readFailure(reply) {
  * Only Node tells why a request failed.
  * @param {Exchange} exchange @param {any} error
  */
-function noReply({ endpoint, timedOut }, error) {
+function noReply({ endpoint, timedOut, response }, error) {
   const cause = error.cause?.errors?.[0] ?? error.cause ?? error
   const detail = `${endpoint}: ${timedOut ? 'timed out' : cause.message}`
   if (/CERT|UNABLE_TO_VERIFY/.test(cause.code)) {
@@ -482,7 +506,12 @@ function noReply({ endpoint, timedOut }, error) {
     return new Failure({ code: 'bad-certificate', detail: `${detail}: ${advice}` }, false)
   }
   const connected = !['connect', 'getaddrinfo'].includes(cause.syscall)
-  return new Failure({ code: 'no-reply', detail }, connected)
+  const page = globalThis.location
+  const mayBeBlocked = page && page.origin !== endpoint && !timedOut && !response.status
+  const advice = mayBeBlocked
+    ? `: if the node runs, it needs ${page.host} in --allowed-hosts, and for TLS a trusted certificate`
+    : ''
+  return new Failure({ code: 'no-reply', detail: detail + advice }, connected)
 }
 
 /** @param {string} text @param {boolean} hasToken */
@@ -829,7 +858,6 @@ function revisionOf(reply) {
 
 /** @type {(method: string, path: string, options: Fields) => ApiRequest} */
 function writeRequest(method, path, options) {
-  if (typeof options !== 'object') throw new TypeError('give options as an object, as in { by: 5 }')
   const { ifAbsent, ifPresent, ifRevision, ttlMs, idempotencyKey, signal, ...query } = options
   /** @type {Fields} */
   const headers = {}

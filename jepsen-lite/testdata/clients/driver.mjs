@@ -6,7 +6,7 @@ const objects = new Map()
 
 function decode(name, value) {
   if (typeof value !== 'string') return value
-  if (name === 'expiresAt') return new Date(value)
+  if (name === 'expiresAt' || /^\d{4}-.*Z$/.test(value)) return new Date(value)
   if (name === 'signal') return value === '0' ? AbortSignal.abort() : AbortSignal.timeout(+value)
   if (/^-?\d+n$/.test(value)) return BigInt(value.slice(0, -1))
   if (/^0x/.test(value)) return Uint8Array.from(value.slice(2).match(/../g), h => parseInt(h, 16))
@@ -34,6 +34,7 @@ const constructors = {
   new: (_, ...args) => new Client(...args),
 
   watch(client, options) {
+    if (typeof options === 'string') return client.watch(options)
     const end = new AbortController()
     const events = client.watch({ ...options, signal: end.signal })
     return { next: async () => (await events.next()).value, close: () => end.abort() }
