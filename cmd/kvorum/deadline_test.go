@@ -64,6 +64,9 @@ func TestExpiriesAndBounds(t *testing.T) {
 		{"ttl k", `\d{5}d`, exitOK},
 		{"expire k none", "changed", exitOK},
 		{"ttl k", "none\n", exitOK},
+		{"expire k 1h", "changed", exitOK},
+		{"expire k never", "changed", exitOK},
+		{"ttl k", "none\n", exitOK},
 		{"get k", "-5$", exitOK},
 	} {
 		stdout, stderr, code := kvorum(t, "", append(strings.Fields(step.args), "--endpoint", url)...)

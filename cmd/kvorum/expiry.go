@@ -54,7 +54,7 @@ func ttlText(left time.Duration) string {
 
 type expireCmd struct {
 	keyArgument `embed:""`
-	When        expiry `arg:"" help:"A duration from now on, such as 30s or 7d; a time, such as 2030-01-31T18:00:00Z; or none."`
+	When        expiry `arg:"" help:"A duration from now on, such as 30s or 7d; a time, such as 2030-01-31T18:00:00Z; or none (also: never)."`
 	writing     `embed:""`
 	connection  `embed:""`
 }
@@ -95,7 +95,7 @@ func (e *expiry) UnmarshalText(text []byte) error {
 		e.ttl = ttl
 	} else if at, err := wire.ParseDeadline(string(text)); err == nil {
 		e.deadline = at
-	} else if string(text) != noExpiry {
+	} else if string(text) != noExpiry && string(text) != "never" { // the console shows "never"
 		return fmt.Errorf("%q: write a duration above zero such as 30s or 7d, a time such as 2030-01-31T18:00:00Z, or %s", text, noExpiry)
 	}
 	return nil

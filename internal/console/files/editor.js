@@ -118,7 +118,7 @@ async function writeIfUnchanged(e, key, operation) {
 // expiryOf returns the fields of a put that say when the key expires.
 async function expiryOf({ ttl, row }) {
   const text = ttl.trim()
-  if (text === 'never') return {}
+  if (text === 'never' || text === 'none') return {}
   if (/^\d{4}-/.test(text)) return { expires_at: text }
   if (text !== '') return { ttl_ms: parseDuration(text) }
   if (!row?.expires) return { expires_at: row?.deadline }
