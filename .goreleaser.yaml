@@ -14,23 +14,14 @@ builds:
     goos: [linux, darwin]
     goarch: [amd64, arm64]
     flags: [-trimpath]
-    ldflags: ["-s -w -X main.builtFrom={{ if .IsSnapshot }}{{ .FullCommit }}{{ else }}{{ .Tag }}{{ end }}"]
+    ldflags: ["-s -w -X main.builtFrom=v{{ .Version }}{{ if .IsSnapshot }}+{{ .ShortCommit }}{{ end }}"]
     mod_timestamp: "{{ .CommitTimestamp }}"
 
 archives:
   - wrap_in_directory: true
     builds_info: {owner: root, group: root}
     files:
-      - "*.md"
-      - LICENSE
-      - docs
-      - client/README.md
-      - client/*/README.md
-      - haproxy
-      - wire/openapi.yaml
-      - deploy/kvorum.service
-      - deploy/observe
-      - deploy/kubernetes/*.yaml
+      - {src: bin/release/.pages, dst: .}
       - {src: "bin/release/clients/*", dst: clients}
       - {src: bin/release/NOTICES, strip_parent: true}
 
@@ -59,10 +50,7 @@ nfpms:
       - {src: cmd/kvorum/completion/kvorum.fish, dst: /usr/share/fish/vendor_completions.d/kvorum.fish}
       - {src: bin/release/clients, dst: /usr/share/kvorum/clients}
       - {src: bin/release/NOTICES, dst: /usr/share/doc/kvorum/copyright}
-      - {src: README.md, dst: /usr/share/doc/kvorum/README.md}
-      - {src: CHANGELOG.md, dst: /usr/share/doc/kvorum/CHANGELOG.md}
-      - {src: docs, dst: /usr/share/doc/kvorum/docs}
-      - {src: "client/*/README.md", dst: /usr/share/doc/kvorum/client}
+      - {src: bin/release/.pages, dst: /usr/share/doc/kvorum}
 
 checksum:
   name_template: checksums.txt

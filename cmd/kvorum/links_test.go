@@ -12,9 +12,11 @@ import (
 )
 
 // allPages returns the paths of all Markdown pages of the repository.
-func allPages(t *testing.T) (pages []string) {
+func allPages(t *testing.T) []string { return pagesUnder(t, "../..") }
+
+func pagesUnder(t *testing.T, root string) (pages []string) {
 	t.Helper()
-	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -83,9 +85,11 @@ func deadLink(path, link string) string {
 	return ""
 }
 
-func TestLinksBetweenPages(t *testing.T) {
+func TestLinksBetweenPages(t *testing.T) { checkLinks(t, allPages(t)) }
+
+func checkLinks(t *testing.T, pages []string) {
 	found := 0
-	for _, path := range allPages(t) {
+	for _, path := range pages {
 		text := codeSpans.ReplaceAllString(codeBlocks.ReplaceAllString(readPage(t, path), ""), "")
 		for _, link := range links.FindAllStringSubmatch(text, -1) {
 			found++

@@ -16,8 +16,9 @@ for target in linux_amd64:ELF.*x86-64.*static linux_arm64:ELF.*aarch64.*static d
 	tar -x -C "$work" -f dist/*_"${target%:*}".tar.gz
 	file -b "$work"/*_"${target%:*}"/kvorum | grep "${target#*:}"
 done
-"$work"/*_linux_"$architecture"/kvorum version
-ls "$work"/*_linux_"$architecture"/{NOTICES,clients/*.whl,clients/*.tgz}
+version=$(basename dist/*_source.tar.gz | cut -d_ -f2)
+"$work"/*_linux_"$architecture"/kvorum version | grep -F "v$version"
+ls "$work"/*_linux_"$architecture"/{NOTICES,client/js/example.js,clients/*.whl,clients/*.tgz}
 
 root=${ROOT:-$work/debian}
 [ -d "$root" ] || mmdebstrap --quiet --variant=essential --include=systemd,passwd,procps,bash-completion,zsh bookworm "$root"

@@ -8,6 +8,9 @@ mkdir -p "$out/clients"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+# With the dot, go ./... skips the examples there.
+"${PYTHON:-/usr/bin/python3}" deploy/release/pages.py "$out/.pages"
+
 cp -r client/python "$work/" # setuptools writes into the source
 # Debian's Python has the build tools that docs/install.md names; another one in PATH may not.
 "${PYTHON:-/usr/bin/python3}" -m build --wheel --no-isolation --outdir "$out/clients" "$work/python"

@@ -1,0 +1,16 @@
+//go:build integration
+
+package main
+
+import (
+	"os/exec"
+	"testing"
+)
+
+func TestLinksBetweenPackagedPages(t *testing.T) {
+	root := t.TempDir()
+	if out, err := exec.CommandContext(t.Context(), "python3", "../../deploy/release/pages.py", root).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	checkLinks(t, pagesUnder(t, root))
+}
