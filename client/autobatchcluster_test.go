@@ -56,8 +56,8 @@ func describeCalls(t *testing.T, c *client.Client, key string) (told []string) {
 var deadline = time.Now().Add(5 * time.Hour)
 
 func TestAutoBatchedCallsTellWhatSingleOnesDo(t *testing.T) {
-	other := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true, DisableAutoIdempotency: true}) // for the same revisions
-	config := client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true, DisableAutoIdempotency: true}
+	other := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true}) // for the same revisions
+	config := client.Config{Endpoints: []string{testcluster.Start(t)}, Session: true}
 	alone, batching := testcluster.Connect(t, config), testcluster.Connect(t, config)
 	batching.QueueAlways()
 	want, told := describeCalls(t, other, "\xfec"), make(chan []string, 1)

@@ -18,7 +18,7 @@ import (
 // results are missing; those stand as unknown (writes) or not-applied (gets) with status 0.
 //
 // The request is sent again only if nothing of it was executed, or if a second execution does no
-// harm: when all its writes carry an IdempotencyKey (by default the client adds them) and no key
+// harm: when all its writes carry an IdempotencyKey (Config.AutoIdempotency adds them) and no key
 // of the store occurs twice. Option: OnlyThisCall.
 func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, list ...Option) ([]wire.BatchResult, error) {
 	const name = "batch"
@@ -26,7 +26,7 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, li
 		return nil, refuse(name, "", wire.CodeValueTooLarge, fmt.Sprintf("%d operations, at most %d are allowed", len(operations), wire.MaxBatchOperations))
 	}
 	given := operations
-	if !c.config.DisableAutoIdempotency {
+	if c.config.AutoIdempotency {
 		operations = withKeys(operations)
 	}
 	body, err := encodeBatch(operations)

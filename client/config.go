@@ -56,11 +56,10 @@ type Config struct {
 	// wire.Bounded.
 	Consistency wire.Consistency
 	MaxStale    time.Duration
-	// DisableAutoIdempotency sends a write without an idempotency key, unless the call gives one.
-	// Its outcome is then unknown if the reply is lost, as in a failover. By default a write gets
-	// a random key, so that it can be repeated after any failure and is executed once. Servers keep
-	// these keys in a bounded store, which limits the lasting rate of writes: see README.md.
-	DisableAutoIdempotency bool
+	// AutoIdempotency gives each write without an idempotency key a random one, so that it is
+	// executed once and yet can be repeated after any failure. Most applications want it. Servers
+	// keep these keys in a bounded store, which limits the lasting rate of writes: see README.md.
+	AutoIdempotency bool
 	// Session makes this client read its own writes also with bounded and stale reads, at any node.
 	Session bool
 	// DisableAutoBatch gives each call a request of its own. By default, calls on keys of one shard

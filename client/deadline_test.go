@@ -37,7 +37,7 @@ func testWatchShowsDeadlines(t *testing.T) {
 
 // In a batch the zero time would mean that the key never expires.
 func TestBadDeadlinesAreNotSent(t *testing.T) {
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{"http://127.0.0.1:1"}, Dial: new(memnet.Network).Dial, Timeout: time.Second, DisableAutoIdempotency: true})
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{"http://127.0.0.1:1"}, Dial: new(memnet.Network).Dial, Timeout: time.Second})
 	for i, options := range [][]client.Option{{client.ExpiresAt(time.Time{})}, {client.ExpiresAt(time.Now()), client.TTL(time.Hour)}} {
 		_, err := c.Put(t.Context(), "k", nil, options...)
 		if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != wire.CodeInvalidRequest {

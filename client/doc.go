@@ -9,7 +9,7 @@
 //
 // The client repeats only what is safe to repeat: reads; writes that were refused with a proof (a
 // reply 429 or 503 that says not-applied) or that never left this machine; and any write under an
-// idempotency key. Each write gets one, unless Config.DisableAutoIdempotency is set.
+// idempotency key.
 //
 // Calls that are made at the same time share a request, a batch, unless Config.DisableAutoBatch is
 // set. Each call keeps its own outcome.

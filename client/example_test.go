@@ -30,8 +30,9 @@ func check(err error) {
 // Start `kvorum dev` first. In the other examples, newCluster stands for these lines.
 func ExampleNew() {
 	c, err := client.New(client.Config{
-		Endpoints: []string{"http://127.0.0.1:8080"},
-		Token:     os.Getenv("KVORUM_TOKEN"),
+		Endpoints:       []string{"http://127.0.0.1:8080"},
+		Token:           os.Getenv("KVORUM_TOKEN"),
+		AutoIdempotency: true, // each write can be retried safely
 	})
 	check(err)
 	defer c.Close()

@@ -16,8 +16,8 @@ import (
 // Error.Code is wire.CodeNotANumber if the value is no whole number in decimal digits. The error
 // is ErrOutOfRange if the sum is beyond Min, Max or 64 bits. In both cases nothing was changed.
 //
-// After a lost connection the client repeats it under its idempotency key, and gets the first sum.
-// Without one (Config.DisableAutoIdempotency) the outcome is then unknown.
+// Without an idempotency key, or Config.AutoIdempotency, it is not known after a lost connection
+// whether the number was incremented. With one the client repeats it, and gets the first sum.
 // Options: Min, Max, TTL, ExpiresAt, IfRevision, IfPresent, IfAbsent, IdempotencyKey.
 func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Option) (sum int64, written Written, err error) {
 	const operation = "increment"

@@ -120,7 +120,7 @@ func (c *Client) writeKey(ctx context.Context, w keyWrite, o options) (*reply, W
 	if e := w.check(o); e != nil {
 		return nil, Written{}, e
 	}
-	if o.idempotencyKey == "" && !c.config.DisableAutoIdempotency {
+	if o.idempotencyKey == "" && c.config.AutoIdempotency {
 		Once()(&o)
 	}
 	w.query = o.withExpiry(w.query)

@@ -64,7 +64,7 @@ func IdempotencyKey(key string) Option { return func(o *options) { o.idempotency
 // idempotency key did. Use it with a new key, or if you keep their outcomes yourself.
 func OnlyThisCall() Option { return func(o *options) { o.onlyThisCall = true } }
 
-// Once is IdempotencyKey with a new random key, also with Config.DisableAutoIdempotency.
+// Once is IdempotencyKey with a new random key: Config.AutoIdempotency for one call.
 func Once() Option {
 	return func(o *options) { o.idempotencyKey, o.onlyThisCall = NewIdempotencyKey(), true }
 }

@@ -143,7 +143,7 @@ func TestIdempotencyKeyArrives(t *testing.T) {
 	if got := s.requests()[0].header.Get(wire.HeaderIdempotencyKey); got != "id-1" {
 		t.Fatalf("%s: %q", wire.HeaderIdempotencyKey, got)
 	}
-	auto, s := serve(t, func(c *Config) { c.DisableAutoIdempotency = false }, hangUp, done(200))
+	auto, s := serve(t, func(c *Config) { c.AutoIdempotency = true }, hangUp, done(200))
 	if err := put(testContext(t), auto); err != nil {
 		t.Fatal(err)
 	}
@@ -163,16 +163,5 @@ func TestCutValueIsAnError(t *testing.T) {
 	item, err := c.Get(testContext(t), "k")
 	if err != nil || string(item.Value) != "whole" {
 		t.Fatalf("%q, %v", item.Value, err)
-	}
-}
-
-func TestDefaultClientRepeatsAWriteWhoseReplyIsLost(t *testing.T) {
-	c, s := serve(t, func(c *Config) { *c = Config{Endpoints: c.Endpoints} }, hangUp, done(200))
-	if _, err := c.Put(testContext(t), "k", nil); err != nil {
-		t.Fatal(err)
-	}
-	sent := s.requests()
-	if first, second := sent[0].header.Get("Idempotency-Key"), sent[1].header.Get("Idempotency-Key"); first == "" || first != second {
-		t.Errorf("got the idempotency keys %q and %q, want one key twice", first, second)
 	}
 }

@@ -19,8 +19,9 @@ const transactionOperation = "transaction"
 
 // Transact executes a transaction as a whole: see wire.TransactionRequest. The keys may be in any
 // shards. After a conflict it tries again until its time is over. Option: IdempotencyKey. Without
-// one, a transaction that writes ends as unknown if its reply was lost. With one (the default)
-// it runs once, but after a lost reply there are no results: see wire.TransactionReply.Replayed.
+// one, a transaction that writes ends as unknown if its reply was lost. With one (also by
+// AutoIdempotency) it runs once, but after a lost reply there are no results: see
+// wire.TransactionReply.Replayed.
 func (c *Client) Transact(ctx context.Context, transaction wire.TransactionRequest, list ...Option) (wire.TransactionReply, error) {
 	const name = transactionOperation
 	o := c.optionsOf(list)
@@ -29,7 +30,7 @@ func (c *Client) Transact(ctx context.Context, transaction wire.TransactionReque
 	}
 	// reads can be repeated, and so their results are never missing
 	onlyReads := !slices.ContainsFunc(slices.Concat(transaction.Then, transaction.Else), func(o wire.BatchOperation) bool { return o.Op != "get" })
-	if o.idempotencyKey == "" && !c.config.DisableAutoIdempotency && !onlyReads {
+	if o.idempotencyKey == "" && c.config.AutoIdempotency && !onlyReads {
 		Once()(&o)
 	}
 	body, err := json.Marshal(transaction)

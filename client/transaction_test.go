@@ -24,7 +24,7 @@ func TestTransactionAfterLostReply(t *testing.T) {
 		"writes, no keys":      {false, wire.TransactionRequest{Then: []wire.BatchOperation{put}}, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, s := serve(t, func(c *Config) { c.DisableAutoIdempotency = !test.automatic }, hangUp, value(`{"succeeded":true,"results":[]}`))
+			c, s := serve(t, func(c *Config) { c.AutoIdempotency = test.automatic }, hangUp, value(`{"succeeded":true,"results":[]}`))
 			reply, err := c.Transact(testContext(t), test.request)
 			if test.repeated != reply.Succeeded || !test.repeated && !errors.Is(err, ErrUnknownOutcome) {
 				t.Errorf("%+v, %v", reply, err)

@@ -100,7 +100,7 @@ func TestRestartingNodeIsRetried(t *testing.T) {
 // be looked up.
 func TestErrorNamesTheIdempotencyKey(t *testing.T) {
 	hangUp := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
-	c, s := serve(t, func(config *Config) { config.DisableAutoIdempotency, config.Retry.MaxAttempts = false, 2 }, hangUp)
+	c, s := serve(t, func(config *Config) { config.AutoIdempotency, config.Retry.MaxAttempts = true, 2 }, hangUp)
 	for _, given := range []string{"", "mine"} {
 		_, err := c.Delete(t.Context(), "k", IdempotencyKey(given))
 		var failure *Error

@@ -87,7 +87,7 @@ func (n *Node) start(ctx context.Context, config Config) (err error) {
 	if n.node, err = node.Open(ctx, server); err != nil {
 		return err
 	}
-	if n.client, err = client.New(client.Config{Endpoints: []string{n.URL()}, Token: token, Dial: n.dial}); err != nil {
+	if n.client, err = client.New(client.Config{Endpoints: []string{n.URL()}, Token: token, Dial: n.dial, AutoIdempotency: true}); err != nil {
 		return err
 	}
 	return n.node.AwaitReady(ctx)
@@ -100,7 +100,8 @@ func (n *Node) dial(ctx context.Context, address string) (net.Conn, error) {
 	return network.Dial(ctx, address)
 }
 
-// Client returns the node's client. After Close its calls and watches end with client.ErrClosed.
+// Client returns the node's client, which has client.Config.AutoIdempotency. After Close its calls
+// and watches end with client.ErrClosed.
 func (n *Node) Client() *client.Client { return n.client }
 
 // URL is http://HOST:PORT, for other clients. They need Config.Listen.

@@ -78,7 +78,7 @@ type securedCluster struct {
 func startSecuredCluster(t *testing.T, flags ...string) securedCluster {
 	c := newClusterWith(t, cluster.Options{TLS: true, Flags: flags})
 	check(t, c.Start(within(t, time.Minute)))
-	goClient, err := client.New(client.Config{Endpoints: c.Endpoints(), Token: c.Token(), TLS: c.TLS()})
+	goClient, err := client.New(client.Config{Endpoints: c.Endpoints(), Token: c.Token(), TLS: c.TLS(), AutoIdempotency: true})
 	check(t, err)
 	t.Cleanup(func() { goClient.Close() })
 	return securedCluster{c, goClient}

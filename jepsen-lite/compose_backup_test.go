@@ -55,7 +55,7 @@ func (d *deployment) restored(ctx context.Context, t *testing.T, b timedBackup, 
 
 func listItems(ctx context.Context, t *testing.T, endpoints []string, prefix string) (items []lin.Item) {
 	t.Helper()
-	kv, err := client.New(client.Config{Endpoints: endpoints, DisableAutoIdempotency: true})
+	kv, err := client.New(client.Config{Endpoints: endpoints})
 	check(t, err)
 	defer kv.Close()
 	for item, err := range kv.List(ctx, client.ListOptions{Prefix: prefix}) {

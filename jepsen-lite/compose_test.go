@@ -196,7 +196,7 @@ func (d *deployment) administer(ctx context.Context, t *testing.T) {
 		}
 	}
 	var err error
-	d.kv, err = client.New(client.Config{Endpoints: []string{d.URL()}, Timeout: time.Minute, AttemptTimeout: 5 * time.Second})
+	d.kv, err = client.New(client.Config{Endpoints: []string{d.URL()}, AutoIdempotency: true, Timeout: time.Minute, AttemptTimeout: 5 * time.Second})
 	check(t, err)
 }
 

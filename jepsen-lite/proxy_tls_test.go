@@ -30,7 +30,7 @@ func TestHAProxyTerminatesTLS(t *testing.T) {
 	p.start(ctx, t)
 	_, port, _ := net.SplitHostPort(address)
 	connect := func(token string) *client.Client {
-		kv, err := client.New(client.Config{Endpoints: []string{"https://localhost:" + port}, Token: token, TLS: &tls.Config{RootCAs: authority}, Timeout: 20 * time.Second, DisableAutoIdempotency: true})
+		kv, err := client.New(client.Config{Endpoints: []string{"https://localhost:" + port}, Token: token, TLS: &tls.Config{RootCAs: authority}, Timeout: 20 * time.Second})
 		check(t, err)
 		t.Cleanup(func() { _ = kv.Close() })
 		return kv

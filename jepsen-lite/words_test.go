@@ -140,7 +140,7 @@ func TestImportWords(t *testing.T) {
 	words := readWords(t)
 	c := startCluster(t, 3, 3)
 	ctx := within(t, time.Duration(size(3, 20))*time.Minute)
-	importer, err := client.New(client.Config{Endpoints: c.Endpoints(), Timeout: 2 * time.Minute, AttemptTimeout: 5 * time.Second})
+	importer, err := client.New(client.Config{Endpoints: c.Endpoints(), AutoIdempotency: true, Timeout: 2 * time.Minute, AttemptTimeout: 5 * time.Second})
 	check(t, err)
 	defer importer.Close()
 
@@ -209,7 +209,7 @@ func readBackEverywhere(ctx context.Context, t *testing.T, c *cluster.Cluster, w
 	fromLeaders := time.Since(start)
 	readBackAs(ctx, t, c, words, "follower")
 	fromFollowers := time.Since(start) - fromLeaders
-	list, err := client.New(client.Config{Endpoints: c.Endpoints()[:1], DisableAutoIdempotency: true})
+	list, err := client.New(client.Config{Endpoints: c.Endpoints()[:1]})
 	check(t, err)
 	defer list.Close()
 	want := make(map[string]string, len(words))

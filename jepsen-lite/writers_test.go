@@ -41,7 +41,7 @@ func startWriters(ctx context.Context, t *testing.T, n int, endpoints []string) 
 	w := &writers{values: map[string]string{}, outcomes: map[wire.Outcome]int{}, failures: map[string]int{}, maybe: map[string]string{}, never: map[string]string{}}
 	for i := range n {
 		turned := append(append([]string{}, endpoints[i%len(endpoints):]...), endpoints[:i%len(endpoints)]...)
-		c, err := client.New(client.Config{Endpoints: turned, DisableAutoIdempotency: true})
+		c, err := client.New(client.Config{Endpoints: turned})
 		check(t, err)
 		w.done.Go(func() {
 			defer c.Close()
@@ -99,7 +99,7 @@ func (w *writers) stop() {
 // nothing else.
 func (w *writers) verify(ctx context.Context, t *testing.T, endpoints []string) {
 	t.Helper()
-	c, err := client.New(client.Config{Endpoints: endpoints, DisableAutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: endpoints})
 	check(t, err)
 	defer c.Close()
 	found, surprises := 0, 0

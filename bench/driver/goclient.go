@@ -11,10 +11,9 @@ import (
 	"github.com/kvorum/kvorum/client"
 )
 
-// NewKvorumClient returns kvorum's Go client for the first address. It has its default settings,
-// but no idempotency keys: their store would limit the rate, and etcd's client has none either.
+// NewKvorumClient returns kvorum's Go client with its default settings, for the first address.
 func NewKvorumClient(target Target) (*client.Client, error) {
-	return client.New(client.Config{Endpoints: []string{target.URL(target.Addresses[0])}, TLS: target.TLS, Token: target.Token, DisableAutoIdempotency: true})
+	return client.New(client.Config{Endpoints: []string{target.URL(target.Addresses[0])}, TLS: target.TLS, Token: target.Token})
 }
 
 // KvorumLibrary lets all clients share one Go client of kvorum. It takes no batches.

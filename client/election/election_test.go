@@ -98,7 +98,7 @@ func TestObserverSeesNoLeaderBetweenTwoAfterAGap(t *testing.T) {
 		fmt.Fprintf(w, "event: end\ndata: {\"code\":%q}\n\n", wire.CodeWatchGap)
 	}))
 	defer server.Close()
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{server.URL}, DisableAutoIdempotency: true})
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{server.URL}})
 	var seen []string
 	for leader, err := range election.Observe(t.Context(), c, "e") {
 		if err != nil {

@@ -129,7 +129,7 @@ func TestLostRepliesLoseNoKeys(t *testing.T) {
 		for _, path := range []string{"/v1/txn", "/v1/kv/", "/v1/batch"} {
 			t.Run(name+path, func(t *testing.T) {
 				var replies replyLoser
-				c := testcluster.Connect(t, client.Config{Endpoints: []string{url}, Dial: replies.dial, Retry: client.RetryPolicy{MaxAttempts: attempts}, DisableAutoIdempotency: true})
+				c := testcluster.Connect(t, client.Config{Endpoints: []string{url}, Dial: replies.dial, Retry: client.RetryPolicy{MaxAttempts: attempts}})
 				l := grant(t, c)
 				check := func(err error) (again bool) {
 					t.Helper()
@@ -168,7 +168,7 @@ func TestLostRepliesLoseNoKeys(t *testing.T) {
 // TestKeyOfUnknownPutIsNotTouched: it may be somebody else's, even with the same value.
 func TestKeyOfUnknownPutIsNotTouched(t *testing.T) {
 	var replies replyLoser
-	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, Dial: replies.dial, Retry: client.RetryPolicy{MaxAttempts: 1}, DisableAutoIdempotency: true})
+	c := testcluster.Connect(t, client.Config{Endpoints: []string{testcluster.Start(t)}, Dial: replies.dial, Retry: client.RetryPolicy{MaxAttempts: 1}})
 	l, ctx := grant(t, c), t.Context()
 	replies.lose("/v1/txn")
 	if err := l.Put(ctx, "k", []byte("x")); client.OutcomeOf(err) != wire.Unknown {

@@ -62,8 +62,7 @@ func startFake(t *testing.T, seed uint64) *fakeCluster {
 func (f *fakeCluster) connect(t *testing.T, name string) *client.Client {
 	c, err := client.New(client.Config{
 		Endpoints: []string{"http://127.0.0.1"}, UserAgent: name, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 100 * time.Millisecond},
-		Dial:                   f.network.Dial,
-		DisableAutoIdempotency: true,
+		Dial: f.network.Dial,
 	})
 	if err != nil {
 		t.Fatal(err)

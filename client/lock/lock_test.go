@@ -47,7 +47,7 @@ func TestWorkersCountUnderLock(t *testing.T) { memnet.Test(t, testWorkersCountUn
 
 func testWorkersCountUnderLock(t *testing.T) {
 	cluster := testcluster.StartInMemory(t)
-	c := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: cluster.Dial})
+	c := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: cluster.Dial, AutoIdempotency: true})
 	if _, err := c.Put(t.Context(), "counter", []byte("0 0")); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func testWorkersCountUnderLock(t *testing.T) {
 	defer cancel()
 
 	line := &cutLine{open: cluster.Dial}
-	alone, err := client.New(client.Config{Endpoints: cluster.Endpoints, Dial: line.dial, DisableAutoIdempotency: true})
+	alone, err := client.New(client.Config{Endpoints: cluster.Endpoints, Dial: line.dial})
 	if err != nil {
 		t.Fatal(err)
 	}

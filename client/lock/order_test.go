@@ -28,7 +28,7 @@ func (c slowConn) Write(p []byte) (int, error) {
 
 // connectFrom returns a client whose requests arrive after a delay.
 func connectFrom(t *testing.T, cluster client.Config, delay time.Duration) *client.Client {
-	return testcluster.Connect(t, client.Config{DisableAutoIdempotency: true, Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+	return testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := cluster.Dial(ctx, address)
 		return slowConn{conn, delay}, err
 	}})
@@ -91,7 +91,7 @@ func TestWaitersThatAreGoneDoNotBlock(t *testing.T) {
 			memnet.Test(t, func(t *testing.T) {
 				cluster := testcluster.StartInMemory(t)
 				c, line := testcluster.Connect(t, cluster), &cutLine{open: cluster.Dial}
-				other := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: line.dial, DisableAutoIdempotency: true})
+				other := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: line.dial})
 				ctx, giveUp := context.WithCancel(t.Context())
 				var waiting sync.WaitGroup
 				hold(t, c, func() {
@@ -133,7 +133,7 @@ func (c lossyConn) Write(p []byte) (int, error) {
 func TestAcquireDoesNotWaitForTheDeletionOfItsTicket(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		cluster := testcluster.StartInMemory(t)
-		other := testcluster.Connect(t, client.Config{DisableAutoIdempotency: true, Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+		other := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			conn, err := cluster.Dial(ctx, address)
 			return lossyConn{conn}, err
 		}})

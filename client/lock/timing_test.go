@@ -206,7 +206,7 @@ func TestWaitingIsAnnounced(t *testing.T) {
 }
 
 func TestBadOptionsAreRefused(t *testing.T) {
-	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:1"}, DisableAutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

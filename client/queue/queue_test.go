@@ -102,7 +102,7 @@ func testJobOfDeadWorkerComesBack(t *testing.T) {
 	cluster := testcluster.StartInMemory(t)
 	var dead atomic.Bool
 	var conns sync.Map
-	dying := testcluster.Connect(t, client.Config{DisableAutoIdempotency: true, Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+	dying := testcluster.Connect(t, client.Config{Endpoints: cluster.Endpoints, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 		if dead.Load() {
 			return nil, errors.New("the worker is dead")
 		}

@@ -18,7 +18,7 @@ func TestAdviceNamesTheFlagsForCredentials(t *testing.T) {
 	})
 	for flag, server := range map[string]*httptest.Server{"--token-file": httptest.NewServer(refuse), "--ca-cert": httptest.NewTLSServer(refuse)} {
 		defer server.Close()
-		_, err := testcluster.Connect(t, client.Config{Endpoints: []string{server.URL}, Retry: client.RetryPolicy{MaxAttempts: 1}, DisableAutoIdempotency: true}).Get(t.Context(), "key")
+		_, err := testcluster.Connect(t, client.Config{Endpoints: []string{server.URL}, Retry: client.RetryPolicy{MaxAttempts: 1}}).Get(t.Context(), "key")
 		if got := advice(err, commandLine{}); !strings.Contains(got, flag) {
 			t.Errorf("%v: the advice %q does not name %s", err, got, flag)
 		}

@@ -53,8 +53,6 @@ func (c connection) open(change func(*client.Config)) (*client.Client, error) {
 		Retry:         client.RetryPolicy{MaxAttempts: 8, Base: 50 * time.Millisecond, Max: time.Second, UnreachableTimeout: 300 * time.Millisecond},
 		DirectRouting: c.Direct,
 		UserAgent:     "kvorum-cli/" + version(),
-
-		DisableAutoIdempotency: true, // commands that want it use exactlyOnce
 	}
 	if c.Attempts != nil {
 		// The user asked for retries with --attempts, perhaps because a node is just starting.
@@ -163,4 +161,4 @@ func (w writing) options() []client.Option {
 
 // exactlyOnce gives every write an idempotency key, so that it can be retried and the command
 // seldom ends with an unknown outcome.
-func exactlyOnce(c *client.Config) { c.DisableAutoIdempotency = false }
+func exactlyOnce(c *client.Config) { c.AutoIdempotency = true }

@@ -21,7 +21,7 @@ import (
 
 func TestLockRunsCommand(t *testing.T) {
 	url := testcluster.Start(t)
-	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}, DisableAutoIdempotency: true})
+	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}})
 	nested := "TEST_IS_KVORUM=1 " + ownProgram(t) + " lock a --endpoint=" + url
 	for name, test := range map[string]struct {
 		args   []string
@@ -72,7 +72,7 @@ func TestLockRunsCommand(t *testing.T) {
 func TestLockPassesSignals(t *testing.T) {
 	withoutNohup(t)
 	url := testcluster.Start(t)
-	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}, DisableAutoIdempotency: true})
+	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}})
 	for _, passed := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGUSR1} {
 		const script = `trap 'echo heard; read line; exit 5' TERM INT HUP USR1; echo ready; while :; do sleep 0.01; done`
 		cmd := exec.Command(ownProgram(t), "lock", "a", "--endpoint="+url, "--", "sh", "-c", script)

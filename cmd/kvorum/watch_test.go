@@ -15,7 +15,7 @@ import (
 func TestWatchPrintsEvents(t *testing.T) {
 	t.Parallel()
 	url := testcluster.Start(t)
-	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}, DisableAutoIdempotency: true})
+	kv := testcluster.Connect(t, client.Config{Endpoints: []string{url}})
 	put := func(value string) {
 		t.Helper()
 		if _, err := kv.Put(t.Context(), "a\n", []byte(value)); err != nil {

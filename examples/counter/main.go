@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/examples/internal/connect"
 )
 
-// visit counts one visit. Many processes may do so at the same time. The client repeats an
-// increment whose reply was lost, and yet it counts once.
+// visit counts one visit. Many processes may do so at the same time. With AutoIdempotency the
+// client repeats an increment whose reply was lost, and yet it counts once.
 func visit(ctx context.Context, c *client.Client, page string, now time.Time) (today, all int64, err error) {
 	all, _, err = c.Increment(ctx, "visits:"+page, 1)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 
 // keepWriting sends puts to a node, and those that fail to n1, until the test ends.
 func (c *cluster) keepWriting(name string, pause time.Duration) {
-	kv := testcluster.Connect(c.t, client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}, DisableAutoIdempotency: true})
+	kv := testcluster.Connect(c.t, client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
 	var writer sync.WaitGroup
 	c.t.Cleanup(writer.Wait)
 	writer.Go(func() {
@@ -76,7 +76,7 @@ func TestGraphsGoOnWhenANodeStops(t *testing.T) {
 func TestGraphsShowWhatARouterDidBeforeThePageWasOpened(t *testing.T) {
 	t.Parallel()
 	url := testcluster.Start(t)
-	c := cluster{kv: testcluster.Connect(t, client.Config{Endpoints: []string{url}, DisableAutoIdempotency: true})}
+	c := cluster{kv: testcluster.Connect(t, client.Config{Endpoints: []string{url}})}
 	c.fill(t, "key:", 1000, 100)
 	b := browsertest.Start(t)
 	b.Open(url + "/console")

@@ -37,7 +37,7 @@ func startCluster(t *testing.T, config node.Config) *cluster {
 	c.config.Join = []string{"127.0.0.1:1"} // or the console warns when others join
 	c.start("n1")
 	c.url, c.config.Join = "http://"+c.nodes["n1"].APIAddress(), []string{c.nodes["n1"].PeerAddress()}
-	settings := client.Config{Endpoints: []string{c.url}, Timeout: time.Minute}
+	settings := client.Config{Endpoints: []string{c.url}, Timeout: time.Minute, AutoIdempotency: true}
 	for _, secret := range config.Security.Secrets {
 		settings.Token = secret.AdminToken()
 	}
@@ -91,7 +91,7 @@ func (c *cluster) token(name string, permissions wire.Permissions) string {
 	created, err := c.kv.CreateToken(c.t.Context(), name, permissions)
 	check(c.t, err)
 	// A node accepts tokens only when it knows which ones were revoked. The client retries.
-	_, err = testcluster.Connect(c.t, client.Config{Endpoints: []string{c.url}, Token: created.Secret, DisableAutoIdempotency: true}).Table(c.t.Context())
+	_, err = testcluster.Connect(c.t, client.Config{Endpoints: []string{c.url}, Token: created.Secret}).Table(c.t.Context())
 	check(c.t, err)
 	return created.Secret
 }

@@ -71,7 +71,7 @@ func startWithEvents(b *testing.B, config node.DevConfig) string {
 	c := &cluster{dev: dev}
 	b.Cleanup(func() { _ = c.close() })
 	base := c.base(c.nodes()[0])
-	loader := testcluster.Connect(b, client.Config{Endpoints: []string{base}, Timeout: time.Minute, DisableAutoIdempotency: true})
+	loader := testcluster.Connect(b, client.Config{Endpoints: []string{base}, Timeout: time.Minute})
 	puts, value := make([]wire.BatchOperation, 1000), bytes.Repeat([]byte("v"), 16)
 	for first := 0; first < benchmarkKeys; first += len(puts) {
 		for i := range puts {

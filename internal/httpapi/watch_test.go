@@ -22,7 +22,7 @@ import (
 
 func connect(t *testing.T, bases ...string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{Endpoints: bases, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 20 * time.Millisecond}, DisableAutoIdempotency: true})
+	c, err := client.New(client.Config{Endpoints: bases, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 20 * time.Millisecond}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +184,7 @@ func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
 			}
 		})
 	}
-	writer, err := client.New(client.Config{Endpoints: c.bases()})
+	writer, err := client.New(client.Config{Endpoints: c.bases(), AutoIdempotency: true})
 	if err != nil {
 		t.Fatal(err)
 	}

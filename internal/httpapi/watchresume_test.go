@@ -30,7 +30,7 @@ func (c *cluster) fillHistory(t *testing.T) {
 }
 
 func connectInMemory(t *testing.T, base string) *client.Client {
-	kv, err := client.New(client.Config{Endpoints: []string{base}, Dial: fakeNetwork.Dial, DisableAutoIdempotency: true})
+	kv, err := client.New(client.Config{Endpoints: []string{base}, Dial: fakeNetwork.Dial})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -103,7 +103,7 @@ func BenchmarkMassExpiry(b *testing.B) {
 }
 
 func storeUntil(b *testing.B, d *Dev, keys int, expiry time.Time) {
-	kv, err := client.New(client.Config{Endpoints: []string{"http://" + d.APIAddress()}, DisableAutoIdempotency: true})
+	kv, err := client.New(client.Config{Endpoints: []string{"http://" + d.APIAddress()}})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func BenchmarkSharedClient(b *testing.B) {
 	_, _ = rand.Read(value)
 	key := func(i int) string { return "key:" + strconv.Itoa(i*7919%keys) }
 	connect := func(address string, alone bool) *client.Client {
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + address}, DisableAutoBatch: alone, MaxIdleConnections: 256, DisableAutoIdempotency: true})
+		kv, err := client.New(client.Config{Endpoints: []string{"http://" + address}, DisableAutoBatch: alone, MaxIdleConnections: 256})
 		if err != nil {
 			b.Fatal(err)
 		}

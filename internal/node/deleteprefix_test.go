@@ -25,7 +25,7 @@ func TestPrefixIsDeletedWhileShardsSplit(t *testing.T) {
 	failures := make(chan error, 2)
 	repeat := func(do func(context.Context, *client.Client) error) {
 		// The client would hide a refusal by sending the request again.
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes["n1"].APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}, DisableAutoIdempotency: true})
+		kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes["n1"].APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
 		for err == nil && ctx.Err() == nil {
 			err = do(context.WithoutCancel(ctx), kv)
 		}

@@ -86,7 +86,7 @@ func (c *growingCluster) begin(nodes int) *growingCluster {
 // connect makes the client use one node.
 func (c *growingCluster) connect(name string) {
 	c.t.Helper()
-	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Timeout: 30 * time.Second, Token: c.token(), Dial: c.network.Dial})
+	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Timeout: 30 * time.Second, AutoIdempotency: true, Token: c.token(), Dial: c.network.Dial})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -95,7 +95,7 @@ func TestOneOfSeveralAddressesLeadsToAnotherCluster(t *testing.T) {
 		if reply := c.startRouter(other.join[0], c.join[1])("GET"); reply.Code != http.StatusServiceUnavailable {
 			t.Errorf("a router with one wrong seed of two reads %s", reply.Body)
 		}
-		kv, err := client.New(client.Config{DisableAutoIdempotency: true, Dial: c.network.Dial, Endpoints: []string{
+		kv, err := client.New(client.Config{Dial: c.network.Dial, Endpoints: []string{
 			"http://" + c.nodes["n1"].APIAddress(), "http://" + other.nodes["n1"].APIAddress(), "http://" + c.nodes["n2"].APIAddress(),
 		}})
 		if err != nil {

@@ -47,7 +47,7 @@ func (c *virtualCluster) startWriters(host string) (stop func()) {
 	var stopped atomic.Bool
 	var writers sync.WaitGroup
 	for i := range 4 {
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + host + ":8080"}, Dial: c.network.Dial, Retry: client.RetryPolicy{MaxAttempts: 1}, DisableAutoIdempotency: true})
+		kv, err := client.New(client.Config{Endpoints: []string{"http://" + host + ":8080"}, Dial: c.network.Dial, Retry: client.RetryPolicy{MaxAttempts: 1}})
 		c.must(err)
 		writers.Go(func() {
 			defer kv.Close()

@@ -123,7 +123,7 @@ func (c *virtualCluster) connect(config client.Config, hosts ...string) *client.
 	for _, host := range hosts {
 		config.Endpoints = append(config.Endpoints, scheme+host+":8080")
 	}
-	config.Dial = c.network.Dial
+	config.Dial, config.AutoIdempotency = c.network.Dial, true
 	kv, err := client.New(config)
 	c.must(err)
 	c.t.Cleanup(func() { _ = kv.Close() })

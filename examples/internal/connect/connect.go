@@ -40,7 +40,8 @@ func Client() (*client.Client, error) {
 		}
 	}
 	return client.New(client.Config{
-		Endpoints: endpoints,
+		Endpoints:       endpoints,
+		AutoIdempotency: true,
 		// Without this a watch tries for ever, and says nothing, while no node runs.
 		Retry: client.RetryPolicy{UnreachableTimeout: 3 * time.Second},
 	})

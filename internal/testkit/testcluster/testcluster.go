@@ -45,7 +45,7 @@ func start(t testing.TB, on node.Network) client.Config {
 	if err := dev.AwaitReady(ctx); err != nil {
 		t.Fatal("starting the cluster:", err)
 	}
-	config := client.Config{Endpoints: []string{"http://" + dev.APIAddress()}, DisableAutoIdempotency: true}
+	config := client.Config{Endpoints: []string{"http://" + dev.APIAddress()}}
 	if on != nil {
 		config.Dial = on.Dial
 	}

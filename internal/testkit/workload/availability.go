@@ -31,7 +31,7 @@ func (b AvailabilityProbe) Run(ctx context.Context, r Recorder) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	for i, key := range b.Keys {
-		cl, err := client.New(client.Config{Endpoints: []string{b.Endpoints[i%len(b.Endpoints)]}, Token: b.Token, TLS: b.TLS, Timeout: b.Limit, AttemptTimeout: b.Limit, DisableAutoIdempotency: true})
+		cl, err := client.New(client.Config{Endpoints: []string{b.Endpoints[i%len(b.Endpoints)]}, Token: b.Token, TLS: b.TLS, Timeout: b.Limit, AttemptTimeout: b.Limit})
 		if err != nil {
 			return fmt.Errorf("workload: %w", err)
 		}

@@ -44,7 +44,7 @@ func drawStyle(random *rand.Rand) ownerStyle {
 }
 
 func (s ownerStyle) configure(c *client.Config) {
-	c.Session, c.DirectRouting, c.DisableAutoBatch, c.DisableAutoIdempotency, c.AttemptTimeout = s.session, s.direct, s.noAutoBatch, !s.autoIdempotency, s.attemptTimeout
+	c.Session, c.DirectRouting, c.DisableAutoBatch, c.AutoIdempotency, c.AttemptTimeout = s.session, s.direct, s.noAutoBatch, s.autoIdempotency, s.attemptTimeout
 	if s.staleByDefault {
 		c.Consistency = wire.Stale
 	}

@@ -24,7 +24,7 @@ type rangeLister struct {
 
 // listRanges takes a new prefix whenever it does not know its keys.
 func (p *application) listRanges() {
-	once := p.newClient(p.number, func(c *client.Config) { c.DisableAutoIdempotency = false })
+	once := p.newClient(p.number, func(c *client.Config) { c.AutoIdempotency = true })
 	defer once.Close()
 	for round := 0; p.next(); round++ {
 		l := rangeLister{p, fmt.Sprintf("%sranges%d-%d/", applicationPrefix, p.number, round), map[string]client.Item{}}

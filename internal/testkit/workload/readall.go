@@ -18,7 +18,7 @@ func ReadAll(ctx context.Context, c Config, r Recorder) error {
 	c.fillDefaults()
 	var failures []error
 	for i, endpoint := range c.Endpoints {
-		cl, err := client.New(client.Config{Endpoints: []string{endpoint}, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DisableAutoIdempotency: true})
+		cl, err := client.New(client.Config{Endpoints: []string{endpoint}, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout})
 		if err != nil {
 			return fmt.Errorf("workload: %w", err)
 		}

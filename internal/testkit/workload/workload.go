@@ -205,7 +205,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 	}
 	cl, err := client.New(client.Config{
 		Endpoints: turned, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: isDirect, Zone: c.Zone, Session: HasSession(number) || c.Shared,
-		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}, DisableAutoIdempotency: true,
+		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("workload: %w", err)

@@ -49,7 +49,7 @@ func (r *run) store(ctx context.Context, c *cluster.Cluster) error {
 }
 
 func storeBatches(ctx context.Context, endpoints []string, next *atomic.Int64, all int) error {
-	kv, err := client.New(client.Config{Endpoints: endpoints, Timeout: startTimeout, DisableAutoIdempotency: true})
+	kv, err := client.New(client.Config{Endpoints: endpoints, Timeout: startTimeout})
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func storeBatch(ctx context.Context, kv *client.Client, batch []wire.BatchOperat
 
 // countLost lists all stored keys and returns how many are missing or have another value.
 func (r *run) countLost(ctx context.Context, c *cluster.Cluster) (lost int, err error) {
-	kv, err := client.New(client.Config{Endpoints: []string{c.Nodes[0].URL()}, Timeout: startTimeout, DisableAutoIdempotency: true})
+	kv, err := client.New(client.Config{Endpoints: []string{c.Nodes[0].URL()}, Timeout: startTimeout})
 	if err != nil {
 		return 0, err
 	}

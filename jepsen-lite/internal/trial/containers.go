@@ -95,7 +95,7 @@ func (s *containers) start(ctx context.Context) error {
 	}
 	s.front = s.Front()
 	var err error
-	if s.kv, err = client.New(client.Config{Endpoints: []string{s.URL()}, Timeout: statusTimeout, AttemptTimeout: statusTimeout, DisableAutoIdempotency: true}); err != nil {
+	if s.kv, err = client.New(client.Config{Endpoints: []string{s.URL()}, Timeout: statusTimeout, AttemptTimeout: statusTimeout}); err != nil {
 		return err
 	}
 	if err := s.waitHealthy(ctx); err != nil || len(s.Nodes()) == cluster.ComposeNodes {
