@@ -101,7 +101,7 @@ func (c *Client) RemoveNode(ctx context.Context, node string) (wire.Node, error)
 	return reply, c.call(ctx, r, nil, &reply)
 }
 
-// Snapshot makes every replica of a shard take a snapshot now.
+// Snapshot makes every voter of a shard take a snapshot now.
 func (c *Client) Snapshot(ctx context.Context, shard uint32) (wire.SnapshotReply, error) {
 	var reply wire.SnapshotReply
 	return reply, c.call(ctx, shardRequest("snapshot", shard, "snapshot"), nil, &reply)

@@ -63,6 +63,7 @@ func useConsole(ctx context.Context, t *testing.T, url, token string, app *clien
 	b.WaitText("The cluster is healthy")
 	b.Click(`nav [href="#data"]`)
 	b.WaitText("Changes appear as they happen")
+	b.ClickText("List")
 	b.ClickText("app:a")
 	b.Type("textarea", "2")
 	b.ClickText("Save")

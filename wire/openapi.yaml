@@ -1012,7 +1012,7 @@ paths:
     post:
       operationId: takeSnapshot
       tags: [cluster]
-      summary: Make every replica of a shard write a snapshot now
+      summary: Make every voter of a shard write a snapshot now
       parameters:
         - $ref: '#/components/parameters/Shard'
         - $ref: '#/components/parameters/RequestID'

@@ -128,6 +128,7 @@ func TestConsoleFollowsKeysAfterAnOutage(t *testing.T) {
 	api := startOutageProxy(t, c)
 	c.put(t, "user:a", "Ada")
 	b.Open(api.URL + "/console#data")
+	b.ClickText("List")
 	b.WaitText("user:a")
 	api.outage(t, func() { c.put(t, "user:b", "Bob") })
 	b.WaitText("user:b")

@@ -160,7 +160,7 @@ func TestSplitByLoadSeparatesBusyKeys(t *testing.T) {
 				t.Fatalf("got %v, want %q", err, reason)
 			}
 		}
-		wantRefusal("it has none")
+		wantRefusal("nothing to divide")
 		keepBusy(func() { _, _ = admin.Put(ctx, profileKey(1), nil) })
 		wantRefusal(`100 % of it is in bucket`)
 		atFollower := connectInMemory(t, c.base(c.follower(t, 0)))
