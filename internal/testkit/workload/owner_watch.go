@@ -165,6 +165,9 @@ func (w *ownerWatcher) seeReady(id string) error {
 	w.position = watchPosition{id, map[string][]int{}}
 	for _, k := range w.knownKeys() {
 		item, from := w.state[k.name], k.certainAt(w.began)
+		for w.options.FromNow && from > 0 && !k.versions[from].hasEvent {
+			from-- // such a watch waits for no lock, so this event may still come
+		}
 		found := k.matching(from, func(v version) bool { return w.options.FromNow || v.hasContent(item) && k.hasExpiry(v, item) })
 		if len(found) == 0 {
 			return WatchState.errorf("a watch began with %.60q as %s, which was %v", k.name, describe(item), k.versions[from:k.current+1])
