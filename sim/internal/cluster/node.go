@@ -56,6 +56,7 @@ type Node struct {
 	LacksJournal   bool   // its journal is damaged or gone, so no replica may start
 	OutsideCore    bool   // it is broken only until the core has recovered
 	Lost           bool   // it has died for good, and the cluster must replace it
+	MayBeRemoved   bool   // an administrator has begun to remove it from the cluster
 	BeyondRaft     bool   // its disk has damage that Raft does not tolerate
 
 	JoinsOnlyItself bool // its --join names no other node

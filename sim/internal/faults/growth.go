@@ -62,6 +62,7 @@ func growth() map[string]class {
 				return schedule.Fault{Nodes: []string{d.NodeName()}, For: d.Schedule.Duration}
 			},
 			inject: func(inj *injection) func() {
+				inj.nodes[0].MayBeRemoved = true
 				name, asked := inj.nodes[0].Name, inj.Topology.Present()
 				return allOf([]func(){inj.adminAction("drain "+name, asked, false), inj.adminAction("remove "+name, asked, true)})
 			},

@@ -172,7 +172,7 @@ func (x *Nemesis) HealAll() {
 }
 
 // replaceLost replaces core nodes with a damaged disk, so that each shard keeps its majority,
-// also while its members change.
+// also while its members change, and clients keep an endpoint.
 func (x *Nemesis) replaceLost(core map[*cluster.Node]bool) {
 	for _, n := range x.Topology.Nodes {
 		if n.HasLostDisk() {
@@ -189,6 +189,34 @@ func (x *Nemesis) replaceLost(core map[*cluster.Node]bool) {
 			}
 		}
 	}
+	if endpoints := x.reliableEndpoints(); lacksAll(core, endpoints) {
+		core[endpoints[0]] = true
+	}
+}
+
+// reliableEndpoints lists the nodes of which the core needs one. The workload's clients do not know
+// the spare nodes, so they cannot reach a core of only those. Voters are preferred, because another
+// node may have been down while all replicas moved.
+func (x *Nemesis) reliableEndpoints() []*cluster.Node {
+	var voters, others []*cluster.Node
+	for _, n := range x.Topology.Founders() {
+		switch {
+		case n.HasLostDisk() || n.MayBeRemoved:
+		case len(x.Topology.ShardsOf(n)) > 0:
+			voters = append(voters, n)
+		default:
+			others = append(others, n)
+		}
+	}
+	if len(voters) > 0 {
+		return voters
+	}
+	return others
+}
+
+// lacksAll reports whether there are nodes, and none of them is in the core.
+func lacksAll(core map[*cluster.Node]bool, nodes []*cluster.Node) bool {
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return core[n] })
 }
 
 // retainLasting ends all active faults except those that last until the end, and returns the nodes
@@ -232,7 +260,7 @@ func (x *Nemesis) usefulness(n *cluster.Node) int {
 }
 
 // CoreOf selects the nodes that recover at the end: all nodes, or with Core as few as possible, so
-// that each shard has a majority.
+// that each shard has a majority and clients have an endpoint.
 func (x *Nemesis) CoreOf() map[*cluster.Node]bool {
 	core := map[*cluster.Node]bool{}
 	for _, n := range x.Topology.Present() {
@@ -244,9 +272,10 @@ func (x *Nemesis) CoreOf() map[*cluster.Node]bool {
 	draw, list := x.Schedule.Random("core", 0), x.Topology.Present()
 	draw.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	slices.SortStableFunc(list, func(a, b *cluster.Node) int { return cmp.Compare(x.usefulness(a), x.usefulness(b)) })
+	endpoints := x.reliableEndpoints()
 	for _, n := range list {
 		delete(core, n)
-		if !x.Topology.HasMajority(core) {
+		if !x.Topology.HasMajority(core) || lacksAll(core, endpoints) {
 			core[n] = true
 		}
 	}

@@ -56,3 +56,37 @@ func TestNodeOfALostCoreDiskIsReplaced(t *testing.T) {
 		t.Errorf("%d nodes recover, without a majority", len(core))
 	}
 }
+
+// votersOnSpares is a cluster whose only shard is on n1, n2 and n3. Clients know only the first
+// nodes, as if the other replicas had moved to spare nodes.
+func votersOnSpares(seed uint64, founders int) *Nemesis {
+	w := NewNemesis(cluster.New(&schedule.Schedule{Version: schedule.Version, Seed: seed, Shards: 1, Nodes: 3, Core: true}, cluster.Options{}))
+	w.Schedule.Nodes, w.Schedule.Spares = founders, 3-founders
+	w.Topology.Leaders[0] = w.Topology.Nodes[0]
+	for _, n := range w.Topology.Nodes {
+		n.IsOn = true
+	}
+	return w
+}
+
+// TestClientsCanReachTheCore: it has a node that they know, and is still a bare majority.
+func TestClientsCanReachTheCore(t *testing.T) {
+	for seed := range uint64(20) {
+		leaving := votersOnSpares(seed, 2)
+		leaving.Topology.Node("n2").MayBeRemoved = true
+		for name, w := range map[string]*Nemesis{"n2 is a spare": votersOnSpares(seed, 1), "n2 is being removed": leaving} {
+			if core, n1 := w.CoreOf(), w.Topology.Node("n1"); len(core) != 2 || !core[n1] {
+				t.Errorf("seed %d, %s: %d nodes recover, with n1: %t", seed, name, len(core), core[n1])
+			}
+		}
+	}
+}
+
+// TestCoreWithoutEndpointGetsOne: the end of a fault may damage the disk of its only endpoint.
+func TestCoreWithoutEndpointGetsOne(t *testing.T) {
+	w := votersOnSpares(1, 1)
+	core := map[*cluster.Node]bool{w.Topology.Node("n2"): true, w.Topology.Node("n3"): true}
+	if w.replaceLost(core); !core[w.Topology.Node("n1")] {
+		t.Error("clients know no node of the core")
+	}
+}
