@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -137,6 +138,12 @@ func (c call) request(ctx context.Context, to endpoint) *http.Request {
 		header[wire.HeaderShard] = []string{strconv.FormatUint(uint64(to.shard), 10)}
 	}
 	request := &http.Request{Method: c.method, URL: &c.url, Host: "kvorum", Header: header, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
+	if to.node == "" {
+		// No handshake checks who answers. A kept connection would stay with the node to which an
+		// outdated DNS record once led.
+		_, err := netip.ParseAddrPort(to.address)
+		request.Close = err != nil
+	}
 	for _, piece := range c.body {
 		request.ContentLength += int64(len(piece))
 	}

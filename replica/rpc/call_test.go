@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -95,6 +96,32 @@ func FuzzRefusal(f *testing.F) {
 		got := wire.AsError(refusalOf(&http.Response{StatusCode: 503, Body: io.NopCloser(strings.NewReader(body))}))
 		if _, known := wire.Codes[got.Code]; !known || !json.Valid([]byte(body)) && got.Outcome() != wire.Unknown {
 			t.Errorf("%q gives %+v", body, got)
+		}
+	})
+}
+
+// Pods of Kubernetes may exchange their addresses, and for some time a name leads to the wrong one.
+func TestCallOfAnyNodeResolvesItsNameAgain(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var memory memnet.Network
+		var resolved atomic.Value
+		client := NewClient(ClientConfig{Self: peer.Identity{Cluster: "c", Node: "router"}, Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+			return memory.Dial(ctx, resolved.Load().(string))
+		}})
+		defer client.Close()
+		for _, name := range []string{"wrong", "right"} {
+			l, _ := memory.Listen(t.Context(), "127.0.0.1:0")
+			port := peer.Serve(l, func() peer.Identity { return peer.Identity{Cluster: "c", Node: name} }, nil, nil)
+			defer port.Close()
+			server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				_ = json.NewEncoder(w).Encode(kv.Contact{Node: wire.Node{Name: name}})
+			})}
+			go server.Serve(port.API())
+			defer server.Close()
+			resolved.Store(l.Addr().String())
+			if got, err := client.Node("", "pod:7080").Contact(t.Context(), kv.Contact{}); got.Node.Name != name {
+				t.Errorf("node %q has answered (%v), want %q", got.Node.Name, err, name)
+			}
 		}
 	})
 }
