@@ -106,6 +106,9 @@ func (m *model) carryOut(t *rapid.T, step Step) {
 	if len(s.voters) > m.start.Factor+1 && step.Kind == AddReplica {
 		t.Errorf("the shard has %d voters", len(s.voters))
 	}
+	if step.Kind == RemoveReplica && n.DiskFails && len(s.now.Voters) > m.start.Factor {
+		s.zones = min(s.zones, zones) // a majority of working disks comes before zones
+	}
 	if m.noteFullNodes(); zones < min(s.zones, m.start.Factor) && !m.hadFullNode {
 		t.Errorf("the voters that answer are in %d zones; before the plan in %d", zones, s.zones)
 	}

@@ -163,6 +163,9 @@ func (p *planner) removeSpare(s *Shard, target []string, leader string) bool {
 	for len(s.Voters) > len(target) {
 		spare := without(s.Voters, slices.Concat(target, p.cluster.neededForMajority(s)))
 		if len(spare) == 0 {
+			for _, name := range slices.Clone(s.Learners) {
+				p.do(Step{Kind: RemoveReplica, Shard: s.Number, Node: name, Reason: "the shard has too many replicas already"})
+			}
 			return false
 		}
 		from := p.cluster.nextRemoved(s, spare, "")

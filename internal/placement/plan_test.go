@@ -373,3 +373,13 @@ func TestFewerReplicasKeepAWorkingMajority(t *testing.T) {
 		}
 	}
 }
+
+func TestShardThatKeepsSpareVotersKeepsNoLearner(t *testing.T) {
+	c := parse(t, []string{"n1", "n2", "n3", "n4 disk-fails", "n5 disk-fails", "n6"}, []string{"n1* n2 n3 n4 n5"})
+	p := planner{cluster: c}
+	s := &p.cluster.Shards[0]
+	s.Learners = []string{"n6"}
+	if p.removeSpare(s, []string{"n4", "n5", "n6"}, "n6") || len(s.Learners) > 0 {
+		t.Errorf("the steps are %v", p.steps)
+	}
+}
