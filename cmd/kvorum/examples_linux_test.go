@@ -115,7 +115,8 @@ func TestQuickStartOfREADMEWorks(t *testing.T) {
 	dev := startDev(t)
 	dev.runExamples(t, blocks[1])
 	stdout, _, _ := dev.stop()
-	checkOutput(t, blocks[0][0], stdout)
+	onlyIfSlow := regexp.MustCompile(`Still waiting:\n(  .*\n)+`)
+	checkOutput(t, blocks[0][0], onlyIfSlow.ReplaceAllString(stdout, ""))
 }
 
 // runExamples runs examples that call the cluster with curl.
