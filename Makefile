@@ -64,7 +64,7 @@ test-sim-wasmtime: # all tests of the package sim; Wasmtime runs their clusters 
 campaign: kvsim ## run and record 200 new seeds; SEEDS=1-200
 	bin/kvsim campaign --seeds $(SEEDS) --record --out kvsim-failing
 
-mutants: kvsim ## try to kill each mutant (hours); ONLY=name
+mutants: kvsim ## check and record that mutants are killed (hours); ONLY=name
 	bin/kvsim mutants --only "$(ONLY)" --budget 5m --record
 
 jepsen: ## faults on real processes; TIME=2m SEED=7

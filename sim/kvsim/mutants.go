@@ -68,7 +68,7 @@ func (c *mutantsCmd) Run(p *program) error {
 	}
 	defer analysis.Close()
 	found := map[string]results.Mutant{}
-	err = c.tryAll(p, analysis, list, func(r results.Mutant) error {
+	err = c.tryAll(p, c.strategy(analysis, known), list, func(r results.Mutant) error {
 		r.Origin = origin
 		found[r.Name] = r
 		p.say("%-45s %3d runs, %3.0f CPU s (hunt: %3.0f)  %s", r.Name, r.Tried, r.CPU, r.HuntCPU, strings.TrimSuffix(fmt.Sprintf("%s: %s", r.Status(), r.Evidence()), ": "))
@@ -117,9 +117,24 @@ func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mut
 	return list, nil
 }
 
+// strategy tries to kill one mutant.
+type strategy func(mutants.Mutant) (results.Mutant, error)
+
+// strategy begins with the recorded test or schedule of a mutant if the command only checks the
+// recorded kills. With --survivors or directed seeds, it looks for better ones.
+func (c *mutantsCmd) strategy(a *mutation.Analysis, known map[string]results.Mutant) strategy {
+	onlyChecks := c.Record && !c.Survivors && c.options() == ""
+	return func(m mutants.Mutant) (results.Mutant, error) {
+		if onlyChecks && known[m.Name].KilledBy != "" {
+			return a.TryHeaderFirst(m)
+		}
+		return a.Try(m)
+	}
+}
+
 // tryAll calls done for each result, one call at a time. A patch or test that does not build does
 // not end the others; an interrupt or an error of done does.
-func (c *mutantsCmd) tryAll(p *program, a *mutation.Analysis, list []mutants.Mutant, done func(results.Mutant) error) (failure error) {
+func (c *mutantsCmd) tryAll(p *program, try strategy, list []mutants.Mutant, done func(results.Mutant) error) (failure error) {
 	progress, stop := p.progress(len(list), "mutants")
 	defer stop()
 	var mu sync.Mutex
@@ -132,7 +147,7 @@ func (c *mutantsCmd) tryAll(p *program, a *mutation.Analysis, list []mutants.Mut
 				m := list[0]
 				list = list[1:]
 				mu.Unlock()
-				r, err := a.Try(m)
+				r, err := try(m)
 				mu.Lock()
 				if failure = cmp.Or(failure, p.ctx.Err()); failure != nil {
 					return

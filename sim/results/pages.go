@@ -62,7 +62,7 @@ const mutantsIntroduction = `# Which bugs the simulator finds
 
 You want to know how good the tests are. Each mutant is a patch with one bug. It applies to the nodes, the clients and the simulator's own checks. A seed kills it if an oracle fails, and the same seed is good without it. [How to run them](../docs/simulator.md#test-the-simulator-with-mutants).
 
-*Runs* counts the seeds that were run with the mutant; more might kill a survivor. *CPU seconds* also counts the seeds that were skipped, so it estimates what finding an unknown bug takes.
+*Runs* counts the seeds that were run with the mutant; more might kill a survivor. It is 0 if only the recorded test was repeated. *CPU seconds* also counts the seeds that were skipped, so it estimates what finding an unknown bug takes.
 
 kvsim generates this page from [its data](results).
 

@@ -99,20 +99,41 @@ func (a *Analysis) Close() (err error) {
 // After an error, it has what was known before.
 func (a *Analysis) Try(m mutants.Mutant) (results.Mutant, error) {
 	result, err := a.config.search(a.journal, m.Name)
-	if err != nil || result.Status() != results.Survived || m.KilledBy == "" {
+	if err != nil || result.Status() != results.Survived {
 		return result, err
 	}
-	baseline, err := a.journal.get(trial{KilledBy: m.KilledBy})
-	if err != nil || !lab.Passes(&sim.Result{Verdict: baseline.Verdict}) {
-		return result, err
-	}
-	r, err := a.journal.get(trial{Mutant: m.Name, KilledBy: m.KilledBy})
-	if r.Verdict == sim.Failed {
+	isKilled, err := a.headerKills(m)
+	if isKilled {
 		result.KilledBy = m.KilledBy
-	} else if err == nil {
+	} else if err == nil && m.KilledBy != "" {
 		a.config.Lab.Build.Say("%s is not killed by %s, although its header says so", m.Name, m.KilledBy)
 	}
 	return result, err
+}
+
+// TryHeaderFirst is like Try, but runs no seed if the test or schedule of the header kills the
+// mutant. It is for mutants that are known to survive the seeds, which would use the whole budget.
+func (a *Analysis) TryHeaderFirst(m mutants.Mutant) (results.Mutant, error) {
+	switch isKilled, err := a.headerKills(m); {
+	case err != nil:
+		return results.Mutant{}, err
+	case isKilled:
+		return results.Mutant{Name: m.Name, KilledBy: m.KilledBy}, nil
+	}
+	return a.Try(m)
+}
+
+// headerKills reports whether the test or schedule of the header fails only with the mutant.
+func (a *Analysis) headerKills(m mutants.Mutant) (bool, error) {
+	if m.KilledBy == "" {
+		return false, nil
+	}
+	baseline, err := a.journal.get(trial{KilledBy: m.KilledBy})
+	if err != nil || !lab.Passes(&sim.Result{Verdict: baseline.Verdict}) {
+		return false, err
+	}
+	r, err := a.journal.get(trial{Mutant: m.Name, KilledBy: m.KilledBy})
+	return r.Verdict == sim.Failed, err
 }
 
 // FailedBaselines names the seeds, tests and schedules that have failed without a mutant, which

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/sim"
+	"github.com/kvorum/kvorum/sim/mutants"
 	"github.com/kvorum/kvorum/sim/results"
 )
 
@@ -59,6 +60,30 @@ func TestSearchResumesWithAGreaterBudget(t *testing.T) {
 		}
 		if got, err := (Limits{1, 7, step.budget}).search(j, step.want.Name); got != step.want || err != nil {
 			t.Errorf("with %s: %+v (%v), want %+v", step.budget, got, err, step.want)
+		}
+	}
+}
+
+func TestSeedsRunOnlyIfTheHeaderDoesNotKill(t *testing.T) {
+	bySeed := results.Mutant{Name: "bug", Seed: 1, Oracle: "exit", Tried: 1}
+	for _, c := range []struct {
+		baseline, mutant sim.Verdict // of the test
+		want             results.Mutant
+	}{
+		{sim.Good, sim.Failed, results.Mutant{Name: "bug", KilledBy: "TestIt"}},
+		{sim.Good, sim.Good, bySeed},
+		{sim.Failed, sim.Failed, bySeed},
+	} {
+		runs := map[trial]run{
+			{KilledBy: "TestIt"}:                {Verdict: c.baseline},
+			{KilledBy: "TestIt", Mutant: "bug"}: {Verdict: c.mutant},
+			{Seed: 1}:                           {Verdict: sim.Good, Reached: []string{"bug"}},
+			{Seed: 1, Mutant: "bug"}:            {Verdict: sim.Failed, Oracle: "exit"},
+		}
+		j, _ := openJournal(filepath.Join(t.TempDir(), "journal"), func(next trial) (run, error) { return runs[next], nil })
+		a := Analysis{config: Config{Limits: Limits{1, 1, time.Hour}}, journal: j}
+		if got, err := a.TryHeaderFirst(mutants.Mutant{Name: "bug", KilledBy: "TestIt"}); got != c.want || err != nil {
+			t.Errorf("the test is %s, and %s with the mutant: %+v (%v), want %+v", c.baseline, c.mutant, got, err, c.want)
 		}
 	}
 }
