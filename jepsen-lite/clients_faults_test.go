@@ -148,6 +148,18 @@ func clientFrozenEndpoint(t clientTest) {
 			}
 		})
 	}
+	// The watch must leave the first endpoint early, but then allow a longer silence.
+	late := func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		replyWith(200, wire.Applied, sentReady)(w, r, node)
+		w.(http.Flusher).Flush()
+		time.Sleep(4500 * time.Millisecond) // the second attempt has 4 s
+		fmt.Fprint(w, sentPut)
+	}
+	refuse := refuseWith("not-allowed")
+	watch := t.connectWith("", 14*time.Second, t.proxy(freeze, refuse), t.proxy(late, refuse)).open(`watch {"prefix":"~"}`)
+	watch.want("next", "ready #first")
+	watch.want("next", "put *")
+	watch.want("close", "null")
 	both.Wait()
 	if t.driver.name != "python" {
 		kv := t.connect(t.proxy(freeze))

@@ -92,8 +92,6 @@ class Attempts:
         return self._deadline - time.monotonic()
 
     def next_timeout(self) -> float:
-        if self._request.stream:
-            return MAX_SILENCE  # httpx uses the same timeout for the body
         first = FIRST_ATTEMPT_TIMEOUT if self._endpoints > 1 else MAX_SILENCE
         return max(min(first * 2.0**self._timeouts, self._time_left()), 0.001)
 
@@ -208,6 +206,8 @@ class Transport:
             response = self._http.send(built, stream=True)
             try:
                 self._check(response)
+                if request.stream:  # httpx looks at the timeout again when the body begins
+                    built.extensions["timeout"]["read"] = MAX_SILENCE
                 return read(response)
             except BaseException:
                 response.close()
