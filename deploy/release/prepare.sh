@@ -11,10 +11,13 @@ trap 'rm -rf "$work"' EXIT
 # With the dot, go ./... skips the examples there.
 "${PYTHON:-/usr/bin/python3}" deploy/release/pages.py "$out/.pages"
 
-cp -r client/python "$work/" # setuptools writes into the source
+cp -r client/python client/js "$work/" # setuptools writes into the source
+# An installed client has no other pages beside it, so its links become the names of the files.
+sed -i 's|(example.py)|(../../client/python/example.py)|' "$work/python/README.md"
+sed -Ei 's|\[([^][]*)\]\(\.\./\.\./([^)#]*)[^)]*\)|\1 (`\2` in the archive of kvorum)|g' "$work"/*/README.md
 # Debian's Python has the build tools that docs/install.md names; another one in PATH may not.
 "${PYTHON:-/usr/bin/python3}" -m build --wheel --no-isolation --outdir "$out/clients" "$work/python"
-npm pack --offline --no-update-notifier --pack-destination "$out/clients" ./client/js
+npm pack --offline --no-update-notifier --pack-destination "$out/clients" "$work/js"
 
 # Most licences demand that their text comes with the program.
 {
