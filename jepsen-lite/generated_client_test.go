@@ -46,17 +46,31 @@ func TestGeneratedClient(t *testing.T) {
 	}
 	checkSpecialKeys(ctx, t, c)
 
-	leader := leaderOf(ctx, t, c, 1)
-	for _, n := range c.Others(leader) {
-		check(t, n.Pause(ctx))
-	}
-	seen = append(seen, runDriver(ctx, t, program, leader.URL(), "no-quorum")...)
-	for _, n := range c.Others(leader) {
-		check(t, n.Resume())
-	}
-	check(t, c.WaitReady(ctx))
+	seen = append(seen, runWithoutQuorum(ctx, t, c, program)...)
 	seen = append(seen, runDriver(ctx, t, program, node, "nodes")...)
 	checkAgainstOpenAPI(t, seen)
+}
+
+// runWithoutQuorum needs a write that arrives while a leader without followers still leads. On a
+// busy machine it can come too late, so there are several attempts.
+func runWithoutQuorum(ctx context.Context, t *testing.T, c *cluster.Cluster, program string) []string {
+	t.Helper()
+	for range 3 {
+		leader := leaderOf(ctx, t, c, 1)
+		for _, n := range c.Others(leader) {
+			check(t, n.Pause(ctx))
+		}
+		seen := runDriver(ctx, t, program, leader.URL(), "no-quorum")
+		for _, n := range c.Others(leader) {
+			check(t, n.Resume())
+		}
+		check(t, c.WaitReady(ctx))
+		if slices.Contains(seen, "putKey 504") {
+			return seen
+		}
+	}
+	t.Fatal("no write had an unknown outcome")
+	return nil
 }
 
 func leaderOf(ctx context.Context, t *testing.T, c *cluster.Cluster, shard uint32) *cluster.Node {
