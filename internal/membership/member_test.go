@@ -241,6 +241,19 @@ func TestNodeThatLostItsDataCreatesNoCluster(t *testing.T) {
 	}
 }
 
+// A node that does not answer may have the data of an earlier cluster.
+func TestInitNeedsAnAnswerOfEachNode(t *testing.T) {
+	n := newTestNodes(t, memdir.New(t), 3)
+	for _, m := range []*Member{n.start(0), n.start(1)} {
+		if _, err := m.Init(t.Context()); err == nil || !strings.Contains(err.Error(), "n3:7080") || len(n.created()) > 0 {
+			t.Fatalf("init without n3: %v, clusters %v", err, n.created())
+		}
+	}
+	if _, err := n.start(2).Init(t.Context()); err != nil || len(n.created()) != 1 {
+		t.Errorf("init with n3: %v, clusters %v", err, n.created())
+	}
+}
+
 func TestOnlyOneOfManyInitsCreates(t *testing.T) {
 	n := newTestNodes(t, memdir.New(t), 3)
 	first := n.start(0)

@@ -1,0 +1,48 @@
+package shardrouter
+
+import (
+	"context"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// splittingReplica splits at the first deletion, and refuses it. Each later one removes one key.
+type splittingReplica struct {
+	kv.Replica
+	split func()
+	left  store.PlaceSet // that no deletion has covered
+}
+
+func (s *splittingReplica) Propose(_ context.Context, c store.Command, _ kv.LockPolicy) (kv.Applied, error) {
+	if split := s.split; split != nil {
+		s.split = nil
+		split()
+		return kv.Applied{}, &wire.Error{Code: wire.CodeSlotMoved}
+	}
+	s.left = s.left.Without(c.Deletion.Places)
+	return kv.Applied{Result: store.Result{Count: 1}}, nil
+}
+
+func TestPrefixDeletionFollowsASplit(t *testing.T) {
+	withStubs(t, func(t *testing.T, c *stubCluster) {
+		install := func(shards uint32) {
+			table := wire.Table{Version: uint64(shards), SlotFunction: store.LastByte.String(), Shards: map[uint32][]wire.Member{}}
+			for slot := range uint32(store.SlotCount) {
+				table.Slots = append(table.Slots, slot%shards)
+				table.Shards[slot%shards] = membersAt("n1")
+			}
+			c.dir.Install(table)
+			c.leaders.Learn(shards-1, "n1")
+		}
+		install(1)
+		c.elect(c.n1)
+		replica := &splittingReplica{split: func() { install(2) }, left: store.AllPlaces()}
+		c.n1.data = replica
+		if deleted, err := c.DeletePrefix(t.Context(), []byte("a")); deleted != 2 || err != nil || replica.left != "" {
+			t.Errorf("%d keys deleted (%v), want one in each half; places left out: %v", deleted, err, replica.left)
+		}
+	})
+}
