@@ -33,12 +33,11 @@ func TestStaleReadsOfFollowersAreCaught(t *testing.T) {
 
 // TestStaleReadsOfIsolatedLeaderAreCaught injects a bug: a leader answers reads without a majority.
 // The trial must find it with a leader that does not notice that it is isolated. A client stands
-// still once it has sent this leader a write, so there must be many: with 60 clients only 2 keys
-// may show the bug, or none, with 300 more than 20.
+// still once it has sent this leader a write, so there must be many.
 func TestStaleReadsOfIsolatedLeaderAreCaught(t *testing.T) {
-	code, l, _ := runTrial(t, "--through", "nodes", "--time", "25s", "--clients", "300", "--rate", "600", "--nemesis", "mix-stall-cut", "--kvorum", buildWithBug(t, "read-without-round"))
-	if f := l.Nemeses["mix-stall-cut"]; code != exitViolation || l.Verdict != "violation" || len(findingsBesides(l.Findings)) > 0 || f.Fired == 0 || f.Fired != f.Proved {
-		t.Errorf("code %d, %s; findings %v; mix-stall-cut %+v", code, l.Verdict, l.Findings, f)
+	code, l, _ := runTrial(t, "--through", "nodes", "--time", "30s", "--clients", "300", "--rate", "600", "--nemesis", "mix-lease-cut", "--kvorum", buildWithBug(t, "read-without-round"))
+	if f := l.Nemeses["mix-lease-cut"]; code != exitViolation || l.Verdict != "violation" || len(findingsBesides(l.Findings)) > 0 || f.Fired == 0 || f.Fired != f.Proved {
+		t.Errorf("code %d, %s; findings %v; mix-lease-cut %+v", code, l.Verdict, l.Findings, f)
 	}
 }
 

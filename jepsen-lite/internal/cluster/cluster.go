@@ -213,13 +213,23 @@ func (c *Cluster) Replicas(ctx context.Context, shard uint32) ([]*Node, error) {
 
 func (c *Cluster) named(replicas []wire.ReplicaStatus) (nodes []*Node, err error) {
 	for _, r := range replicas {
-		i := slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.Name == r.ID })
-		if i < 0 {
+		n := c.Node(r.ID)
+		if n == nil {
 			return nil, fmt.Errorf("a replica is at %s, which is no node of this cluster", r.ID)
 		}
-		nodes = append(nodes, c.Nodes[i])
+		nodes = append(nodes, n)
 	}
 	return nodes, nil
+}
+
+// Node returns the node with this name, or nil.
+func (c *Cluster) Node(name string) *Node {
+	for _, n := range c.Nodes {
+		if n.Name == name {
+			return n
+		}
+	}
+	return nil
 }
 
 // Others returns all nodes except n.

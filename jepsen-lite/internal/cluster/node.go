@@ -30,10 +30,11 @@ type Node struct {
 	token         string // for administration; "": none is needed
 	usesTLS       bool
 
-	mu       sync.Mutex
-	running  *process // nil: not started, or ended by a method of Node
-	paused   bool
-	logStart int // where the log of the running process begins
+	mu        sync.Mutex
+	running   *process // nil: not started, or ended by a method of Node
+	paused    bool
+	flagsOnce []string
+	logStart  int // where the log of the running process begins
 }
 
 // process is one start of a program. A single goroutine waits for it and then closes ended.
@@ -87,6 +88,13 @@ func (n *Node) Flags() []string { return slices.Clone(n.flags) }
 // SetFlags adds flags for the next Start. Later flags override earlier ones.
 func (n *Node) SetFlags(flags ...string) { n.flags = append(n.flags, flags...) }
 
+// SetFlagsOnce is like SetFlags, but only for the next Start.
+func (n *Node) SetFlagsOnce(flags ...string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.flagsOnce = flags
+}
+
 // SetProgram sets the program for the next Start.
 func (n *Node) SetProgram(path string) { n.binary = path }
 
@@ -102,7 +110,8 @@ func (n *Node) Start() error {
 	if n.running != nil {
 		return fmt.Errorf("%s runs already", n.Name)
 	}
-	line := n.commandLine()
+	line := n.commandLine(n.flagsOnce...)
+	n.flagsOnce = nil
 	p, err := startProcess(exec.Command(line[0], line[1:]...), n.LogFile)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)

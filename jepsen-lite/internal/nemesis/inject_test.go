@@ -77,7 +77,7 @@ func (p *fakeNode) Reload(context.Context) (string, error) { p.note("reload"); r
 // fakeCluster returns a target with 3 nodes. Shard 0 has replicas on n1 and n2, shard 1 on all. The
 // first running node of a shard's list is its leader: n1 and n2.
 func fakeCluster(deaf bool) (*Target, []*fakeNode) {
-	t := &Target{Grower: &fakeGrower{}, TransferLeader: func(context.Context, int) error { return nil }}
+	t := &Target{Grower: &fakeGrower{}, Leases: fakeLeases{}, TransferLeader: func(context.Context, int) error { return nil }}
 	var all []*fakeNode
 	for i := range 3 {
 		p := &fakeNode{id: fmt.Sprintf("n%d", i+1), up: true, deaf: deaf}
@@ -325,6 +325,30 @@ func TestKillWithUnreadMessages(t *testing.T) {
 		}
 		if _, err := s.Heal(t.Context()); err != nil || strings.Join(all[1].calls, " ") != "pause resume kill start" {
 			t.Errorf("deaf %v: healed: %v, %v", deaf, all[1].calls, err)
+		}
+	}
+}
+
+// fakeLeases fails where it has an error.
+type fakeLeases struct{ transfer, successor error }
+
+func (fakeLeases) Extend(string)                                 {}
+func (l fakeLeases) Transfer(context.Context, string, int) error { return l.transfer }
+func (l fakeLeases) Successor(context.Context, string, int) (string, error) {
+	return "n2", l.successor
+}
+
+// TestLongLeaseNeedsTwoLeaders also checks that the node gets its normal lease back in each case.
+func TestLongLeaseNeedsTwoLeaders(t *testing.T) {
+	for leases, want := range map[fakeLeases]error{{}: nil, {transfer: ErrNoProof}: ErrNoProof, {successor: ErrNoProof}: ErrNoProof} {
+		target, all := fakeCluster(false)
+		target.Leases, target.Network = leases, &fakeNetwork{}
+		s, err := cutWithLongLease(t.Context(), target, Injection{Draw: rand.New(rand.NewPCG(1, 1))})
+		if !errors.Is(err, want) || (s.Proof != "") != (want == nil) {
+			t.Errorf("%+v: proof %q, %v", leases, s.Proof, err)
+		}
+		if _, err := s.Heal(t.Context()); err != nil || strings.Join(all[1].calls, " ") != "kill start kill start" {
+			t.Errorf("%+v: healed: %v, %v", leases, all[1].calls, err)
 		}
 	}
 }

@@ -16,7 +16,8 @@ func mixtures() []Nemesis {
 		{Name: "mix-kill-pause", Family: "mixture", Does: "kill -9 of a leader and SIGSTOP of another node at once: no quorum", Needs: []Requirement{Linux}, Scope: AtNodes, Lasts: 4 * time.Second, Inject: killAndPause},
 		{Name: "mix-hold-kill", Family: "mixture", Does: "a leader is stopped while requests collect there; it continues while its followers are stopped, and gets kill -9 after " + unreadFor.String() + "; then the followers continue and execute writes whose clients got no reply", Needs: []Requirement{Linux, Process}, Scope: AtNodes, Lasts: 4 * time.Second, Inject: killWithUnreadMessages},
 		{Name: "mix-reload-kill", Family: "mixture", Does: "HAProxy reloads while a shard's leader is killed with -9", Needs: []Requirement{HAProxy}, Scope: Whole, Lasts: 4 * time.Second, Inject: reloadAndKill},
-		{Name: "mix-stall-cut", Family: "mixture", Does: "fsyncs of a leader block, and it is cut off from the others: it can't notice that it has lost the leadership", Needs: []Requirement{FUSE, OwnNetwork}, Scope: AtNodes, Lasts: 4 * time.Second, Inject: stallAndCut},
+		{Name: "mix-stall-cut", Family: "mixture", Does: "fsyncs of a leader block, and it is cut off from the others: it loses the leadership while it has entries that are not synced", Needs: []Requirement{FUSE, OwnNetwork}, Scope: AtNodes, Lasts: 4 * time.Second, Inject: stallAndCut},
+		{Name: "mix-lease-cut", Family: "mixture", Does: "a node is restarted with a long leader lease, made the leader, and cut off: it does not notice that another one leads", Needs: []Requirement{Process, OwnNetwork}, Scope: AtNodes, Lasts: 8 * time.Second, Inject: cutWithLongLease},
 	}
 }
 
@@ -126,9 +127,8 @@ func reloadAndKill(ctx context.Context, t *Target, b Injection) (*Fault, error) 
 	}}, err
 }
 
-// stallAndCut blocks the leader's fsyncs and cuts it off from the others. Its Raft goroutine waits
-// in the middle of a write, so it does not notice that it has lost its followers. It continues to
-// serve clients, but must not answer reads without the followers.
+// stallAndCut blocks the leader's fsyncs and cuts it off from the others. Its followers may have
+// entries that it has not synced, and the next leader may replace others while it writes them.
 func stallAndCut(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	old, err := t.Leader(ctx, b.Shard)
 	if err != nil {

@@ -28,6 +28,8 @@ type Target struct {
 	Throttle func(ctx context.Context, member string) (NetworkFault, error)
 	// Disks are the disks of the nodes' data by node id, if they support faults.
 	Disks map[string]Disk
+	// Leases is set if nodes can be started with other flags.
+	Leases Leases
 	// Grower adds shards and nodes, and replaces disks.
 	Grower Grower
 }

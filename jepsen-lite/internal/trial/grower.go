@@ -129,10 +129,8 @@ func newProcessGrower(c *cluster.Cluster) processGrower {
 func (g processGrower) Routed(context.Context) (string, error) { return "", nil }
 
 func (g processGrower) Wipe(_ context.Context, node string) error {
-	for _, n := range g.of.Nodes {
-		if n.Name == node {
-			return wipe(n.Data)
-		}
+	if n := g.of.Node(node); n != nil {
+		return wipe(n.Data)
 	}
 	return fmt.Errorf("there is no node %s", node)
 }

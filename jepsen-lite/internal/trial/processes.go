@@ -185,7 +185,7 @@ func (p *processes) close(context.Context) error {
 }
 
 func (p *processes) newTarget() *nemesis.Target {
-	t := &nemesis.Target{Grower: newProcessGrower(p.Cluster), Zones: map[string]string{}}
+	t := &nemesis.Target{Grower: newProcessGrower(p.Cluster), Leases: leases{p.Cluster}, Zones: map[string]string{}}
 	for _, n := range p.Nodes {
 		t.Nodes, t.Zones[n.Name] = append(t.Nodes, node{n}), n.Zone
 	}
