@@ -91,6 +91,10 @@ func TestListingOptions(t *testing.T) {
 			t.Errorf("count: %s", r.body)
 		}
 	}
+	_, atPrefix := c.list(t, c.front(), "prefix=tree/&delimiter=/&limit=2")
+	if rest := shortListing(c.list(t, c.front(), "prefix=tree/&delimiter=/&cursor="+atPrefix.Cursor)); rest != "c=5 \xff/*" {
+		t.Errorf("after a page that ends with a common prefix: %q", rest)
+	}
 	_, first := c.list(t, c.front(), "prefix=tree/&limit=1")
 	for _, query := range []string{
 		"reverse=1", "start=b&end=a", "end=" + strings.Repeat("a", 1026), "count=true&limit=1", "count=true&delimiter=/", "snapshot=true&consistency=stale",
