@@ -137,10 +137,11 @@ microbench: ## the Go benchmarks; BENCH=regexp
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
 fuzz: ## each fuzz target; FUZZTIME=10s FUZZ=regexp
-	@failed=; for package in $$($(GO) list $(PACKAGES)); do \
-		for target in $$($(GO) test -list '$(FUZZ)' $$package | grep '^Fuzz' || true); do \
+	@failed=; for package in $$($(GO) list -f '{{.Dir}}' $(PACKAGES)); do \
+		grep -qs '^func Fuzz' $$package/*_test.go || continue; \
+		for target in $$($(GO) test -vet=off -list '$(FUZZ)' $$package | grep '^Fuzz' || true); do \
 			echo "$$package $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package || failed="$$failed $$target"; \
+			$(GO) test -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package || failed="$$failed $$target"; \
 		done; \
 	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
