@@ -43,7 +43,7 @@ func diskFaults() map[string]class {
 			inject: diskStall,
 		},
 		"stall-cut": {
-			line: "a leader's sync hangs while it is cut off from the other nodes, but not from clients. Raft is blocked by the sync, so the leader does not step down",
+			line: "a leader's sync hangs while it is cut off from the other nodes, but not from clients. It loses the leadership while it has entries that are not synced",
 			tier: Tolerated, lasts: true,
 			draw: func(d *schedule.Drawer) schedule.Fault {
 				hangs := d.Between(time.Second, 12*time.Second)
