@@ -61,6 +61,20 @@ func TestComparisonsOfAllShardsCount(t *testing.T) {
 	})
 }
 
+func TestCommitCountsTheComparisonsOfAllShards(t *testing.T) {
+	for holds, want := range map[[2]bool]store.Decision{
+		{true, true}: store.ExecuteThen, {false, true}: store.ExecuteElse, {true, false}: store.ExecuteElse,
+	} {
+		others := []*participant{{}, {}}
+		for i, p := range others {
+			p.applied.Result.Transaction = &store.TransactionResult{Holds: holds[i]}
+		}
+		if commit, isPossible := commitOf(new(participant), others, 1); !isPossible || commit.Decision != want {
+			t.Errorf("the comparisons of two other shards are %v: decision %d (%t), want %d", holds, commit.Decision, isPossible, want)
+		}
+	}
+}
+
 func TestCommitCountsTheReadsOfAllShards(t *testing.T) {
 	run(t, "one byte too many", func(t *testing.T, c *cluster) {
 		c.learnDeadlines()
