@@ -184,3 +184,22 @@ func TestNumericComparisons(t *testing.T) {
 		}
 	}
 }
+
+func TestFieldOfAnotherOperationIsNotDropped(t *testing.T) {
+	for _, o := range []BatchOperation{{Op: "increment", Value: []byte("5")}, {Op: "delete", Value: []byte("old")}, {Op: "put", By: 5}} {
+		o.Key = []byte("k")
+		marshaled, _ := json.Marshal(o)
+		for _, line := range [][]byte{marshaled, o.AppendLine(nil)} {
+			if err := json.Unmarshal(line, new(BatchOperation)); err == nil || !strings.Contains(err.Error(), "only a") {
+				t.Errorf("%+v was sent as %s: %v", o, line, err)
+			}
+		}
+	}
+}
+
+func TestValueOfAComparisonIsNotDropped(t *testing.T) {
+	line, _ := json.Marshal(Comparison{Key: []byte("k"), Present: true, Value: []byte("v")})
+	if json.Unmarshal(line, new(Comparison)) == nil {
+		t.Errorf("two conditions were sent as one: %s", line)
+	}
+}

@@ -16,7 +16,7 @@ import (
 func (o *BatchOperation) AppendLine(line []byte) []byte {
 	line = appendText(append(line, `{"op":`...), o.Op)
 	line = appendBytes(line, `,"key`, o.Key)
-	if o.Op == "put" || o.Op == "restore" {
+	if o.sendsValue() {
 		line = appendBytes(line, `,"value`, o.Value)
 	}
 	line = appendIf(line, `,"if_absent":true`, o.IfAbsent)
@@ -24,7 +24,7 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 	line = appendUnlessZero(line, `,"if_revision":`, o.IfRevision)
 	line = appendUnlessZero(line, `,"ttl_ms":`, o.TTL)
 	line = appendDeadline(line, o.ExpiresAt)
-	if o.Op == "increment" {
+	if o.sendsBy() {
 		line = strconv.AppendInt(append(line, `,"by":`...), o.By, 10)
 	}
 	line = appendUnlessNil(line, `,"min":`, o.Min)

@@ -134,18 +134,26 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 		j.TTL = &o.TTL
 	}
 	j.ExpiresAt = deadlineField(o.ExpiresAt)
-	if o.Op == "increment" {
+	if o.sendsBy() {
 		j.By = &o.By
 	}
 	if o.IdempotencyNumber != 0 {
 		j.Number = &o.IdempotencyNumber
 	}
 	j.Key, j.KeyBase64 = textOrBase64(o.Key)
-	if o.Op == "put" || o.Op == "restore" {
+	if o.sendsValue() {
 		j.Value, j.ValueBase64 = textOrBase64(o.Value)
 	}
 	return json.Marshal(j)
 }
+
+// sendsValue and sendsBy are also true for a field that is set but does not fit the operation. So a
+// node refuses it, instead of executing something that the caller did not mean.
+func (o *BatchOperation) sendsValue() bool {
+	return o.Op == "put" || o.Op == "restore" || len(o.Value) > 0
+}
+
+func (o *BatchOperation) sendsBy() bool { return o.Op == "increment" || o.By != 0 }
 
 // batchFields are the names of batchOperationJSON's fields.
 var batchFields = [...]string{"op", "key", "key_base64", "value", "value_base64", "if_absent", "if_present", "if_revision", "ttl_ms", "expires_at", "by", "min", "max", "idempotency_key", "idempotency_number", "revision", "base_revision"}

@@ -60,7 +60,7 @@ func (c Comparison) MarshalJSON() ([]byte, error) {
 		j.Revision = &c.Revision
 	}
 	j.Key, j.KeyBase64 = textOrBase64(c.Key)
-	if c.HasValue {
+	if c.HasValue || len(c.Value) > 0 {
 		j.Value, j.ValueBase64 = textOrBase64(c.Value)
 	}
 	return json.Marshal(j)
