@@ -28,9 +28,14 @@ func (s *containers) newTarget() *nemesis.Target {
 	return t
 }
 
-// replicas asks the cluster for the nodes that have a replica of the shard, through HAProxy.
+// replicas asks the cluster for the nodes that have a replica of the shard, through HAProxy. It
+// waits, because another fault may have killed HAProxy.
 func (s *containers) replicas(ctx context.Context, shard int) (nodes []nemesis.Node, err error) {
-	status, err := s.kv.ClusterStatus(ctx)
+	var status wire.ClusterStatus
+	err = cluster.WaitFor(ctx, "the status of the cluster", func(ctx context.Context) (err error) {
+		status, err = s.kv.ClusterStatus(ctx)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
