@@ -80,10 +80,11 @@ type allowedSleep struct {
 
 func allowedSleeps() map[string]allowedSleep {
 	return map[string]allowedSleep{
-		"internal/node/dev_test.go":        {1, "polls a condition over HTTP, at most 30 s"},
-		"jepsen-lite/proxy_leader_test.go": {1, "polls who leads, until the context ends"},
-		"internal/httpapi/harness_test.go": {2, "polls conditions until a deadline"},
-		"replica/controller/bench_test.go": {1, "paces writers in virtual time"},
+		"internal/node/dev_test.go":          {1, "polls a condition over HTTP, at most 30 s"},
+		"jepsen-lite/proxy_leader_test.go":   {1, "polls who leads, until the context ends"},
+		"internal/httpapi/harness_test.go":   {2, "polls conditions until a deadline"},
+		"replica/controller/bench_test.go":   {1, "paces writers in virtual time"},
+		"jepsen-lite/clients_faults_test.go": {1, "an endpoint is silent for longer than the timeout of a client in another process"},
 	}
 }
 
