@@ -139,7 +139,8 @@ microbench: ## the Go benchmarks; BENCH=regexp
 fuzz: ## each fuzz target; FUZZTIME=10s FUZZ=regexp
 	@failed=; for package in $$($(GO) list -f '{{.Dir}}' $(PACKAGES)); do \
 		grep -qs '^func Fuzz' $$package/*_test.go || continue; \
-		for target in $$($(GO) test -vet=off -list '$(FUZZ)' $$package | grep '^Fuzz' || true); do \
+		tests=$$($(GO) test -vet=off -list '$(FUZZ)' $$package) || failed="$$failed $$package"; \
+		for target in $$(echo "$$tests" | grep '^Fuzz'); do \
 			echo "$$package $$target"; \
 			$(GO) test -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) $$package || failed="$$failed $$target"; \
 		done; \
