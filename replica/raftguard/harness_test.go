@@ -155,6 +155,15 @@ func (s *follower) mustAppend(term, before uint64, entries ...*raft.Log) {
 	}
 }
 
+// accepts sends n2 an entry that follows one of termBefore, in the name of n0.
+func (s *follower) accepts(leaderTerm, termBefore uint64, entry *raft.Log) bool {
+	request := &raft.AppendEntriesRequest{RPCHeader: Header("n0"), Term: leaderTerm}
+	request.PrevLogEntry, request.PrevLogTerm, request.Entries = entry.Index-1, termBefore, []*raft.Log{entry}
+	var response raft.AppendEntriesResponse
+	must(s.t, s.peer.AppendEntries("n2", "n2", request, &response))
+	return response.Success
+}
+
 // whileStoring is mustAppend with a slow disk. It starts send meanwhile, and waits for both.
 func (s *follower) whileStoring(term, before uint64, entries []*raft.Log, send func()) {
 	var storing sync.WaitGroup

@@ -17,19 +17,12 @@ import (
 func TestEntriesAfterAnotherTermAreRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, term, last := newFollower(t)
-		send := func(leaderTerm, termBefore uint64, entry *raft.Log) bool {
-			request := &raft.AppendEntriesRequest{RPCHeader: Header("n0"), Term: leaderTerm}
-			request.PrevLogEntry, request.PrevLogTerm, request.Entries = entry.Index-1, termBefore, []*raft.Log{entry}
-			var response raft.AppendEntriesResponse
-			must(t, s.peer.AppendEntries("n2", "n2", request, &response))
-			return response.Success
-		}
 		own := term + 1
-		if !send(own, term, noop(own, last+1)) {
+		if !s.accepts(own, term, noop(own, last+1)) {
 			t.Fatal("an entry that follows the log is refused")
 		}
 		for _, termBefore := range []uint64{own - 1, own + 1, own} {
-			if accepted := send(own+2, termBefore, noop(own+2, last+2)); accepted != (termBefore == own) {
+			if accepted := s.accepts(own+2, termBefore, noop(own+2, last+2)); accepted != (termBefore == own) {
 				t.Errorf("the log ends in term %d; an entry after term %d is accepted: %t", own, termBefore, accepted)
 			}
 		}

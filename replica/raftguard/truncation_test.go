@@ -18,22 +18,15 @@ func TestUndoneChangeOfMembersLeavesTheLog(t *testing.T) {
 		s, term, last := newFollower(t)
 		change := membersEntry(term, last+1, raft.Nonvoter)
 		s.mustAppend(term, last, change)
-		send := func(leaderTerm uint64, entry *raft.Log) bool {
-			request := &raft.AppendEntriesRequest{RPCHeader: Header("n0"), Term: leaderTerm}
-			request.PrevLogEntry, request.PrevLogTerm, request.Entries = last, term, []*raft.Log{entry}
-			var response raft.AppendEntriesResponse
-			must(t, s.peer.AppendEntries("n2", "n2", request, &response))
-			return response.Success
-		}
 		s.log.refusal = errors.New("the disk is full")
-		if send(term+1, noop(term+1, last+1)) {
+		if s.accepts(term+1, term, noop(term+1, last+1)) {
 			t.Fatal("an entry that was not stored is acknowledged")
 		}
 		s.log.refusal = nil
 		s.Repair()
 		time.Sleep(3 * s.cfg.DiskStallTimeout) // virtual time
 		s.Repair()
-		if !send(term+2, change) {
+		if !s.accepts(term+2, term, change) {
 			t.Fatal("the change of members is refused")
 		}
 		if known := s.handle.Raft().GetConfiguration().Configuration().Servers; known[2].Suffrage != raft.Nonvoter {

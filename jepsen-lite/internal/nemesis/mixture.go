@@ -127,8 +127,8 @@ func reloadAndKill(ctx context.Context, t *Target, b Injection) (*Fault, error) 
 	}}, err
 }
 
-// stallAndCut blocks the leader's fsyncs and cuts it off from the others. Its followers may have
-// entries that it has not synced, and the next leader may replace others while it writes them.
+// stallAndCut blocks the leader's fsyncs and cuts it off from the others. So it loses the
+// leadership while it has entries that are not synced.
 func stallAndCut(ctx context.Context, t *Target, b Injection) (*Fault, error) {
 	old, err := t.Leader(ctx, b.Shard)
 	if err != nil {
