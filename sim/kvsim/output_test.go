@@ -3,6 +3,7 @@ package kvsim
 import (
 	"bytes"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -85,13 +86,38 @@ func TestExitCodeFollowsThePrintedVerdict(t *testing.T) {
 	expect(c.finish(p, list, nil, found{"bug": {Oracle: "exit"}, "fine": {Tried: 1}}, nil), "good", exitGood)
 	expect(c.finish(p, list, nil, found{"bug": {Oracle: "exit"}, "fine": {Oracle: "exit"}}, nil), "failed", exitFailed)
 	expect(c.finish(p, list, nil, killed, []string{"seed 1"}), "failed", exitFailed)
-	expect(c.finish(p, list, survived, survived, nil), "survived", exitFailed)
+	expect(c.finish(p, list, nil, survived, nil), "survived", exitFailed)
 	c.Record = true
-	directed := found{"bug": {Oracle: "exit", Origin: results.Origin{Flags: "--grow"}}}
-	expect(c.finish(p, list, survived, survived, nil), "good", exitGood)
-	expect(c.finish(p, list, directed, survived, nil), "good", exitGood)
-	expect(c.finish(p, list, killed, killed, nil), "good", exitGood)
-	expect(c.finish(p, list, killed, tested, nil), "survived", exitFailed)
-	expect(c.finish(p, list, tested, survived, nil), "survived", exitFailed)
-	expect(c.finish(p, list, killed, nil, nil), "undecided", exitUndecided)
+	expect(c.finish(p, list, nil, survived, nil), "survived", exitFailed)
+	expect(c.finish(p, list, nil, tested, nil), "good", exitGood)
+	expect(c.finish(p, list, nil, nil, nil), "undecided", exitUndecided)
+}
+
+func TestSeedsMayLoseOnlyFewKills(t *testing.T) {
+	tested := results.Mutant{KilledBy: "TestIt"}
+	for name, c := range map[string]struct {
+		mutants   int
+		wasKilled bool
+		now       results.Mutant
+		want      int
+	}{
+		"at the limit":    {maxLostKills, true, tested, exitGood},
+		"above the limit": {maxLostKills + 1, true, tested, exitFailed},
+		"never killed":    {maxLostKills + 1, false, tested, exitGood},
+		"killed again":    {maxLostKills + 1, true, results.Mutant{Oracle: "exit"}, exitGood},
+		"not run":         {maxLostKills + 1, true, results.Mutant{}, exitUndecided},
+	} {
+		var list []mutants.Mutant
+		onceKilled, found := map[string]bool{}, map[string]results.Mutant{}
+		for i := range c.mutants {
+			m := mutants.Mutant{Name: strconv.Itoa(i)}
+			list, onceKilled[m.Name], found[m.Name] = append(list, m), c.wasKilled, c.now
+		}
+		var command mutantsCmd
+		command.Record, command.Faults = true, "swarm"
+		err := command.finish(&program{t.Context(), "kvsim", nil, io.Discard, io.Discard}, list, onceKilled, found, nil)
+		if got := cli.Report(io.Discard, "", "", err); got != c.want {
+			t.Errorf("%s: code %d, want %d", name, got, c.want)
+		}
+	}
 }

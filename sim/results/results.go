@@ -90,15 +90,6 @@ func (m Mutant) Status() Status {
 	return NotRun
 }
 
-// IsRegression reports whether what killed the mutant before has failed to kill it now: seeds with
-// the same flags, or the test or schedule of its header.
-func (m Mutant) IsRegression(before Mutant) bool {
-	if before.Oracle != "" {
-		return m.Flags == before.Flags && m.Oracle == "" && m.Status() != NotRun
-	}
-	return before.KilledBy != "" && m.Status() == Survived
-}
-
 // Evidence says in a few words what has killed the mutant, or why nothing could. It may be "".
 func (m Mutant) Evidence() string {
 	switch {
@@ -156,6 +147,18 @@ func (c Checkout) Mutants() (map[string]Mutant, error) {
 		}
 	}
 	return latest, err
+}
+
+// OnceKilled returns the names of the mutants that default seeds have killed at any commit.
+func (c Checkout) OnceKilled() (map[string]bool, error) {
+	all, err := ReadLines[Mutant](c.path(mutantsFile))
+	names := map[string]bool{}
+	for _, m := range all {
+		if m.Status() == Killed {
+			names[m.Name] = true
+		}
+	}
+	return names, err
 }
 
 // AddCampaign records a campaign and writes the pages again.
