@@ -51,6 +51,7 @@ func leadingReplica(t *testing.T) *Replica {
 	if _, err := c.WaitView(ctx, func(v *store.View) bool { _, known := v.Identity(); return known }); err != nil {
 		t.Fatal(err)
 	}
+	synctest.Wait() // the view appears just before the leader accepts reads
 	return r
 }
 
@@ -106,6 +107,25 @@ func TestWatchEndsWhenItsReplicaCloses(t *testing.T) {
 		updates, _ := queue.Wait(nil, time.Second)
 		if n := len(updates); n == 0 || updates[n-1].Err == nil || wire.AsError(updates[n-1].Err).Code != wire.CodeDraining {
 			t.Errorf("the watch was not told to go on elsewhere: %+v", updates)
+		}
+	})
+}
+
+// The sender has an old slot table. It must learn that, and repeat its request at the new shard.
+func TestKeyThatASplitHasMovedIsRefused(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r, key := leadingReplica(t), []byte("k")
+		split := store.Split{NewShard: 1, Epoch: 2, Places: store.WholeSlots(store.SlotOf(key))}
+		if _, err := r.Admin().ChangeSplit(t.Context(), store.CommandSplit, split); err != nil {
+			t.Fatal(err)
+		}
+		_, getErr := r.Execute(t.Context(), &kv.Request{Operation: kv.Get, Key: key})
+		finish := store.Transaction{ID: store.TransactionID{1}, Keys: [][]byte{key}, Decision: store.ExecuteThen}
+		_, finishErr := r.Propose(t.Context(), store.Command{Kind: store.CommandFinish, Key: key, Transaction: &finish}, kv.FailAtLocks)
+		for name, err := range map[string]error{"get": getErr, "finish": finishErr} {
+			if err == nil || wire.AsError(err).Code != wire.CodeSlotMoved {
+				t.Errorf("%s: %v, want %s", name, err, wire.CodeSlotMoved)
+			}
 		}
 	})
 }

@@ -50,3 +50,29 @@ func TestG3TornVoteElectsNobody(t *testing.T) {
 		}
 	})
 }
+
+// The guard ignores only a torn vote. A complete one counts, also after a restart.
+func TestG3CompleteVoteExcludesOtherCandidates(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newTestShard(t, 3, nil)
+		s.leader()
+		s.mustPut("k", "v")
+		s.allSee("k", "v")
+		term := s.nodes[0].raft().CurrentTerm() + 10
+		for i := range s.nodes {
+			s.stop(i)
+		}
+		s.change = func(_ int, cfg *Config) { neverElects(cfg) }
+		for _, candidate := range []int{1, 2} {
+			s.start(0)
+			eventually(t, "raft to run", func() bool { return s.nodes[0].raft() != nil })
+			request := raft.RequestVoteRequest{RPCHeader: s.header(candidate), Term: term, LastLogIndex: 1000, LastLogTerm: term - 1}
+			var response raft.RequestVoteResponse
+			must(t, s.fakePeer(candidate).RequestVote("n0", "n0", &request, &response))
+			if response.Granted != (candidate == 1) {
+				t.Errorf("n%d got the vote: %t", candidate, response.Granted)
+			}
+			s.stop(0)
+		}
+	})
+}
