@@ -94,7 +94,7 @@ func (c *Client) DrainNode(ctx context.Context, node string, cancel bool) (wire.
 	return reply, c.call(ctx, r, wire.DrainRequest{Cancel: cancel}, &reply)
 }
 
-// RemoveNode removes a node that has no replicas from the cluster for good.
+// RemoveNode removes a node from the cluster for good. It must be drained, and have no replicas.
 func (c *Client) RemoveNode(ctx context.Context, node string) (wire.Node, error) {
 	var reply wire.Node
 	r := &request{operation: "remove node", key: node, method: http.MethodDelete, path: "/v1/cluster/nodes/" + EscapeKey(node), write: true}

@@ -1001,7 +1001,7 @@ paths:
           headers: *plain
           content: *problem
         '409':
-          description: The node still has replicas
+          description: The node is not drained, or still has replicas
           headers: *plain
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}

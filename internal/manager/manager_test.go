@@ -69,3 +69,25 @@ func TestStatusShowsTheMembersThatTheLeaderNames(t *testing.T) {
 		t.Errorf("got %+v", status)
 	}
 }
+
+// The balancer may give a voter to an empty node at any moment, unless the node is drained. Found
+// by seed 23100.
+func TestOnlyADrainedEmptyNodeIsRemoved(t *testing.T) {
+	for name, test := range map[string]struct {
+		isDraining bool
+		learners   []string
+		want       bool
+	}{
+		"drained and empty": {true, nil, true},
+		"not drained":       {false, nil, false},
+		"with a learner":    {true, []string{"d"}, false},
+	} {
+		c := newFakeCluster("a", "b", "c", "d")
+		c.leader.status.Configuration = wire.ShardMembers{Index: 1, Voters: []string{"a", "b", "c"}, Learners: test.learners}
+		c.routing.Table.Nodes[3].Draining = test.isDraining
+		err := c.manager().Nodes.Remove(t.Context(), c.routing.Table.Nodes[3])
+		if isRemoved := len(c.leader.changes) > 0; isRemoved != test.want || (err == nil) != test.want {
+			t.Errorf("%s: changes %+v (%v)", name, c.leader.changes, err)
+		}
+	}
+}

@@ -64,21 +64,33 @@ func (a *NodeAdmin) SetDraining(ctx context.Context, node wire.Node, draining bo
 	return node, nil
 }
 
-// Remove removes a node from the cluster for good. It fails with CodeConflict if it has replicas.
+// Remove removes a node from the cluster for good. It fails with CodeConflict if the node is not
+// drained, or has replicas.
 func (a *NodeAdmin) Remove(ctx context.Context, node wire.Node) error {
-	o, err := a.observeAllShards(ctx, node.Name)
-	if err != nil {
+	node.Draining = true
+	isListed := func(t *kv.Routing) bool { return slices.Contains(t.Table.Nodes, node) }
+	// Another node may have accepted the drain a moment ago.
+	briefly, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	a.dir.Await(briefly, isListed)
+	if err := a.letLeave(ctx, store.CommandRemoveNode, node); err != nil {
 		return err
 	}
+	a.dir.Await(ctx, func(t *kv.Routing) bool { return !isListed(t) })
+	return nil
+}
+
+// mayRemove returns an error if a node has a replica, or if the balancer could give it a voter
+// before its removal is committed.
+func (o *observation) mayRemove(node wire.Node) error {
 	for _, shard := range slices.Sorted(maps.Keys(o.leaders)) {
 		if memberOn(o.leaders[shard], node.Name) != "" {
 			return wire.Errorf(wire.CodeConflict, "node %s has a replica of shard %d: drain the node first, and wait until its replicas are elsewhere", node.Name, shard)
 		}
 	}
-	if err := a.letLeave(ctx, store.CommandRemoveNode, node); err != nil {
-		return err
+	if !slices.ContainsFunc(o.table.Nodes, func(n wire.Node) bool { return n.Name == node.Name && n.Disk == node.Disk && n.Draining }) {
+		return wire.Errorf(wire.CodeConflict, "node %s may get replicas at any time: drain the node first", node.Name)
 	}
-	a.dir.Await(ctx, func(t *kv.Routing) bool { return !slices.Contains(t.Table.Nodes, node) })
 	return nil
 }
 
@@ -90,7 +102,16 @@ const newNodeTime = 5 * time.Second
 // replaces a node has often just started the new one.
 func (a *NodeAdmin) letLeave(ctx context.Context, kind store.CommandKind, node wire.Node) error {
 	for end := time.Now().Add(newNodeTime); ; await.Sleep(ctx, registerInterval) {
-		_, staying, err := a.PlanDrain(ctx, node.Name)
+		o, err := a.observeAllShards(ctx, node.Name)
+		if err == nil && kind == store.CommandRemoveNode {
+			if refusal := o.mayRemove(node); refusal != nil {
+				return refusal
+			}
+		}
+		var staying []string
+		if err == nil {
+			_, staying, err = o.planDrain(node.Name)
+		}
 		if err == nil {
 			err = kv.FinalError(a.changeNode(ctx, kv.NodeChange{Kind: kind, Node: store.Node(node), Staying: staying}))
 		}
@@ -113,6 +134,10 @@ func (a *NodeAdmin) PlanDrain(ctx context.Context, node string) (steps []wire.Pl
 	if err != nil {
 		return nil, nil, err
 	}
+	return o.planDrain(node)
+}
+
+func (o *observation) planDrain(node string) (steps []wire.PlacementStep, staying []string, err error) {
 	plan, err := placement.Drain(o.cluster, node)
 	if err != nil {
 		return nil, nil, wire.Errorf(wire.CodeConflict, "%v", err)

@@ -109,13 +109,11 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 	}
 	stop()
 	<-ended
-	status, reply := n.ask(t, http.MethodDelete, "/v1/cluster/nodes/b", "")
-	for status == http.StatusServiceUnavailable && t.Context().Err() == nil { // until all shards have leaders
-		status, reply = n.ask(t, http.MethodDelete, "/v1/cluster/nodes/b", "")
-	}
-	if status != http.StatusOK {
-		t.Fatalf("remove: %d %s", status, reply)
-	}
+	waitUntil(t, "the removal", func() bool {
+		n.ask(t, http.MethodPost, "/v1/cluster/nodes/b/drain", "")
+		status, _ := n.ask(t, http.MethodDelete, "/v1/cluster/nodes/b", "")
+		return status == http.StatusOK
+	})
 	trying, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if err := n.stack.manager.Registrar.NodeLoop(trying, other); err != nil || trying.Err() != nil {
