@@ -25,6 +25,13 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, li
 	if len(operations) > wire.MaxBatchOperations {
 		return nil, refuse(name, "", wire.CodeValueTooLarge, fmt.Sprintf("%d operations, at most %d are allowed", len(operations), wire.MaxBatchOperations))
 	}
+	o := c.optionsOf(list)
+	if e := o.checkForSeveralKeys(name); e != nil {
+		return nil, e
+	}
+	if o.idempotencyKey != "" {
+		return nil, refuse(name, "", wire.CodeInvalidRequest, "it takes no idempotency key as an option: give one to each operation, or set Config.AutoIdempotency")
+	}
 	given := operations
 	if c.config.AutoIdempotency {
 		operations = withKeys(operations)
@@ -40,7 +47,7 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, li
 	r := batchRequest(body, writes(operations))
 	r.repeatable, r.consume, r.unknown = repeatableBatch(operations), b.consume, b.missing
 	_, failure := c.do(ctx, r)
-	if !c.optionsOf(list).onlyThisCall {
+	if !o.onlyThisCall {
 		b.includeEarlierCalls(given, failure)
 	}
 	if failure != nil {

@@ -46,20 +46,21 @@ func (c *Client) Increment(ctx context.Context, key string, by int64, list ...Op
 // the key gets a new revision. An absent key gives ErrNotFound. Options: IfRevision, IfPresent,
 // IdempotencyKey.
 func (c *Client) SetExpiry(ctx context.Context, key string, ttl time.Duration, list ...Option) (Written, error) {
-	o := c.optionsOf(list)
-	o.hasTTL, o.ttl = ttl != 0, ttl
-	return c.setExpiry(ctx, key, o)
+	return c.setExpiry(ctx, key, func(o *options) { o.hasTTL, o.ttl = ttl != 0, ttl }, list)
 }
 
 // SetDeadline is SetExpiry with a time of the wall clock: see ExpiresAt.
 func (c *Client) SetDeadline(ctx context.Context, key string, deadline time.Time, list ...Option) (Written, error) {
-	o := c.optionsOf(list)
-	o.hasDeadline, o.deadline = true, deadline
-	return c.setExpiry(ctx, key, o)
+	return c.setExpiry(ctx, key, ExpiresAt(deadline), list)
 }
 
-func (c *Client) setExpiry(ctx context.Context, key string, o options) (Written, error) {
+func (c *Client) setExpiry(ctx context.Context, key string, expiry Option, list []Option) (Written, error) {
 	w := keyWrite{operation: "expiry", method: http.MethodPost, key: key, action: "/expiry"}
+	o := c.optionsOf(list)
+	if o.hasTTL || o.hasDeadline {
+		return Written{}, refuse(w.operation, key, wire.CodeInvalidRequest, "the expiry is an argument of this call: leave out TTL and ExpiresAt")
+	}
+	expiry(&o)
 	if !o.hasTTL && !o.hasDeadline {
 		w.query = url.Values{"ttl": {"none"}}
 	}

@@ -44,7 +44,10 @@ func (c *Client) Get(ctx context.Context, key string, list ...Option) (Item, err
 	if o.condition == ifAbsent {
 		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, "a get cannot depend on the key's absence: it tells it by ErrNotFound")
 	}
-	if e := o.checkRevision("get", key); e != nil {
+	if o.hasExpiryOrBound() {
+		return Item{}, refuse(operation, key, wire.CodeInvalidRequest, "a get takes no TTL, ExpiresAt, Min or Max: they are for writes")
+	}
+	if e := o.checkCondition(operation, key); e != nil {
 		return Item{}, e
 	}
 	if err := o.readQuery(query); err != nil {
@@ -77,7 +80,7 @@ func (c *Client) Create(ctx context.Context, key string, value []byte, list ...O
 // Update replaces the value of a key that is there, else it gives ErrPreconditionFailed. Options:
 // TTL, ExpiresAt, IfRevision, IdempotencyKey.
 func (c *Client) Update(ctx context.Context, key string, value []byte, list ...Option) (Written, error) {
-	return c.write(ctx, "update", http.MethodPut, key, value, append([]Option{IfPresent()}, list...))
+	return c.write(ctx, "update", http.MethodPut, key, value, with(list, IfPresent()))
 }
 
 // CompareAndSet replaces the value if the key is at revision, else it gives ErrPreconditionFailed,
@@ -173,7 +176,7 @@ func (w keyWrite) check(o options) *Error {
 	case o.condition == ifChanged:
 		return refuse(w.operation, w.key, wire.CodeInvalidRequest, "IfChanged is for reads: a write takes IfRevision")
 	}
-	if e := o.checkRevision(w.operation, w.key); e != nil {
+	if e := o.checkCondition(w.operation, w.key); e != nil {
 		return e
 	}
 	return o.checkExpiry(w.operation, w.key)

@@ -11,7 +11,8 @@ import (
 	"github.com/kvorum/kvorum/wire"
 )
 
-// Option changes one call.
+// Option changes one call. A call is refused if it cannot keep a condition, expiry or bound that it
+// is given. It takes one condition, or IfRevision together with IfPresent.
 type Option func(*options)
 
 type options struct {
@@ -36,23 +37,33 @@ const (
 	ifPresent
 	ifRevision
 	ifChanged
+	conflicting // several were given
 )
 
-// IfRevision makes an operation fail unless the key is at this revision.
-func IfRevision(revision uint64) Option {
-	return func(o *options) { o.condition, o.revision = ifRevision, revision }
+// withCondition adds a condition to those of earlier options. ifRevision includes ifPresent.
+func withCondition(c condition, revision uint64) Option {
+	return func(o *options) {
+		switch {
+		case o.condition == always, o.condition == ifPresent && c == ifRevision:
+			o.condition, o.revision = c, revision
+		case o.condition == ifRevision && c == ifPresent:
+		case o.condition != c || o.revision != revision:
+			o.condition = conflicting
+		}
+	}
 }
+
+// IfRevision makes an operation fail unless the key is at this revision.
+func IfRevision(revision uint64) Option { return withCondition(ifRevision, revision) }
 
 // IfPresent makes an operation fail unless the key exists.
-func IfPresent() Option { return func(o *options) { o.condition = ifPresent } }
+func IfPresent() Option { return withCondition(ifPresent, 0) }
 
 // IfAbsent makes a write fail if the key exists.
-func IfAbsent() Option { return func(o *options) { o.condition = ifAbsent } }
+func IfAbsent() Option { return withCondition(ifAbsent, 0) }
 
 // IfChanged makes a Get return ErrNotModified instead of the value if the key is still at revision.
-func IfChanged(revision uint64) Option {
-	return func(o *options) { o.condition, o.revision = ifChanged, revision }
-}
+func IfChanged(revision uint64) Option { return withCondition(ifChanged, revision) }
 
 // IdempotencyKey makes a write run at most once, however often it is sent within ten minutes (two
 // under heavy load). A key has 1 to 255 visible ASCII characters, and must be unique to this write.
@@ -137,8 +148,24 @@ func (o options) conditionHeader() [][2]string {
 	return nil
 }
 
-// checkRevision refuses revision 0, which no key has: it is mostly the revision of a failed read.
-func (o options) checkRevision(operation, key string) *Error {
+func (o options) hasExpiryOrBound() bool {
+	return o.hasTTL || o.hasDeadline || o.min != nil || o.max != nil
+}
+
+// checkForSeveralKeys refuses the options that belong to one key.
+func (o options) checkForSeveralKeys(operation string) *Error {
+	if o.condition != always || o.hasExpiryOrBound() {
+		return refuse(operation, "", wire.CodeInvalidRequest, "it takes no condition, expiry or bound as an option: put them into its operations or comparisons")
+	}
+	return nil
+}
+
+// checkCondition refuses conflicting conditions, and revision 0, which no key has: it is mostly the
+// revision of a failed read.
+func (o options) checkCondition(operation, key string) *Error {
+	if o.condition == conflicting {
+		return refuse(operation, key, wire.CodeInvalidRequest, "its conditions exclude each other: give one (Create, Update and CompareAndSet have their own)")
+	}
 	if o.revision == 0 && (o.condition == ifRevision || o.condition == ifChanged) {
 		return refuse(operation, key, wire.CodeInvalidRequest, "revision 0 is no revision: for a key that must not be there use IfAbsent")
 	}

@@ -28,6 +28,9 @@ func (c *Client) Transact(ctx context.Context, transaction wire.TransactionReque
 	if e := checkIdempotencyKey(name, "", o.idempotencyKey); e != nil {
 		return wire.TransactionReply{}, e
 	}
+	if e := o.checkForSeveralKeys(name); e != nil {
+		return wire.TransactionReply{}, e
+	}
 	// reads can be repeated, and so their results are never missing
 	onlyReads := !slices.ContainsFunc(slices.Concat(transaction.Then, transaction.Else), func(o wire.BatchOperation) bool { return o.Op != "get" })
 	if o.idempotencyKey == "" && c.config.AutoIdempotency && !onlyReads {

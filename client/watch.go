@@ -19,7 +19,7 @@ import (
 // changes since then are not kept, or because the connection broke before EventReady: begin anew.
 var ErrWatchGap = errors.New("the changes since this position are not kept")
 
-// WatchOptions choose what Watch yields. Key or Prefix must be given.
+// WatchOptions choose what Watch yields. Give one of Key, Prefix and AllKeys.
 type WatchOptions struct {
 	Key    string
 	Prefix string // all keys that begin so
@@ -53,12 +53,12 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 		case hasControl(o.After):
 			yield(Event{}, refuse("watch", "", wire.CodeInvalidRequest, "After has a line break or another control character: give Event.ID as it is"))
 			return
-		case o.Key != "":
+		case o.Key != "" && o.Prefix == "" && !o.AllKeys:
 			query.Set("key", o.Key)
-		case o.Prefix != "" || o.AllKeys:
+		case o.Key == "" && o.AllKeys == (o.Prefix == ""):
 			query.Set("prefix", o.Prefix)
 		default:
-			yield(Event{}, refuse("watch", "", wire.CodeInvalidRequest, "say what to watch: Key, Prefix or AllKeys"))
+			yield(Event{}, refuse("watch", "", wire.CodeInvalidRequest, "say what to watch: one of Key, Prefix and AllKeys"))
 			return
 		}
 		if o.FromNow {
