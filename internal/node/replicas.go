@@ -40,9 +40,8 @@ type replicaHost struct {
 
 // openAll opens the node's replicas, and creates those that a new cluster begins with.
 func (h *replicaHost) openAll() error {
-	// Also replicas that wait for a split: the journal would fill up if their directory is gone.
 	for _, made := range h.member.Replicas() {
-		if err := h.checkDirectory(made.Shard); err != nil && !made.Removed {
+		if err := h.checkAtStart(made); err != nil {
 			return err
 		}
 	}
@@ -62,6 +61,22 @@ func (h *replicaHost) openAll() error {
 	}
 	h.hasJoined.Store(true)
 	return nil
+}
+
+// checkAtStart checks that a replica's directory exists, and also its files if the replica may have
+// to wait for a split. The journal would fill up if it could not move entries there.
+func (h *replicaHost) checkAtStart(made membership.Replica) error {
+	if made.Removed {
+		return nil
+	}
+	if err := h.checkDirectory(made.Shard); err != nil || made.Parent == nil || made.Independent {
+		return err
+	}
+	cfg, err := h.replicaConfig(made)
+	if err != nil {
+		return err
+	}
+	return controller.CheckPrepared(cfg)
 }
 
 // reopenReplicas opens the replicas that the node has made before. Those of shards that were made

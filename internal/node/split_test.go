@@ -1,10 +1,16 @@
 package node
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // partOf is what a shard whose only voter is this replica hands to a new shard.
@@ -57,5 +63,23 @@ func TestClosedReplicaGivesNoTable(t *testing.T) {
 	}
 	if table, err := closed.Admin().Table(t.Context(), 1<<60, time.Minute); err == nil {
 		t.Errorf("version %d of a closed replica", table.Version)
+	}
+}
+
+// The replica is opened only when its parent has applied the split again. If the node ran with it
+// damaged, the journal would fill up and stop all other replicas. Found by seed 22867.
+func TestReplicaThatWaitsForASplitIsCheckedAtTheStart(t *testing.T) {
+	for _, file := range []string{raftstore.IdentityFile, "raft.db"} {
+		n := openAlone(t)
+		waitUntil(t, "the preparation", func() bool {
+			_, err := n.host.addReplica(wire.NewReplica{Shard: 7, Parent: new(uint32)})
+			return err == nil
+		})
+		if err := errors.Join(n.host.openAll(), os.Truncate(filepath.Join(n.host.dirs.path(7), file), 100)); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.host.openAll(); err == nil || !strings.Contains(err.Error(), raftstore.DamageAdvice) {
+			t.Errorf("with a damaged %s: %v", file, err)
+		}
 	}
 }

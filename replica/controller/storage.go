@@ -69,6 +69,16 @@ func Prepare(cfg Config) error {
 	return errors.Join(err, stores.Close(context.Background()))
 }
 
+// CheckPrepared is raftstore.Check for a replica that cannot be opened until its parent has the
+// split snapshot. Its directory must exist.
+func CheckPrepared(cfg Config) error {
+	directory, err := raftstore.OpenDirectory(cfg.DataDir, cfg.directoryIdentity())
+	if err != nil {
+		return err
+	}
+	return raftstore.Check(directory, cfg.Journal, &raftstore.FirstState{Index: 1})
+}
+
 // openStorage checks and opens the stores in the data directory.
 func (c *Controller) openStorage() (err error) {
 	t := &c.cfg.Tuning
