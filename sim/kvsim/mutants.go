@@ -33,18 +33,14 @@ type mutantsCmd struct {
 	runFlags `embed:""`
 }
 
-// maxLostKills is about a tenth of the kills by seeds. Some are lost by chance, because a seed
-// gives another run after each change of the code.
-const maxLostKills = 20
-
 // mutantsResult is the last line of output.
 type mutantsResult struct {
 	Mutants []results.Mutant       `json:"mutants"`
 	Counts  map[results.Status]int `json:"counts"` // without harmless patches
 	// FalseAlarms names the harmless patches that were killed.
 	FalseAlarms []string `json:"false_alarms"`
-	// LostKills names the mutants that default seeds have killed once, but not now. See isCheck.
-	LostKills []string `json:"lost_kills"`
+	// Regressions names the mutants whose kill rate by default seeds has fallen.
+	Regressions []string `json:"regressions"`
 	// FailedBaselines names the seeds, tests and schedules that fail without a mutant.
 	FailedBaselines []string    `json:"failed_baselines"`
 	Verdict         sim.Verdict `json:"verdict"`
@@ -58,7 +54,7 @@ func (c *mutantsCmd) Run(p *program) error {
 	}
 	checkout := results.Checkout(config.Lab.Build.Root)
 	known, err1 := checkout.Mutants()
-	onceKilled, err2 := checkout.OnceKilled()
+	rates, err2 := checkout.KillRates()
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
@@ -74,7 +70,7 @@ func (c *mutantsCmd) Run(p *program) error {
 	}
 	defer analysis.Close()
 	found := map[string]results.Mutant{}
-	err = c.tryAll(p, c.strategy(analysis, known, onceKilled), list, func(r results.Mutant) error {
+	err = c.tryAll(p, c.strategy(analysis, known, rates), list, func(r results.Mutant) error {
 		r.Origin = origin
 		found[r.Name] = r
 		p.say("%-45s %3d runs, %3.0f CPU s (hunt: %3.0f)  %s", r.Name, r.Tried, r.CPU, r.HuntCPU, strings.TrimSuffix(fmt.Sprintf("%s: %s", r.Status(), r.Evidence()), ": "))
@@ -86,7 +82,7 @@ func (c *mutantsCmd) Run(p *program) error {
 	if err != nil && p.ctx.Err() == nil {
 		return err
 	}
-	return c.finish(p, list, onceKilled, found, analysis.FailedBaselines())
+	return c.finish(p, list, rates, found, analysis.FailedBaselines())
 }
 
 func (c *mutantsCmd) config(p *program) (config mutation.Config, err error) {
@@ -126,14 +122,13 @@ func (c *mutantsCmd) selected(known map[string]results.Mutant, all []mutants.Mut
 // strategy tries to kill one mutant.
 type strategy func(mutants.Mutant) (results.Mutant, error)
 
-// isCheck reports whether the command checks the recorded kills. With --survivors or directed
-// seeds, it looks for better ones.
-func (c *mutantsCmd) isCheck() bool { return c.Record && !c.Survivors && c.options() == "" }
-
-// strategy of a check begins with the recorded test or schedule if no seed ever killed a mutant.
-func (c *mutantsCmd) strategy(a *mutation.Analysis, known map[string]results.Mutant, onceKilled map[string]bool) strategy {
+// strategy begins with the recorded test or schedule of a mutant that no seed has ever killed, if
+// the command only checks the recorded kills. With --survivors or directed seeds, it looks for
+// better ones.
+func (c *mutantsCmd) strategy(a *mutation.Analysis, known map[string]results.Mutant, rates map[string]results.KillRate) strategy {
+	onlyChecks := c.Record && !c.Survivors && c.options() == ""
 	return func(m mutants.Mutant) (results.Mutant, error) {
-		if c.isCheck() && known[m.Name].KilledBy != "" && !onceKilled[m.Name] {
+		if onlyChecks && known[m.Name].KilledBy != "" && rates[m.Name].Kills == 0 {
 			return a.TryHeaderFirst(m)
 		}
 		return a.Try(m)
@@ -173,8 +168,8 @@ func (c *mutantsCmd) tryAll(p *program, try strategy, list []mutants.Mutant, don
 }
 
 // finish prints the sums. found lacks the mutants that an interruption has left out.
-func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, onceKilled map[string]bool, found map[string]results.Mutant, failedBaselines []string) error {
-	last := mutantsResult{Counts: map[results.Status]int{}, FalseAlarms: []string{}, LostKills: []string{}, FailedBaselines: failedBaselines, Verdict: p.goodUnlessInterrupted()}
+func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, rates map[string]results.KillRate, found map[string]results.Mutant, failedBaselines []string) error {
+	last := mutantsResult{Counts: map[results.Status]int{}, FalseAlarms: []string{}, Regressions: []string{}, FailedBaselines: failedBaselines, Verdict: p.goodUnlessInterrupted()}
 	for _, m := range list {
 		r := found[m.Name]
 		r.Name = m.Name
@@ -185,12 +180,10 @@ func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, onceKilled map[st
 			last.FalseAlarms = append(last.FalseAlarms, m.Name)
 			p.say("%s is harmless, but failed with %s", m.Name, r.Evidence())
 		}
-		if c.isCheck() && onceKilled[m.Name] && r.Status() != results.Killed && r.Status() != results.NotRun {
-			last.LostKills = append(last.LostKills, m.Name)
+		if rate := rates[m.Name]; r.Flags == "" && r.Oracle == "" && rate.HasFallen(r.Tried) {
+			last.Regressions = append(last.Regressions, m.Name)
+			p.say("%s was killed by %d of %d earlier runs, but now by none of %d", m.Name, rate.Kills, rate.Runs, r.Tried)
 		}
-	}
-	if len(last.LostKills) > 0 {
-		p.say("seeds have lost %d earlier kills (the limit is %d): %s", len(last.LostKills), maxLostKills, strings.Join(last.LostKills, ", "))
 	}
 	for _, name := range failedBaselines {
 		p.say("%s fails without a mutant", name)
@@ -201,7 +194,7 @@ func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, onceKilled map[st
 	switch {
 	case len(last.FalseAlarms) > 0 || len(failedBaselines) > 0:
 		last.Verdict = sim.Failed
-	case last.Counts[results.Survived] > 0 || len(last.LostKills) > maxLostKills:
+	case last.Counts[results.Survived] > 0 || len(last.Regressions) > 0:
 		last.Verdict = lab.Survived
 	case last.Counts[results.NotRun] > 0:
 		last.Verdict = sim.Undecided

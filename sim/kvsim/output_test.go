@@ -3,7 +3,6 @@ package kvsim
 import (
 	"bytes"
 	"io"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -93,29 +92,23 @@ func TestExitCodeFollowsThePrintedVerdict(t *testing.T) {
 	expect(c.finish(p, list, nil, nil, nil), "undecided", exitUndecided)
 }
 
-func TestSeedsMayLoseOnlyFewKills(t *testing.T) {
-	tested := results.Mutant{KilledBy: "TestIt"}
+func TestLostKillFailsUnlessChanceExplainsIt(t *testing.T) {
+	always := results.KillRate{Kills: 3, Runs: 3}
 	for name, c := range map[string]struct {
-		mutants   int
-		wasKilled bool
-		now       results.Mutant
-		want      int
+		before results.KillRate
+		now    results.Mutant
+		want   int
 	}{
-		"at the limit":    {maxLostKills, true, tested, exitGood},
-		"above the limit": {maxLostKills + 1, true, tested, exitFailed},
-		"never killed":    {maxLostKills + 1, false, tested, exitGood},
-		"killed again":    {maxLostKills + 1, true, results.Mutant{Oracle: "exit"}, exitGood},
-		"not run":         {maxLostKills + 1, true, results.Mutant{}, exitUndecided},
+		"chance of 1 in 1140": {always, results.Mutant{Tried: 17}, exitFailed},
+		"chance of 1 in 969":  {always, results.Mutant{Tried: 16}, exitGood},
+		"rarely killed":       {results.KillRate{Kills: 3, Runs: 40}, results.Mutant{Tried: 60}, exitGood},
+		"never killed":        {results.KillRate{}, results.Mutant{Tried: 60}, exitGood},
+		"killed late":         {always, results.Mutant{Tried: 60, Oracle: "exit"}, exitGood},
+		"directed run":        {always, results.Mutant{Tried: 60, Origin: results.Origin{Flags: "--grow"}}, exitGood},
 	} {
-		var list []mutants.Mutant
-		onceKilled, found := map[string]bool{}, map[string]results.Mutant{}
-		for i := range c.mutants {
-			m := mutants.Mutant{Name: strconv.Itoa(i)}
-			list, onceKilled[m.Name], found[m.Name] = append(list, m), c.wasKilled, c.now
-		}
-		var command mutantsCmd
-		command.Record, command.Faults = true, "swarm"
-		err := command.finish(&program{t.Context(), "kvsim", nil, io.Discard, io.Discard}, list, onceKilled, found, nil)
+		c.now.KilledBy = "TestIt"
+		p, list := &program{t.Context(), "kvsim", nil, io.Discard, io.Discard}, []mutants.Mutant{{Name: "bug"}}
+		err := new(mutantsCmd).finish(p, list, map[string]results.KillRate{"bug": c.before}, map[string]results.Mutant{"bug": c.now}, nil)
 		if got := cli.Report(io.Discard, "", "", err); got != c.want {
 			t.Errorf("%s: code %d, want %d", name, got, c.want)
 		}

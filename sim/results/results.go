@@ -149,18 +149,6 @@ func (c Checkout) Mutants() (map[string]Mutant, error) {
 	return latest, err
 }
 
-// OnceKilled returns the names of the mutants that default seeds have killed at any commit.
-func (c Checkout) OnceKilled() (map[string]bool, error) {
-	all, err := ReadLines[Mutant](c.path(mutantsFile))
-	names := map[string]bool{}
-	for _, m := range all {
-		if m.Status() == Killed {
-			names[m.Name] = true
-		}
-	}
-	return names, err
-}
-
 // AddCampaign records a campaign and writes the pages again.
 func (c Checkout) AddCampaign(campaign Campaign) error {
 	return errors.Join(AppendLine(c.path(campaignsFile), campaign), c.WritePages())

@@ -42,7 +42,7 @@ func expectText(t *testing.T, c Checkout, name, want string) {
 }
 
 func TestOnlyDefaultSeedsCountAsKills(t *testing.T) {
-	c, wasKilled := checkout(t), false
+	c := checkout(t)
 	for _, step := range []struct {
 		commit, flags, oracle, test string
 		want                        Status
@@ -58,10 +58,6 @@ func TestOnlyDefaultSeedsCountAsKills(t *testing.T) {
 	} {
 		if err := c.AddMutant(Mutant{Name: "bug", Origin: Origin{Commit: step.commit, Flags: step.flags}, Oracle: step.oracle, KilledBy: step.test, Tried: 1}); err != nil {
 			t.Fatal(err)
-		}
-		wasKilled = wasKilled || step.want == Killed
-		if once, err := c.OnceKilled(); once["bug"] != wasKilled || err != nil {
-			t.Errorf("after %v: once killed are %v (%v)", step, once, err)
 		}
 		n := map[Status]int{step.want: 1}
 		expectText(t, c, readme, fmt.Sprintf(figures, 1, n[Killed], n[Directed], n[Survived], n[NotRun]))
