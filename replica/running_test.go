@@ -129,3 +129,21 @@ func TestKeyThatASplitHasMovedIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestRemovalAfterTheEndOfADrainIsRefused(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		admin := leadingReplica(t).Admin()
+		change := func(kind store.CommandKind) error {
+			return admin.ChangeNode(t.Context(), kv.NodeChange{Kind: kind, Node: store.Node{Name: "b", Draining: kind != store.CommandCancelDrain}})
+		}
+		if err := errors.Join(change(store.CommandRegisterNode), change(store.CommandDrainNode), change(store.CommandCancelDrain)); err != nil {
+			t.Fatal(err)
+		}
+		if err := change(store.CommandRemoveNode); err == nil || wire.AsError(err).Code != wire.CodeConflict {
+			t.Errorf("after the drain was cancelled: %v", err)
+		}
+		if err := errors.Join(change(store.CommandDrainNode), change(store.CommandRemoveNode), change(store.CommandRemoveNode)); err != nil {
+			t.Errorf("during a drain, and repeated: %v", err)
+		}
+	})
+}

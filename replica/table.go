@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"encoding/hex"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
@@ -147,6 +148,11 @@ func (a *Admin) ChangeNode(ctx context.Context, change kv.NodeChange) error {
 	if k := change.Kind; !k.ChangesNode() {
 		return wire.Invalid("command %d changes no node", k)
 	}
+	if change.Kind == store.CommandRemoveNode {
+		if err := a.checkDraining(ctx, change.Node.Name); err != nil {
+			return err
+		}
+	}
 	applied, err := a.controller.Propose(ctx, store.Command{Kind: change.Kind, ClusterNode: &change.Node, Staying: change.Staying})
 	if err != nil {
 		return err
@@ -161,6 +167,16 @@ func (a *Admin) ChangeNode(ctx context.Context, change kv.NodeChange) error {
 	default:
 		return wire.Errorf(wire.CodeNotReady, "shard 0 is being set up: try again")
 	}
+}
+
+// checkDraining refuses a removal that was delayed, or planned with an old table. The state machine
+// cannot do that: entries in existing logs must keep their effect.
+func (a *Admin) checkDraining(ctx context.Context, name string) error {
+	table, err := a.ConfirmedTable(ctx)
+	if slices.ContainsFunc(table.Nodes, func(n wire.Node) bool { return n.Name == name && !n.Draining }) {
+		return wire.Errorf(wire.CodeConflict, "node %s is no longer drained: drain the node first", name)
+	}
+	return err
 }
 
 // ChangeToken creates or revokes a token. This replica must lead shard 0.
