@@ -180,9 +180,9 @@ func (c *mutantsCmd) finish(p *program, list []mutants.Mutant, rates map[string]
 			last.FalseAlarms = append(last.FalseAlarms, m.Name)
 			p.say("%s is harmless, but failed with %s", m.Name, r.Evidence())
 		}
-		if rate := rates[m.Name]; r.Flags == "" && r.Oracle == "" && rate.HasFallen(r.Tried) {
+		if rate := rates[m.Name]; r.Flags == "" && r.Oracle == "" && rate.HasFallen(r.Runs()) {
 			last.Regressions = append(last.Regressions, m.Name)
-			p.say("%s was killed by %d of %d earlier runs, but now by none of %d", m.Name, rate.Kills, rate.Runs, r.Tried)
+			p.say("%s was killed by %d of %d earlier runs, but now by none of %d", m.Name, rate.Kills, rate.Runs, r.Runs())
 		}
 	}
 	for _, name := range failedBaselines {

@@ -103,6 +103,7 @@ func TestLostKillFailsUnlessChanceExplainsIt(t *testing.T) {
 		"chance of 1 in 969":  {always, results.Mutant{Tried: 16}, exitGood},
 		"rarely killed":       {results.KillRate{Kills: 3, Runs: 40}, results.Mutant{Tried: 60}, exitGood},
 		"never killed":        {results.KillRate{}, results.Mutant{Tried: 60}, exitGood},
+		"no longer reached":   {always, results.Mutant{Unreached: 100}, exitFailed},
 		"killed late":         {always, results.Mutant{Tried: 60, Oracle: "exit"}, exitGood},
 		"directed run":        {always, results.Mutant{Tried: 60, Origin: results.Origin{Flags: "--grow"}}, exitGood},
 	} {

@@ -1,7 +1,10 @@
 package results
 
-// KillRate says how often default seeds have killed a mutant, and in how many runs with it.
+// KillRate says how often default seeds have killed a mutant, and in how many runs.
 type KillRate struct{ Kills, Runs int }
+
+// Runs counts the seeds that were tried, and those that would not have reached the mutant.
+func (m Mutant) Runs() int { return m.Tried + m.Unreached }
 
 // significance is low because hundreds of mutants are tested at once.
 const significance = 0.001
@@ -27,7 +30,7 @@ func (c Checkout) KillRates() (map[string]KillRate, error) {
 		if m.Flags != "" || before.Status() == Killed {
 			continue
 		}
-		sum.Runs += m.Tried - before.Tried
+		sum.Runs += m.Runs() - before.Runs()
 		if m.Status() == Killed {
 			sum.Kills++
 			rates[m.Name] = sum
