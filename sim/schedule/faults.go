@@ -66,6 +66,10 @@ func (d faultDrawer) drawSwarm() {
 	for i := d.times(mix.aimed); i > 0 && d.defaults.Aimed != nil; i-- {
 		s.Faults = append(s.Faults, d.defaults.Aimed(d.Drawer)...)
 	}
+	// The classes also take turns, because chance alone leaves some out for hundreds of seeds.
+	if all := d.defaults.Classes; len(all) > 0 {
+		d.add(all[s.Seed%uint64(len(all))])
+	}
 }
 
 // some returns n of the classes, or all if there are fewer.

@@ -43,7 +43,7 @@ func TestDrawnFaultsVaryAndFitTheRun(t *testing.T) {
 		}
 	}
 	for _, id := range append(classesOf(45), "rare", "none") {
-		if count[id] < seeds/100 || count[id] >= count["common"] {
+		if count[id] < seeds/40 || count[id] >= count["common"] {
 			t.Errorf("%s occurs %d times in %d seeds, the common class %d times", id, count[id], seeds, count["common"])
 		}
 	}

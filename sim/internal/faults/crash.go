@@ -78,6 +78,13 @@ func crashFaults() map[string]class {
 			},
 			inject: func(inj *injection) func() { return inj.crashAs(inj.fault.Mode, inj.nodes) },
 		},
+		"torn-frame": {
+			line: "a node loses its power while it writes to its journal, and mostly keeps only the first sectors of the frame",
+			tier: Tolerated, draw: drawTornFrame,
+			inject: func(inj *injection) func() {
+				return inj.crash(inj.nodes, true, disk.Plan{Subset: 1, Torn: 1, Garbage: 0.5})
+			},
+		},
 		"late-start": {
 			line: "a node is switched on later than the others, which cannot create the cluster without it",
 			tier: Tolerated,
@@ -111,6 +118,13 @@ func crashFaults() map[string]class {
 	}
 }
 
+func drawTornFrame(d *schedule.Drawer) schedule.Fault {
+	// Small records fit into the sector of the frame's header, and cannot be torn.
+	d.Schedule.Workload.ValueBytes = max(d.Schedule.Workload.ValueBytes, 8*disk.SectorBytes)
+	on := &schedule.Event{Kind: "write", Node: d.NodeName(), Match: journalFile, Count: 3 + d.IntN(6)}
+	return schedule.Fault{On: on, Again: 8, For: d.Between(50*time.Millisecond, 200*time.Millisecond)}
+}
+
 // drawEvent returns a random event at which a node may crash, rare or frequent.
 func drawEvent(d *schedule.Drawer) *schedule.Event {
 	type kind struct {
@@ -129,7 +143,7 @@ func drawEvent(d *schedule.Drawer) *schedule.Event {
 		{"sync", "node.json", 8}, {"write", "node.json", 6}, {"rename", "node.json", 5},
 		{cluster.OnLog, "leads the shard", 1}, {cluster.OnLog, "compacting logs", 2}, {cluster.OnLog, "starting snapshot", 3}, {cluster.OnLog, "snapshot complete", 2}, {cluster.OnLog, "creating new snapshot", 2},
 		{cluster.OnLog, "installing snapshot", 1}, {cluster.OnLog, "copied to local snapshot", 1}, {cluster.OnLog, "Installed remote snapshot", 1}, {cluster.OnLog, "clearing log suffix", 1}, {cluster.OnLog, "entering candidate state", 2},
-		// at this time, the data of a commit is being written
+		// just before and after a commit is durable
 		{"write", journalFile, 20}, {"sync", journalFile, 40}, {"sync", journalFile, 500},
 		// a checkpoint or a vote
 		{"write", logFile, 20}, {"sync", logFile, 10}, {"sync", logFile, 100},
