@@ -13,7 +13,7 @@ PREVIOUS ?= $(shell cat $$(ls -d $(FIXTURES)/v* | sort -V | tail -n 1)/commit)
 GORELEASER ?= $(GO) run github.com/goreleaser/goreleaser/v2@v2.17.0
 
 SEED     ?= 1
-SEEDS    ?= +200
+SEEDS    ?= +1000
 ONLY     ?=
 TIME     ?= 60s
 SOAK     ?= 10m
@@ -61,7 +61,7 @@ test-wasmtime: # both engines must give the same runs, bit for bit (needs a C co
 test-sim-wasmtime: # all tests of the package sim; Wasmtime runs their clusters (needs a C compiler)
 	$(wasmtime) test -tags integration -overlay testdata/overlay.json -vet=off -timeout 20m $(TESTFLAGS) github.com/kvorum/kvorum/sim
 
-campaign: kvsim ## run and record 200 new seeds; SEEDS=1-200
+campaign: kvsim ## run and record 1,000 new seeds; SEEDS=1-200
 	bin/kvsim campaign --seeds $(SEEDS) --record --out kvsim-failing
 
 mutants: kvsim ## check and record that mutants are killed (hours); ONLY=name

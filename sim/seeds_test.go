@@ -95,7 +95,7 @@ func runSeeds(t *testing.T, from, to uint64) {
 			}
 		}
 		if s.Judged() {
-			t.Errorf("%d leader changes (median), %.0f %% with a snapshot installed, %.0f %% with a restart after a loss; in less than 1 %% of the seeds: %v", s.Leaders, 100*s.Installs, 100*s.Losses, s.Dead)
+			t.Errorf("%d leader changes (median), %.0f %% with a snapshot installed, %.0f %% with a restart after a loss; in too few seeds: %v", s.Leaders, 100*s.Installs, 100*s.Losses, s.Dead)
 		}
 	}
 }

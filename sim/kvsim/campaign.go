@@ -164,10 +164,10 @@ func printSummary(w io.Writer, s lab.Summary) {
 	table(t, "fault", s.Fired)
 	table(t, "situation", s.Reached)
 	if len(s.Dead) > 0 {
-		fmt.Fprintf(t, "\nseen in less than 1 %% of the seeds:\t%s\n", strings.Join(s.Dead, ", "))
+		fmt.Fprintf(t, "\nin too few seeds:\t%s\n", strings.Join(s.Dead, ", "))
 	}
-	if len(s.Unseen) > 0 {
-		fmt.Fprintf(t, "\nrare, and in none of the seeds (counts from 1,000 seeds on):\t%s\n", strings.Join(s.Unseen, ", "))
+	if len(s.Scarce) > 0 {
+		fmt.Fprintf(t, "\nin few seeds, perhaps by chance:\t%s\n", strings.Join(s.Scarce, ", "))
 	}
 	_ = t.Flush()
 	s.Met.Print(w)

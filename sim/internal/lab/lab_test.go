@@ -155,16 +155,17 @@ func TestSummaryVerdicts(t *testing.T) {
 		"undecided": {10, func(i int, r *sim.Result) { r.Verdict = verdictIf(i == 3, sim.Undecided) }, sim.Undecided},
 		"vacuous":   {10, func(i int, r *sim.Result) { r.Verdict = verdictIf(i == 3, sim.Vacuous) }, sim.Vacuous},
 		"nothing":   {0, func(int, *sim.Result) {}, sim.Vacuous},
-		"dead fault": {judged, func(i int, r *sim.Result) {
+		"dead fault": {1000, func(i int, r *sim.Result) {
 			if i > 0 {
 				r.Fired["partition"] = 0
 			}
 		}, sim.Vacuous},
-		"dead detectable fault":                     {judgedRarer, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Vacuous},
-		"detectable fault in one seed of a hundred": {judgedRarer, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%100 == 0) }, sim.Good},
-		"detectable fault in fewer":                 {judgedRarer, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%400 == 0) }, sim.Vacuous},
-		"too small to judge a rare fault":           {judgedRarer - 1, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
-		"dead probe":                                {judged, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Vacuous},
+		"dead detectable fault":                     {1000, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Vacuous},
+		"detectable fault in one seed of a hundred": {1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%100 == 0) }, sim.Good},
+		"detectable fault in fewer":                 {1000, func(i int, r *sim.Result) { r.Fired["bit-flip"] = btoi(i%1000 == 0) }, sim.Vacuous},
+		"too small to judge a rare fault":           {690, func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }, sim.Good},
+		"dead probe":                                {1000, func(_ int, r *sim.Result) { delete(r.Reached, "write torn") }, sim.Vacuous},
+		"dead rare probe":                           {7000, func(_ int, r *sim.Result) { delete(r.Reached, "journal damaged") }, sim.Vacuous},
 		"few leaders":                               {judged, func(_ int, r *sim.Result) { r.Reached[cluster.ProbeLeader] = 2 }, sim.Vacuous},
 		"few snapshots":                             {judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeInstall] = btoi(i%4 == 0) }, sim.Vacuous},
 		"few losses":                                {judged, func(i int, r *sim.Result) { r.Reached[cluster.ProbeLoss] = btoi(i%4 == 0) }, sim.Vacuous},

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -57,8 +58,8 @@ type Summary struct {
 	NeverMet []string      `json:"features_never_met"`
 	// Faults and situations that occurred in too few seeds.
 	Dead []string `json:"dead"`
-	// detectable classes that never fired, in too few seeds to hold that against them
-	Unseen   []string    `json:"rare_unseen"`
+	// Those that are below their share, but perhaps by chance.
+	Scarce   []string    `json:"scarce"`
 	Leaders  int         `json:"median_leader_changes"`
 	Installs float64     `json:"share_with_install_snapshot"`
 	Losses   float64     `json:"share_with_restart_after_loss"`
@@ -95,7 +96,7 @@ func Summarize(results []*sim.Result, wall time.Duration) Summary {
 		Seeds: len(results), CombinedHash: combinedHash(results), Wall: wall.Seconds(), Verdict: sim.Good,
 		Verdicts: map[sim.Verdict]int{}, Fired: map[string]Seen{}, Reached: map[string]Seen{}, Found: map[string][]uint64{},
 		// never nil, so that JSON has [] and not null
-		Failing: []Failing{}, Oracles: []string{}, Dead: []string{}, Unseen: []string{}, Met: overlap.Table{}, NeverMet: []string{},
+		Failing: []Failing{}, Oracles: []string{}, Dead: []string{}, Scarce: []string{}, Met: overlap.Table{}, NeverMet: []string{},
 	}
 	if len(results) == 0 {
 		s.Verdict = sim.Vacuous
@@ -177,44 +178,54 @@ func count(total map[string]Seen, one map[string]int) {
 	}
 }
 
-// Number of seeds from which missing faults and situations count against a campaign.
+// judged is the number of seeds from which a campaign says what occurred too rarely.
+const judged = 200
+
+// The least share of the seeds in which something must occur: a fault or a probe, and a rare probe.
 const (
-	judged      = 200
-	judgedRarer = 1000 // for faults that only few seeds have
+	leastShare     = 0.01
+	leastRareShare = 0.001
 )
 
-// rareEvery: one seed in this many has a fault that must be detected, see package schedule.
-const rareEvery = 11
+// significance is low because hundreds of shares are tested at once.
+const significance = 0.001
 
-// dead lists what occurred too rarely. A fault that must be tolerated, or a situation, must occur
-// in 1 % of the seeds. Faults that must be detected are rarer, because they end most of a run: only
-// few seeds have one, of all classes. Each class must reach half of its expected share, or 1
-// % if that is less, and only in a large campaign. Faults beyond Raft are not drawn at all.
+// dead lists what occurred too rarely. Faults beyond Raft are not drawn at all.
 func (s *Summary) dead() {
-	detectable := len(faults.ClassesOf(faults.Detectable))
 	for _, c := range faults.Classes() {
-		seen := s.Fired[c.ID].Seeds
-		switch {
-		case c.Tier == faults.Tolerated && seen*100 < s.Seeds:
-			s.Dead = append(s.Dead, "fault "+c.ID)
-		case c.Tier == faults.Detectable && s.Seeds >= judgedRarer && seen*max(100, 2*rareEvery*detectable) < s.Seeds:
-			s.Dead = append(s.Dead, "fault "+c.ID)
-		case c.Tier == faults.Detectable && s.Seeds >= judged && seen == 0:
-			s.Unseen = append(s.Unseen, "fault "+c.ID)
+		if c.Tier == faults.Tolerated || c.Tier == faults.Detectable {
+			s.checkShare("fault "+c.ID, s.Fired[c.ID].Seeds, leastShare)
 		}
 	}
 	for _, p := range sim.Probes() {
-		seen := s.Reached[p.ID].Seeds
-		switch {
-		case !p.Rare && seen*100 < s.Seeds, p.Rare && s.Seeds >= judgedRarer && seen*2*rareEvery*detectable < s.Seeds:
-			s.Dead = append(s.Dead, "probe "+p.ID)
-		case p.Rare && s.Seeds >= judged && seen == 0:
-			s.Unseen = append(s.Unseen, "probe "+p.ID)
+		share := leastShare
+		if p.Rare {
+			share = leastRareShare
 		}
+		s.checkShare("probe "+p.ID, s.Reached[p.ID].Seeds, share)
 	}
 }
 
-// Judged reports whether the campaign is large enough to expect every common fault and situation.
+func (s *Summary) checkShare(name string, seen int, share float64) {
+	switch expected := share * float64(s.Seeds); {
+	case !s.Judged() || float64(seen) >= expected:
+	case poissonAtMost(seen, expected) < significance:
+		s.Dead = append(s.Dead, name)
+	default:
+		s.Scarce = append(s.Scarce, name)
+	}
+}
+
+// poissonAtMost is the probability of at most n independent events, given their mean number.
+func poissonAtMost(n int, mean float64) (sum float64) {
+	for k := range n + 1 {
+		logFactorial, _ := math.Lgamma(float64(k + 1))
+		sum += math.Exp(float64(k)*math.Log(mean) - mean - logFactorial)
+	}
+	return sum
+}
+
+// Judged reports whether the campaign is large enough to say what occurred too rarely.
 func (s *Summary) Judged() bool { return s.Seeds >= judged }
 
 func (s *Summary) judge() {

@@ -46,7 +46,7 @@ func has(t *testing.T, v any, more ...string) {
 func TestLastLineHasAllFields(t *testing.T) {
 	good := &sim.Result{Seed: 3, Verdict: sim.Good, Fired: map[string]int{}, Outcomes: map[lin.Outcome]int{}}
 	has(t, NewRecord(good, nil), "seed", "failures")
-	has(t, Summarize(nil, time.Second), "seeds", "failing", "dead", "rare_unseen")
+	has(t, Summarize(nil, time.Second), "seeds", "failing", "dead", "scarce")
 	has(t, Summarize([]*sim.Result{good}, time.Second), "seeds", "from", "to", "failing")
 	alive, _ := hunt(t.Context(), func(*schedule.Schedule) *sim.Result { return good }, nil, Campaign{From: 3, To: 3})
 	has(t, alive, "patch", "killed", "seeds", "from", "to")
@@ -80,12 +80,10 @@ func TestCampaignHashCombinesRunsInSeedOrder(t *testing.T) {
 	}
 }
 
-// TestUnseenRareFaultsAreListed: a rare fault that did not occur is listed, unless the campaign is
-// too small to expect it.
-func TestUnseenRareFaultsAreListed(t *testing.T) {
+func TestMissingFaultIsScarceWhileChanceExplainsIt(t *testing.T) {
 	never := func(_ int, r *sim.Result) { delete(r.Fired, "bit-flip") }
-	for n, want := range map[int]string{judged - 1: "", judged: "fault bit-flip", judgedRarer - 1: "fault bit-flip", judgedRarer: ""} {
-		if got := strings.Join(Summarize(results(n, never), time.Second).Unseen, ", "); got != want {
+	for n, want := range map[int]string{judged - 1: "", judged: "fault bit-flip", 690: "fault bit-flip", 691: ""} {
+		if got := strings.Join(Summarize(results(n, never), time.Second).Scarce, ", "); got != want {
 			t.Errorf("%d seeds: %q, want %q", n, got, want)
 		}
 	}
@@ -103,8 +101,8 @@ func TestShareOfSeedsWithDetectableFaults(t *testing.T) {
 			with++
 		}
 	}
-	if want := seeds * len(rare) / len(all) / rareEvery; with < want/2 || with > want*2 {
-		t.Errorf("%d of %d seeds have a detectable fault, campaigns are judged by one in %d: does sim/schedule say otherwise?", with, seeds, rareEvery)
+	if want := int(seeds*leastShare) * len(rare); with < want/2 || with > want*2 {
+		t.Errorf("%d of %d seeds have a detectable fault, campaigns are judged by %d: does sim/schedule say otherwise?", with, seeds, want)
 	}
 }
 

@@ -47,8 +47,6 @@ func (s *shard) lagProbes(t *termState) {
 		case behind == 0:
 		case behind == 1:
 			s.report.reach("follower behind the commit index by one entry")
-		case behind >= 1000:
-			s.report.reach("follower behind the commit index by a thousand entries or more")
 		case behind >= 100:
 			s.report.reach("follower behind the commit index by a hundred entries or more")
 		}
@@ -119,8 +117,7 @@ func Probes() []Doc {
 		{"entries sent and never acknowledged", "the connection ended before the reply"},
 		{"entries sent by a deposed leader", "a leader sent entries although a later leader had already sent messages"},
 		{"entry of a former term committed", "an entry of an earlier term was committed together with an entry of the current term"},
-		{"follower behind the commit index by a hundred entries or more", "a follower lacked 100 to 999 committed entries"},
-		{"follower behind the commit index by a thousand entries or more", "a follower lacked at least 1000 committed entries"},
+		{"follower behind the commit index by a hundred entries or more", "a follower lacked at least 100 committed entries"},
 		{"follower behind the commit index by one entry", "a follower lacked exactly one committed entry"},
 		{"follower has to drop a suffix", "a follower had entries that the leader does not have, and must delete them"},
 		{"follower has to drop more than it gets", "the same, and its log becomes shorter than before"},
