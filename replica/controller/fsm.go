@@ -34,6 +34,7 @@ type fsm struct {
 	stopwatch stopwatch
 	alarm     expiryAlarm
 	snapshots snapshotMarks
+	order     *raftguard.SnapshotOrder
 	restores  atomic.Uint64 // successful calls of Restore
 	restoring atomic.Bool   // Restore is under way
 }
@@ -89,7 +90,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.life.failed(); err != nil {
 		return nil, err
 	}
-	return fsmSnapshot{&f.snapshots, f.isBusy, f.machine.View()}, nil
+	return f.order.Guard(fsmSnapshot{&f.snapshots, f.isBusy, f.machine.View()}), nil
 }
 
 // Restore implements raft.FSM. The state machine builds the new state aside before it replaces the
@@ -115,6 +116,7 @@ func (f *fsm) Restore(content io.ReadCloser) error {
 	f.log.Info("snapshot restored", "applied_before", before, "applied", f.machine.View().Index())
 	f.checkIdentity(f.machine.View())
 	f.changed.Fire()
+	f.order.Restored()
 	return nil
 }
 

@@ -17,7 +17,7 @@ type Supervisor struct {
 
 	restoresChecked, restoresWarned uint64    // see restoredOverConflict
 	missingEntriesSince             time.Time // see halfTruncated; zero: none are missing
-	unrestoredSince                 time.Time // see snapshotForgotten; zero: none is forgotten
+	unrestoredSince                 time.Time // see snapshotUnrestored; zero: all are restored
 }
 
 // Start starts the first instance of h. In the end the caller stops calling Repair, and then closes
@@ -55,10 +55,10 @@ func (s *Supervisor) Repair() {
 		s.missingEntriesSince = time.Time{}
 		return
 	}
-	if s.snapshotForgotten() {
+	if s.snapshotUnrestored() {
 		// A snapshot from the leader was stored but could not be read at once. If the next one ends
-		// earlier, raft deletes it as the older one, and can never restore it. Or raft has
-		// restored it and then forgotten it. A new instance restores the newest.
+		// earlier, raft deletes it as the older one, and can never restore it. A new instance
+		// restores the newest.
 		s.replaceRaft("raft does not use the newest snapshot", nil)
 		s.unrestoredSince = time.Time{}
 		return
@@ -106,16 +106,15 @@ func (s *Supervisor) halfTruncated() bool {
 	return time.Since(s.missingEntriesSince) > 2*s.cfg.DiskStallTimeout
 }
 
-// snapshotForgotten reports whether a readable snapshot is ahead of what raft knows, for longer
-// than it takes to begin restoring it. Either raft never restored it, or it did, and then took an
-// older snapshot of its own, which ended later, for the newest.
-func (s *Supervisor) snapshotForgotten() bool {
+// snapshotUnrestored reports whether a readable snapshot is ahead of what raft knows, for longer
+// than it takes to begin restoring it.
+func (s *Supervisor) snapshotUnrestored() bool {
 	r := s.handle.Raft()
 	if r == nil {
 		s.unrestoredSince = time.Time{}
 		return false
 	}
-	known := min(r.AppliedIndex(), r.LastIndex())
+	known := r.AppliedIndex()
 	_, isRestoring := s.cfg.FSM.Restores()
 	if s.cfg.Stores.Snapshots.Begun() <= known || isRestoring || !s.cfg.Stores.Snapshots.Covers(known+1) {
 		s.unrestoredSince = time.Time{}
