@@ -136,7 +136,7 @@ func TestEachPartOfTheClientIsUsedOrListed(t *testing.T) {
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
 		uses["Client."+method.Name] = `\b(c|cl|client|own)\.` + method.Name + `\b`
 	}
-	for _, option := range regexp.MustCompile(`func (\w+)\(.*\) Option `).FindAllStringSubmatch(textOf(t, "../../../client/*.go"), -1) {
+	for _, option := range regexp.MustCompile(`func ([A-Z]\w*)\(.*\) Option `).FindAllStringSubmatch(textOf(t, "../../../client/*.go"), -1) {
 		uses["client."+option[1]] = `\bclient\.` + option[1] + `\(`
 	}
 	for _, settings := range []any{client.Config{}, client.RetryPolicy{}, client.ListOptions{}, client.WatchOptions{}} {

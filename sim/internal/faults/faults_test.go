@@ -221,6 +221,10 @@ func crashObservations() map[string]observation {
 			want(t, syncs == 9, "%d syncs returned before the crash at the tenth", syncs)
 			want(t, starts[1].number(1) == most(p.of("n2", "disk", 0, starts[1].at), 1)+1, "the tenth sync did not reach the disk")
 		}},
+		"torn-frame": {schedule.Fault{On: &schedule.Event{Kind: "write", Node: "n2", Match: "unsynced", Count: 3}, For: second}, func(t *testing.T, p *probed) {
+			found := p.of("n2", "torn", begin, p.Timeline.Elapsed())
+			want(t, len(found) == 1 && found[0].number(1) > 0 && found[0].number(2) == 0, "torn and whole writes: %v, want only torn ones", found)
+		}},
 		"late-start": {schedule.Fault{At: 1, Nodes: []string{"n2"}, For: 4 * second}, func(t *testing.T, p *probed) {
 			starts := p.starts("n2")
 			want(t, len(starts) == 1 && starts[0].at >= 4*time.Second, "started: %v", starts)

@@ -109,7 +109,24 @@ func look() string {
 	unsynced, _ := os.ReadFile("/data/unsynced")
 	_, named := os.Stat("/data/named")
 	fmt.Println("found", len(synced)/100, len(unsynced)/100, named == nil)
+	reportTornBlocks(unsynced)
 	return ""
+}
+
+// reportTornBlocks prints how many blocks that lie in two sectors are torn, and how many are whole.
+func reportTornBlocks(file []byte) {
+	const sector = 512
+	var torn, whole int
+	for at := 0; at < len(file); at += 100 {
+		switch {
+		case at/sector == (at+99)/sector || file[at] != 'x':
+		case bytes.HasPrefix(file[at:], bytes.Repeat([]byte{'x'}, 100)):
+			whole++
+		default:
+			torn++
+		}
+	}
+	fmt.Println("torn", torn, whole)
 }
 
 func write(name string, b []byte) error {
