@@ -188,6 +188,9 @@ func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedul
 		return r, err
 	}
 	r.Oracle, r.Detail = outcome.Result.Failures[0].Oracle, outcome.Result.Failures[0].Detail
+	if t.Mutant == "" {
+		a.keepFiles(ctx, task)
+	}
 	if l == a.combined {
 		return r, err
 	}
@@ -199,6 +202,18 @@ func (a *Analysis) simulate(ctx context.Context, l *lab.Lab, t trial, s *schedul
 		r.Verdict, r.PlainFails = sim.Undecided, without.Verdict == sim.Failed
 	}
 	return r, nil
+}
+
+// keepFiles repeats a failed baseline to write its log and reports. The plain build makes another
+// run of the same seed, so "kvsim run" cannot show this one.
+func (a *Analysis) keepFiles(ctx context.Context, task lab.Task) {
+	name := fmt.Sprintf("kvsim-baseline-%d", task.Schedule.Seed)
+	task.Directory, task.FirstFailure = filepath.Join(a.config.Lab.Build.Root, name), false
+	if _, err := a.combined.Do(ctx, task); err != nil {
+		a.config.Lab.Build.Say("the files of a failed run cannot be written: %v", err)
+		return
+	}
+	a.config.Lab.Build.Say("the files of a run that failed without a mutant are in %s", task.Directory)
 }
 
 // testTimeout ends a test that waits for ever because of a mutant, which counts as its failure.
