@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/replica/internal/highwater"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
@@ -217,7 +218,7 @@ func (fsmSnapshot) Release() {}
 
 // snapshotMarks is what diskUse and the metrics need to know of stored snapshots.
 type snapshotMarks struct {
-	index     atomic.Uint64             // at which the newest finished one ends
+	index     highwater.Mark            // at which the newest finished one ends
 	writtenAt atomic.Pointer[time.Time] // of the newest one that this replica has taken
 	// a snapshot was stored, or the beginning of the log deleted, since diskUse last freed space;
 	// also true at the start
@@ -226,7 +227,7 @@ type snapshotMarks struct {
 
 // note remembers that a snapshot was stored.
 func (m *snapshotMarks) note(index uint64) {
-	m.index.Store(max(m.index.Load(), index)) // raft stores one at a time
+	m.index.Raise(index)
 	m.freed.Store(true)
 }
 

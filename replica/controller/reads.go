@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/replica/internal/highwater"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -44,7 +44,7 @@ type reads struct {
 	readIndex *readIndex
 	expiry    *expiry
 	// nanoseconds since the start: when the newest round began whose index is applied here, or 0
-	freshAt atomic.Int64
+	freshAt highwater.Mark
 	renewal renewal
 }
 
@@ -200,13 +200,7 @@ func (rd *reads) freshWithin(bound time.Duration) bool {
 }
 
 func (rd *reads) noteFresh(started time.Time) {
-	at := int64(started.Sub(rd.started))
-	for {
-		old := rd.freshAt.Load()
-		if old >= at || rd.freshAt.CompareAndSwap(old, at) {
-			return
-		}
-	}
+	rd.freshAt.Raise(uint64(max(started.Sub(rd.started), 0)))
 }
 
 func (rd *reads) failedError(err error) *Error {

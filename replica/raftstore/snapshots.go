@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/kvorum/kvorum/replica/internal/highwater"
 )
 
 // Snapshots is raft's own snapshot store with guard G13: raft syncs a snapshot's files and the
@@ -25,9 +27,9 @@ type Snapshots struct {
 	// listed while there is no snapshot; nil: none, or it was dropped for the sake of its memory
 	first atomic.Pointer[FirstState]
 	// the highest last index of a snapshot that was begun since the start
-	newest atomic.Uint64
+	newest highwater.Mark
 	// the highest last index of a snapshot that was found at the start or finished since
-	finished atomic.Uint64
+	finished highwater.Mark
 	// Durable has reported true
 	durable atomic.Bool
 }
@@ -44,10 +46,10 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 		s.removeBegun(index, term)
 		return nil, err
 	}
-	s.newest.Store(max(s.newest.Load(), index)) // raft makes one at a time
+	s.newest.Raise(index)
 	directory := filepath.Join(s.directory, sink.ID()+".tmp")
 	sink = &syncingSink{SnapshotSink: sink, path: filepath.Join(directory, "state.bin"), onFinish: func() {
-		s.finished.Store(max(s.finished.Load(), index))
+		s.finished.Raise(index)
 	}}
 	described := raft.SnapshotMeta{
 		Version: version, ID: sink.ID(), Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,

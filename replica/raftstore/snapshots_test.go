@@ -27,7 +27,7 @@ func TestSnapshotIsDurableOnlyAfterItsClose(t *testing.T) {
 func TestFirstStateIsNoDurableSnapshot(t *testing.T) {
 	s, err := openSnapshots(memdir.New(t), 1, &FirstState{Index: 1, Term: 1}, hclog.NewNullLogger())
 	must(t, err)
-	s.finished.Store(1) // as Open does
+	s.finished.Raise(1) // as Open does
 	if index, err := s.NewestDurable(); index != 0 || err != nil {
 		t.Errorf("index %d (%v)", index, err)
 	}
