@@ -106,6 +106,17 @@ type slowLog struct {
 	raft.LogStore
 	takes   time.Duration
 	refusal error // of new entries
+
+	readError func(index uint64) error // optional
+}
+
+func (l *slowLog) GetLog(index uint64, out *raft.Log) error {
+	if l.readError != nil {
+		if err := l.readError(index); err != nil {
+			return err
+		}
+	}
+	return l.LogStore.GetLog(index, out)
 }
 
 func (l *slowLog) StoreLogs(entries []*raft.Log) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -48,7 +47,7 @@ func startInstance(h *Handle, cfg *Config) (*Instance, error) {
 	if err := bootstrap(cfg, &config, t); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
-	r, err := newRaft(&config, cfg.FSM, log, s.Votes, startingSnapshots{s.Snapshots, started}, t)
+	r, err := newRaft(&config, cfg.FSM, log, s.Votes, guardedSnapshots{s.Snapshots, started}, t)
 	if err != nil {
 		close(t.stop)
 		return nil, errors.Join(fmt.Errorf("raft cannot start on %s: %w", cfg.DataDir, err), t.Close())
@@ -75,21 +74,6 @@ func newRaft(config *raft.Config, fsm raft.FSM, log raft.LogStore, votes raft.St
 		}
 	}()
 	return raft.NewRaft(config, fsm, log, votes, snapshots, transport)
-}
-
-// startingSnapshots shortens the start of raft. The snapshot that it opens then goes to
-// FSM.Restore, which verifies all of it.
-type startingSnapshots struct {
-	*raftstore.Snapshots
-	raft *lateRaft
-}
-
-// Open implements raft.SnapshotStore.
-func (s startingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if s.raft.Load() == nil {
-		return s.OpenForRestore(id)
-	}
-	return s.Snapshots.Open(id)
 }
 
 // bootstrap writes the initial members into an empty log; all members write the same. Raft writes

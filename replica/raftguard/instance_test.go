@@ -91,10 +91,10 @@ func TestOnlyStartingRaftOpensDamagedSnapshot(t *testing.T) {
 		list, err := s.stores.Snapshots.List()
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(s.cfg.DataDir, "snapshots", list[0].ID, "state.bin"), []byte("9"), 0o600))
-		if _, _, err := (startingSnapshots{s.stores.Snapshots, s.handle.Instance().transport.raft}).Open(list[0].ID); err == nil {
+		if _, _, err := (guardedSnapshots{s.stores.Snapshots, s.handle.Instance().transport.raft}).Open(list[0].ID); err == nil {
 			t.Error("a running raft can open it")
 		}
-		_, state, err := startingSnapshots{s.stores.Snapshots, new(lateRaft)}.Open(list[0].ID)
+		_, state, err := guardedSnapshots{s.stores.Snapshots, new(lateRaft)}.Open(list[0].ID)
 		must(t, err)
 		must(t, state.Close())
 	})

@@ -37,6 +37,9 @@ func (l guardedLog) GetLog(index uint64, out *raft.Log) error {
 		if err != raft.ErrLogNotFound && !isShortage(err) {
 			l.fail(index, err)
 		}
+		if err != raft.ErrLogNotFound {
+			pauseAfterFailedRead()
+		}
 		return err
 	}
 	// It may have been stored and committed after the first read, or applied and deleted after the
