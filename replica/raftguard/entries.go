@@ -25,14 +25,20 @@ func (t *transport) checkOldEntries(request *raft.AppendEntriesRequest) error {
 	if isHeartbeat(request) {
 		return nil
 	}
-	// The message is complete, so a term that is the same now was the same while raft made it.
-	if r := t.raft.Load(); r != nil && r.CurrentTerm() != request.Term {
+	if t.isTermOver(request.Term) {
 		return errTermOver
 	}
 	if end := t.logEnd(); end != 0 && end < request.PrevLogEntry {
 		return errLogBeforeSnapshot
 	}
 	return nil
+}
+
+// isTermOver takes the term of a complete message. A term that is the same now was the same while
+// raft made the message.
+func (t *transport) isTermOver(term uint64) bool {
+	r := t.raft.Load()
+	return r != nil && r.CurrentTerm() != term
 }
 
 // limitCommitIndex lets a message commit only the entries that it shows to be the leader's (guard

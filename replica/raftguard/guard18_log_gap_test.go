@@ -1,6 +1,7 @@
 package raftguard
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -22,6 +23,10 @@ func TestG18DeposedLeaderSendsNothing(t *testing.T) {
 		transport := s.handle.Instance().transport
 		if err := transport.AppendEntries("n2", "n2", request, new(raft.AppendEntriesResponse)); err != errTermOver {
 			t.Errorf("a single message: %v", err)
+		}
+		snapshot := &raft.InstallSnapshotRequest{RPCHeader: Header("n2"), Term: term, LastLogIndex: last + 1, LastLogTerm: term + 1}
+		if err := transport.InstallSnapshot("n2", "n2", snapshot, new(raft.InstallSnapshotResponse), strings.NewReader("")); err != errTermOver {
+			t.Errorf("a snapshot, as in seed 24668: %v", err)
 		}
 		inner, err := s.peer.AppendEntriesPipeline("n2", "n2")
 		must(t, err)

@@ -190,6 +190,9 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if err := t.checkDisk(); err != nil {
 		return err
 	}
+	if t.isTermOver(args.Term) { // the follower could receive all of it, only to refuse it (G15)
+		return errTermOver
+	}
 	return t.traffic.SentSnapshots.track(string(id), args.Size, data, func(data io.Reader) error {
 		return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	})
