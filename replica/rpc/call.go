@@ -46,7 +46,7 @@ func callJSON[Out any](ctx context.Context, to endpoint, method, path string, in
 		return out, err
 	}
 	defer response.Body.Close()
-	if err := refusalOf(response); err != nil {
+	if err := to.refusalOf(response); err != nil {
 		return out, err
 	}
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes))
@@ -66,17 +66,18 @@ func (e endpoint) post(ctx context.Context, path string, in any) error {
 }
 
 // refusalOf is the error that another node's reply carries, nil if it carries none. A body that is
-// no problem body gives CodeInternal, whose outcome is unknown.
-func refusalOf(response *http.Response) error {
+// cut off is a lost reply. One that is no problem body gives CodeInternal (outcome unknown).
+func (e endpoint) refusalOf(response *http.Response) error {
 	if response.StatusCode < http.StatusBadRequest {
 		return nil
 	}
 	leader := response.Header.Get(wire.HeaderLeader)
 	var problem wire.Problem
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes))
-	if err == nil {
-		err = json.Unmarshal(text, &problem)
+	if err != nil {
+		return e.lost(err)
 	}
+	err = json.Unmarshal(text, &problem)
 	if _, known := wire.Codes[problem.Code]; err != nil || !known {
 		return &wire.Error{Code: wire.CodeInternal, Detail: fmt.Sprintf("a node answered %s: %v", response.Status, errors.Join(err, fmt.Errorf("code %q", problem.Code)))}
 	}
@@ -181,7 +182,7 @@ func (e endpoint) openStream(ctx context.Context, path string, body io.Reader) (
 	if err != nil {
 		return nil, err
 	}
-	return response.Body, refusalOf(response)
+	return response.Body, e.refusalOf(response)
 }
 
 // watchedBody ends the request if a read makes no progress for stallTimeout, and when it is closed.

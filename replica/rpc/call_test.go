@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -88,12 +89,21 @@ func (s *transferStub) Transfer(ctx context.Context, fault string) (wire.Transfe
 	return wire.TransferReply{}, &wire.Error{Code: wire.CodeDraining, Leader: "next"}
 }
 
+// Found by seed 24448.
+func TestRefusalThatIsCutOffIsALostReply(t *testing.T) {
+	body := io.MultiReader(strings.NewReader(`{"code":`), iotest.ErrReader(io.ErrUnexpectedEOF))
+	err := endpoint{}.refusalOf(&http.Response{StatusCode: http.StatusMisdirectedRequest, Body: io.NopCloser(body)})
+	if write, read := wire.AsError(kv.FinalError(err)), kv.ReadError(err); write.Code != wire.CodeUnknownOutcome || read.Code != wire.CodeUnreachable {
+		t.Errorf("a write gets %v, and a read gets %v", write, read)
+	}
+}
+
 // A reply that is not understood proves nothing.
 func FuzzRefusal(f *testing.F) {
 	f.Add(`{"code":"no-leader"}`)
 	f.Add(`{"code":"new","outcome":"not-applied"}`)
 	f.Fuzz(func(t *testing.T, body string) {
-		got := wire.AsError(refusalOf(&http.Response{StatusCode: 503, Body: io.NopCloser(strings.NewReader(body))}))
+		got := wire.AsError(endpoint{}.refusalOf(&http.Response{StatusCode: 503, Body: io.NopCloser(strings.NewReader(body))}))
 		if _, known := wire.Codes[got.Code]; !known || !json.Valid([]byte(body)) && got.Outcome() != wire.Unknown {
 			t.Errorf("%q gives %+v", body, got)
 		}

@@ -75,7 +75,7 @@ func (c replicaClient) openFrames(ctx context.Context, k call) (io.ReadCloser, e
 	if err != nil {
 		return nil, err
 	}
-	if err := refusalOf(response); err != nil {
+	if err := c.refusalOf(response); err != nil {
 		response.Body.Close()
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func (e endpoint) openLines(ctx context.Context, pool pool, path string, query a
 	}
 	response, err := e.send(ctx, call{method: http.MethodPost, url: url.URL{Path: path}, body: [][]byte{body}, pool: pool})
 	if err == nil {
-		s.body, err = response.Body, refusalOf(response)
+		s.body, err = response.Body, e.refusalOf(response)
 	}
 	if err != nil {
 		s.Close()
