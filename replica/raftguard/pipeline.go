@@ -46,7 +46,7 @@ func newPipeline(t *transport, to raft.ServerID, inner raft.AppendPipeline) *pip
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if err := cmp.Or(p.t.checkDisk(), p.t.checkOldEntries(args)); err != nil {
+	if err := cmp.Or(p.t.holdRemoval(p.to, args), p.t.checkDisk(), p.t.checkOldEntries(args)); err != nil {
 		return nil, err
 	}
 	count := len(args.Entries)

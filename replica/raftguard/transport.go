@@ -26,7 +26,7 @@ type Traffic struct {
 }
 
 // transport is raft's NetworkTransport with guards. Incoming messages pass them in relay. Outgoing
-// ones pass checkDisk and checkOldEntries.
+// ones pass holdRemoval, checkDisk and checkOldEntries.
 //
 // It also repeats failed replication messages as long as this node leads. Raft itself would wait up
 // to 10 s after repeated failures, also when the follower is well again.
@@ -139,7 +139,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		return nil
 	}
 	for {
-		err := cmp.Or(t.checkDisk(), t.checkOldEntries(args))
+		err := cmp.Or(t.holdRemoval(id, args), t.checkDisk(), t.checkOldEntries(args))
 		if err == nil {
 			*resp = raft.AppendEntriesResponse{}
 			sent := time.Now()

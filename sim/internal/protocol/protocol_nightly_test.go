@@ -36,6 +36,7 @@ func TestEachRuleIsNeeded(t *testing.T) {
 		{removalIsRead, noMajority, bounds{losses: 1, movesB: 1}},
 		{madeWhenCommitted, noMajority, bounds{losses: 1, movesB: 2}},
 		{leadersStay, noMajority, bounds{losses: 1, movesB: 1}},
+		{removalIsHeld, oneUnreachable, bounds{movesB: 1}},
 		{learnersGrantAll, noMajority, bounds{losses: 1, movesB: 1}},
 		{unknownGetVotes, noMajority, bounds{losses: 1, movesB: 1}},
 	} {

@@ -87,7 +87,14 @@ func (s *state) propose(leader *node) {
 // sendLog brings the log of a member to the state of the leader's, by entries or by a snapshot.
 func (p *protocol) sendLog(s *state, n *node) bool {
 	leader := s.leader()
-	if leader == nil || n.last == leader.last || !p.answers(n, n.roles[leader.last]) {
+	if leader == nil || n.last == leader.last {
+		return false
+	}
+	r := n.roles[leader.last]
+	if r == 0 && n.last != blank && !p.keeps(removalIsHeld) {
+		r = n.roles[n.last]
+	}
+	if !p.answers(n, r) {
 		return false
 	}
 	n.last, n.current = leader.last, true

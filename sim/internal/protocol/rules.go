@@ -41,6 +41,7 @@ const (
 	removalIsRead        rule = "this configuration comes from a linearizable read"
 	madeWhenCommitted    rule = "a node gets a new replica when a configuration without its old one is committed"
 	leadersStay          rule = "a leader does not remove itself: it hands over first"
+	removalIsHeld        rule = "a member does not get the entry that removes it before the commit"
 	learnersGrantAll     rule = "a replica that is a learner in its own log votes for every candidate"
 	unknownGetVotes      rule = "a replica votes for a candidate that its own configuration does not know as a voter"
 )
