@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -37,6 +38,38 @@ func (d faultDrawer) drawAll() {
 		d.drawSwarm()
 	}
 	slices.SortStableFunc(s.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+	if d.defaults.Duration == 0 {
+		s.leaveTimeForCreation()
+	}
+}
+
+// initRetryTime is how long the client that creates the cluster may wait for a lost reply.
+const initRetryTime = Duration(3 * time.Second)
+
+// leaveTimeForCreation postpones the other faults, and the end, for as long as faults that aim at
+// the creation can delay it. The creation needs all nodes at once, so a chain of faults could
+// otherwise prevent it for the whole run.
+func (s *Schedule) leaveTimeForCreation() {
+	var delay Duration
+	for _, f := range s.Faults {
+		if f.aimsAtCreation() {
+			delay = max(delay, Duration(f.Again+1)*max(f.For, initRetryTime))
+		}
+	}
+	for i := range s.Faults {
+		if f := &s.Faults[i]; f.At > Duration(creationTime) {
+			f.At += delay
+		}
+	}
+	s.Duration += delay
+}
+
+func (f *Fault) aimsAtCreation() bool {
+	if f.On == nil {
+		return f.ID == "late-start"
+	}
+	// The two files are hardly written later.
+	return f.On.Match == "identity" || f.On.Match == "node.json" || strings.HasPrefix(f.On.Match, "init: ")
 }
 
 // times turns a number of faults in ten seconds into one for the whole run.
@@ -86,8 +119,7 @@ func (d faultDrawer) add(id string) *Fault {
 		return &f
 	}
 	f.ID, f.At = id, d.Share(0.15, 0.85)
-	// These files are hardly written after the cluster is created.
-	if id == "late-start" || f.On != nil && (f.On.Match == "identity" || f.On.Match == "node.json") {
+	if f.aimsAtCreation() {
 		f.At = 0
 	}
 	longest := d.Share(0.15, 0.45)

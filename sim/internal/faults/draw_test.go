@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/steps"
@@ -116,5 +117,28 @@ func TestPathsOfStepsExist(t *testing.T) {
 		if p := path.FindString(step.Signal); p != "" && !bytes.Contains(text, []byte(p+`"`)) {
 			t.Errorf("%s: the peer API has no path %s", step.Name, p)
 		}
+	}
+}
+
+// In seeds 25769 and 26312, a chain of faults kept the nodes from ever creating their cluster.
+func TestOtherFaultsWaitForADelayedCreation(t *testing.T) {
+	const second = schedule.Duration(time.Second)
+	delayed := map[string]int{}
+	for seed := range uint64(2000) {
+		s := schedule.Draw(seed, schedule.Defaults{Classes: ClassesOf(Tolerated), Topology: DrawTopology, Aimed: DrawAimed}, DrawFault)
+		for _, early := range s.Faults {
+			if early.ID != "late-start" && (early.On == nil || !strings.HasPrefix(early.On.Match, steps.Init+":")) {
+				continue
+			}
+			delayed[early.ID]++
+			for _, f := range s.Faults {
+				if f.At > second && f.At <= early.For {
+					t.Fatalf("seed %d: %s begins at %s, during %+v", seed, f.ID, f.At, early)
+				}
+			}
+		}
+	}
+	if delayed["late-start"] == 0 || len(delayed) < 2 {
+		t.Errorf("faults during the creation: %v", delayed)
 	}
 }
