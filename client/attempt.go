@@ -31,8 +31,11 @@ type request struct {
 	repeatable bool
 	needsBody  bool // a write whose reply has more to tell than its headers
 	longReply  bool // once the reply has begun, only Config.AttemptTimeout ends it
+	localView  bool // a node that is cut off answers it without an error, with what it knows
 	// nil: the body is read whole into reply.body
 	consume func(*http.Response, *watchdog.Watchdog) error
+	// nil, or reports whether a reply that consume has accepted had a failure in its body
+	failedInBody func() bool
 	// nil, or called after each attempt that may have taken effect
 	unknown func()
 	// nil, or called when there is a connection, before the body is read

@@ -35,7 +35,7 @@ func (c *Client) backup(ctx context.Context, query string, read func(io.Reader) 
 		failed = read(timeoutReader{response.Body, silence})
 		return nil // an error would make the client send the request again
 	}}
-	r.longReply = true
+	r.longReply, r.failedInBody = true, func() bool { return failed != nil }
 	if _, failure := c.doUnbounded(ctx, r); failure != nil {
 		return failure
 	}

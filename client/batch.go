@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/kvorum/kvorum/internal/watchdog"
 	"github.com/kvorum/kvorum/wire"
@@ -46,6 +47,7 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, li
 	}
 	r := batchRequest(body, writes(operations))
 	r.repeatable, r.consume, r.unknown = repeatableBatch(operations), b.consume, b.missing
+	r.failedInBody = func() bool { return slices.ContainsFunc(b.results, hasEndpointFailure) }
 	_, failure := c.do(ctx, r)
 	if !o.onlyThisCall {
 		b.includeEarlierCalls(given, failure)
@@ -54,6 +56,10 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, li
 		return b.results, failure
 	}
 	return b.results, nil
+}
+
+func hasEndpointFailure(result wire.BatchResult) bool {
+	return result.Problem != nil && mayBeEndpointFailure(result.Status)
 }
 
 func batchRequest(body []byte, write bool) *request {

@@ -38,14 +38,14 @@ func (c *Client) InitCluster(ctx context.Context) (wire.InitReply, error) {
 // ClusterStatus gives the state of all shards and replicas as one node sees it.
 func (c *Client) ClusterStatus(ctx context.Context) (wire.ClusterStatus, error) {
 	var status wire.ClusterStatus
-	r := &request{operation: "cluster status", method: http.MethodGet, path: "/v1/cluster"}
+	r := &request{operation: "cluster status", method: http.MethodGet, path: "/v1/cluster", localView: true}
 	return status, c.call(ctx, r, nil, &status)
 }
 
 // Table gives the slot table.
 func (c *Client) Table(ctx context.Context) (wire.Table, error) {
 	var table wire.Table
-	r := &request{operation: "slot table", method: http.MethodGet, path: "/v1/cluster/table"}
+	r := &request{operation: "slot table", method: http.MethodGet, path: "/v1/cluster/table", localView: true}
 	return table, c.call(ctx, r, nil, &table)
 }
 
@@ -66,7 +66,7 @@ func (c *Client) ChangeSettings(ctx context.Context, change wire.SettingsChange)
 // Plan says where replicas are, and how they and leaders will move by themselves.
 func (c *Client) Plan(ctx context.Context) (wire.PlacementPlan, error) {
 	var plan wire.PlacementPlan
-	r := &request{operation: "cluster plan", method: http.MethodGet, path: "/v1/cluster/plan"}
+	r := &request{operation: "cluster plan", method: http.MethodGet, path: "/v1/cluster/plan", localView: true}
 	return plan, c.call(ctx, r, nil, &plan)
 }
 

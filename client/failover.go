@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"slices"
@@ -28,7 +29,7 @@ func (c *Client) chooseEndpoint(ctx context.Context, r *request, endpoints []*ur
 		return 0
 	}
 	last := c.sender.probes.lastReply(endpoints[0])
-	if !last.IsZero() && (!r.write || time.Since(last) < writeTrust) {
+	if !last.IsZero() && !r.localView && (!r.write || time.Since(last) < writeTrust) {
 		return 0
 	}
 	best := c.sender.probes.best(ctx, endpoints)
@@ -80,6 +81,12 @@ func (c *Client) awaitHang(ctx context.Context, endpoints []*url.URL) bool {
 			return true
 		}
 	}
+}
+
+// mayBeEndpointFailure reports whether a failure with this status may be due to the endpoint. With
+// 0 or 2xx the reply was missing or incomplete. A shard is full at every endpoint.
+func mayBeEndpointFailure(status int) bool {
+	return status == 0 || status/100 == 2 || status/100 == 5 && status != http.StatusInsufficientStorage
 }
 
 // leave avoids an endpoint, and has it probed before it is used again.

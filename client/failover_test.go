@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"sync"
@@ -114,7 +115,7 @@ func TestSlowRepliesAreAwaited(t *testing.T) {
 		var calls sync.WaitGroup
 		for range 50 {
 			calls.Go(func() {
-				if _, err := c.ClusterStatus(t.Context()); err != nil {
+				if _, err := c.Tokens(t.Context()); err != nil {
 					t.Error(err)
 				}
 			})
@@ -154,4 +155,74 @@ func TestBegunBackupIsNotLeft(t *testing.T) {
 			t.Errorf("%d probes of another endpoint: %v", endpoints[1].probes.Load(), err)
 		}
 	})
+}
+
+// A node that is cut off from the others still replies, often with status 200 and the failure in
+// the body. Seed 26546 sent all its batches to such a node.
+func TestNextCallAvoidsAnEndpointThatFailed(t *testing.T) {
+	batch := func(ctx context.Context, c *Client) error {
+		return errorOf(c.Batch(ctx, []wire.BatchOperation{{Op: "put", Key: []byte("k")}}))
+	}
+	backup := func(ctx context.Context, c *Client) error {
+		return c.Backup(ctx, func(r io.Reader) error { return errorOf(io.ReadAll(r)) })
+	}
+	result := func(code wire.Code) http.HandlerFunc {
+		return value(fmt.Sprintf(`{"index":0,"status":%d,"outcome":%q,"problem":{"code":%q}}`+"\n"+`{"complete":true}`+"\n",
+			wire.Codes[code].Status, wire.Codes[code].Outcome, code))
+	}
+	cutOff := func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "9") }
+	for name, test := range map[string]struct {
+		call      func(context.Context, *Client) error
+		reply     http.HandlerFunc
+		isAvoided bool
+	}{
+		"batch without a leader":        {batch, result(wire.CodeNoLeader), true},
+		"batch with an unknown outcome": {batch, result(wire.CodeUnknownOutcome), true},
+		"batch that is cut off":         {batch, cutOff, true},
+		"backup that is cut off":        {backup, cutOff, true},
+		"put with an unknown outcome":   {put, problem(wire.CodeUnknownOutcome), true},
+		"batch with a false condition":  {batch, result(wire.CodePreconditionFailed), false},
+		"put beyond the quota":          {put, problem(wire.CodeMemoryQuota), false},
+		"whole backup":                  {backup, value("all"), false},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			memory, second := new(memnet.Network), new(fakeEndpoint)
+			first := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if !isProbe(r) {
+					test.reply(w, r)
+				}
+			})
+			c := connect(t, func(c *Config) { c.Dial = memory.Dial }, memory.Serve(t, "127.0.0.1", first).URL, memory.Serve(t, "127.0.0.1", second).URL)
+			if err := test.call(t.Context(), c); second.requests.Load() > 0 {
+				t.Fatalf("the first call was sent again: %v", err)
+			}
+			err := test.call(t.Context(), c)
+			if got := second.requests.Load() > 0; got != test.isAvoided {
+				t.Errorf("the next call went to the other endpoint: %t, want %t (%v)", got, test.isAvoided, err)
+			}
+		})
+	}
+}
+
+// A node that is cut off answers these calls with what it knew before. Commands that wait for a
+// split or a move would never see its end.
+func TestStateOfTheClusterComesFromAReadyEndpoint(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *Client) error{
+		"table":  func(ctx context.Context, c *Client) error { return errorOf(c.Table(ctx)) },
+		"plan":   func(ctx context.Context, c *Client) error { return errorOf(c.Plan(ctx)) },
+		"status": func(ctx context.Context, c *Client) error { return errorOf(c.ClusterStatus(ctx)) },
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			c, endpoints := threeEndpoints(t)
+			for i := range endpoints {
+				if err := call(t.Context(), c); err != nil || endpoints[i].requests.Load() != 1 {
+					t.Fatalf("endpoint %d did not get the call: %v", i, err)
+				}
+				endpoints[i].isNotReady.Store(true)
+			}
+			if err := call(t.Context(), c); err != nil {
+				t.Errorf("no answer when no endpoint is ready: %v", err)
+			}
+		})
+	}
 }

@@ -53,12 +53,16 @@ func (c *Client) doUnbounded(ctx context.Context, r *request) (*reply, *Error) {
 		mayRepeat := (!r.write || r.repeatable) && n+1 != c.config.Retry.MaxAttempts
 		result, failure := c.attemptMonitored(ctx, r, endpoints, mayRepeat)
 		if failure == nil {
-			c.routes.answered(r, endpoint, result.receipt)
+			if r.failedInBody != nil && r.failedInBody() {
+				c.leave(endpoint)
+			} else {
+				c.routes.answered(r, endpoint, result.receipt)
+			}
 			return result, nil
 		}
 		failure.Attempts = n + 1
 		c.routes.failed(failure)
-		if (failure.Status == 0 || failure.Status == http.StatusServiceUnavailable) && hadTime && ctx.Err() != context.Canceled {
+		if mayBeEndpointFailure(failure.Status) && hadTime && ctx.Err() != context.Canceled {
 			c.routes.avoid(endpoint) // or calls with a short deadline would never get to another one
 		}
 		final := past.prepareRetry(ctx, failedAttempt{
