@@ -29,7 +29,7 @@ func readDamage() map[string]class {
 	}
 	return map[string]class{
 		"read-flip": flip("when a node starts, it reads one wrong bit, once, from a snapshot or from identity.json; the file itself is correct",
-			Detectable, func(n *cluster.Node, what string) { n.Damage = what }, "snapshots", "snapshots", "snapshots", "identity.json"),
+			Detectable, func(n *cluster.Node, what string) { n.Damage = what }, "snapshots", "identity.json"),
 		// A node checks its log at the start and then reads it again. In the second read, a wrong
 		// bit in an entry is detected by a checksum, and the node ends. The pages of bbolt,
 		// the term and the vote have no checksum then. The last frame of the journal may look torn.
@@ -110,9 +110,17 @@ func restoreOldSector(image *disk.Disk, c disk.Call, p []byte, at int, sector in
 	return ""
 }
 
-// readsAtStart is about how many times a node reads its files when it starts. kvorum reads its log
-// three times to map it and once page by page.
-const readsAtStart = 4
+// readsAtStart is about how many times a node reads these files when it starts. If the number is
+// too high, most faults wait for a read that never comes.
+func readsAtStart(files string) float64 {
+	switch files {
+	case "identity.json":
+		return 1
+	case "snapshots": // to check it, and to restore it
+		return 2
+	}
+	return 4 // the log: three times to map it, and once page by page
+}
 
 // alterRead changes one read of the files that the mode names. Amount selects a byte among all that
 // are read at a start; the read with this byte is changed, or the next one for which change has an
@@ -125,7 +133,7 @@ func (inj *injection) alterRead(n *cluster.Node, change func(c disk.Call, p []by
 			total += e.Size
 		}
 	}
-	left, done := int64(inj.fault.Amount*readsAtStart*float64(total)), false
+	left, done := int64(inj.fault.Amount*readsAtStart(inj.fault.Mode)*float64(total)), false
 	alter := func(c disk.Call, p []byte) {
 		at := min(left, int64(len(p)))
 		if left -= at; done || at == int64(len(p)) || !inj.Topology.MayLoseDisk(n) {
