@@ -10,6 +10,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/bulk"
+	"github.com/kvorum/kvorum/internal/bulk/restore"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
@@ -126,32 +128,8 @@ func readBackup(p *program, in io.Reader, doing, done string, size int64) (*arch
 	if err != nil {
 		return nil, err
 	}
-	return r, readEntries(p, r, doing, done, size, func(wire.Entry) {})
+	return r, bulk.ReadEntries(r, newMeter(p.stderr, doing, done, size), func(wire.Entry) {})
 }
-
-// readEntries is readBackup after its first line. It calls each for every key.
-func readEntries(p *program, r *archive.Reader, doing, done string, size int64, each func(wire.Entry)) error {
-	meter := newMeter(p.stderr, doing, done, size)
-	state := func() progressState { return progressState{Stored: int64(r.Count()), Offset: r.Bytes()} }
-	defer func() { meter.end(state()) }()
-	for shown := time.Now(); ; {
-		entry, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		each(entry)
-		if time.Since(shown) > meterPause {
-			shown = time.Now()
-			meter.show(state())
-		}
-	}
-}
-
-// meterPause is the time between two updates of the progress display.
-const meterPause = 200 * time.Millisecond
 
 func describeBackup(out io.Writer, r *archive.Reader) error {
 	_, err := fmt.Fprintf(out, "%s of cluster %s as of %s, %s\n", counted(r.Count(), "key"), r.Header.Cluster, r.Header.Time.Format(time.RFC3339), byteSize(r.Bytes()))
@@ -175,7 +153,7 @@ func (c *backupVerifyCmd) Run(p *program) error {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
 	if r.Header.HighestRevision > wire.MaxBaseRevision-store.RestoreStep {
-		return fmt.Errorf("%s is undamaged, but cannot be restored: %w", c.File, errRevisionsTooHigh)
+		return fmt.Errorf("%s is undamaged, but cannot be restored: %w", c.File, restore.ErrRevisionsTooHigh)
 	}
 	if r.Header.Loss.IsPartial() {
 		return errors.Join(describeBackup(p.stdout, r), fmt.Errorf("%s is undamaged, but partial: only 'kvorum restore --partial' takes it", c.File))

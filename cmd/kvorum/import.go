@@ -1,20 +1,13 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"os"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/bulk/importer"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type importCmd struct {
@@ -44,11 +37,11 @@ func (c *importCmd) Run(p *program) error {
 	if c.Parallel < 1 || c.Parallel > 1000 || c.Batch < 1 || c.Batch > 10000 {
 		return cli.Usagef("--parallel goes from 1 to 1000, --batch from 1 to 10000")
 	}
-	state, err := loadProgress(c.Progress, c.Lines, c.Parallel)
+	state, err := importer.LoadState(c.Progress, c.Lines, c.Parallel)
 	if err != nil {
 		return err
 	}
-	kv, err := c.open(state.requireCluster)
+	kv, err := c.open(state.RequireCluster)
 	if err != nil {
 		return err
 	}
@@ -58,20 +51,23 @@ func (c *importCmd) Run(p *program) error {
 		return err
 	}
 	defer in.Close()
-	if err := state.checkCluster(p.ctx, kv, c.Progress); err != nil {
-		return err
-	}
-	source := newSource(in, c.Lines)
-	if err := source.resume(state); err != nil {
+	job, err := importer.NewJob(p.ctx, kv, in, state, importer.Options{
+		Lines:           c.Lines,
+		Progress:        c.Progress,
+		Parallel:        c.Parallel,
+		Batch:           c.Batch,
+		RetryFor:        c.RetryFor,
+		IdempotencyKeys: c.IdempotencyKeys,
+	})
+	if err != nil {
 		return err
 	}
 	if state.Line > 0 {
 		fmt.Fprintf(p.stderr, "going on after line %d, as %s says\n", state.Line, c.Progress)
 	}
-	job := &importJob{cmd: c, id: state.ImportID, lanes: state.Lanes, kv: kv, source: source, tracker: newTracker(state), meter: newMeter(p.stderr, "importing", "lines stored", size), stderr: p.stderr}
 	started := time.Now()
-	failure := job.run(p.ctx)
-	return c.report(p, job.tracker.state(), state, time.Since(started), failure)
+	failure := job.Run(p.ctx, newMeter(p.stderr, "importing", "lines stored", size))
+	return c.report(p, job.State(), state, time.Since(started), failure)
 }
 
 // openInput opens a file, or standard input for -. The size is -1 if it is not known.
@@ -91,7 +87,7 @@ func openInput(p *program, path string) (in io.ReadCloser, size int64, err error
 }
 
 // report prints the counts on standard output and returns what went wrong as the error.
-func (c *importCmd) report(p *program, now, before progressState, took time.Duration, failure error) error {
+func (c *importCmd) report(p *program, now, before importer.State, took time.Duration, failure error) error {
 	stored, refused := now.Stored-before.Stored, now.Refused-before.Refused
 	fmt.Fprintf(p.stdout, "%s stored in %s (%.0f/s), %d refused", counted(stored, "line"), took.Round(10*time.Millisecond), float64(stored)/took.Seconds(), refused)
 	if before.Line > 0 {
@@ -108,142 +104,3 @@ func (c *importCmd) report(p *program, now, before progressState, took time.Dura
 	}
 	return nil
 }
-
-// importJob is one run of the command. Its goroutines end before run returns.
-type importJob struct {
-	cmd            *importCmd
-	id             string
-	lanes          int
-	kv             *client.Client
-	source         *source
-	tracker        *tracker
-	meter          progressMeter
-	stderr         io.Writer
-	unknownOutcome atomic.Bool        // an interrupted batch has lines whose outcome is unknown
-	mu             sync.Mutex         // guards stderr and what follows
-	told           int                // number of refused lines so far
-	waits          map[wire.Code]bool // reasons for waiting that were already printed
-}
-
-func (j *importJob) run(outside context.Context) error {
-	ctx, cancel := context.WithCancelCause(outside)
-	defer cancel(nil)
-	queues := make([]chan importLine, j.cmd.Parallel)
-	var workers sync.WaitGroup
-	for i := range queues {
-		queues[i] = make(chan importLine, 64)
-		workers.Go(func() {
-			w := importWorker{job: j, lines: queues[i]}
-			if err := w.run(ctx); err != nil {
-				cancel(err)
-			}
-		})
-	}
-	watching := make(chan struct{})
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		if err := j.watch(watching); err != nil {
-			cancel(err)
-		}
-	})
-	readError := j.feed(ctx, queues)
-	for _, queue := range queues {
-		close(queue)
-	}
-	workers.Wait()
-	close(watching)
-	watcher.Wait()
-	j.meter.end(j.tracker.state())
-	saved := j.save()
-	if cause := context.Cause(ctx); cause != nil {
-		if outside.Err() != nil {
-			cause = stopped{"interrupted: " + cause.Error(), j.unknownOutcome.Load()}
-		}
-		return errors.Join(cause, saved) // readError only repeats the cause
-	}
-	return errors.Join(readError, saved)
-}
-
-// feed gives each line to the worker of its lane, so that lines of one key stay in order. One
-// worker can have several lanes.
-func (j *importJob) feed(ctx context.Context, queues []chan importLine) error {
-	for {
-		line, err := j.source.next()
-		var bad *badLine
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case errors.As(err, &bad):
-			j.refuse(line, bad.Error())
-			j.tracker.done(j.tracker.add(line), true)
-			continue
-		case err != nil:
-			return err
-		}
-		hash := fnv.New32a()
-		_, _ = hash.Write(line.key) // never fails
-		line.lane = int(hash.Sum32() % uint32(j.lanes))
-		line.sequence = j.tracker.add(line)
-		select {
-		case queues[line.lane%len(queues)] <- line:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// watch shows and saves the progress until the job has ended.
-func (j *importJob) watch(over <-chan struct{}) error {
-	ticker := time.NewTicker(200 * time.Millisecond)
-	defer ticker.Stop()
-	for n := 1; ; n++ {
-		select {
-		case <-over:
-			return nil
-		case <-ticker.C:
-		}
-		j.mu.Lock()
-		j.meter.show(j.tracker.state())
-		j.mu.Unlock()
-		if n%5 == 0 {
-			if err := j.save(); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-func (j *importJob) save() error {
-	if j.cmd.Progress == "" {
-		return nil
-	}
-	state := j.tracker.state()
-	state.ClusterID = cmp.Or(state.ClusterID, j.kv.ClusterID())
-	size, sum := j.source.headSum(state.Offset)
-	return state.save(j.cmd.Progress, size, sum)
-}
-
-// refuse reports a line that will never be stored. After ten reports it only counts.
-func (j *importJob) refuse(line importLine, reason string) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.told++
-	switch {
-	case j.told <= 10:
-		j.meter.say(fmt.Sprintf("line %d refused: %s", line.number, reason))
-	case j.told == 11:
-		j.meter.say("more lines are refused; they are only counted")
-	}
-}
-
-// stopped is the reason why an import ended early. unknown is set if lines were sent and not
-// answered.
-type stopped struct {
-	reason  string
-	unknown bool
-}
-
-func (s stopped) Error() string { return s.reason }
-
-// Is lets exitCode recognize an unknown outcome.
-func (s stopped) Is(target error) bool { return s.unknown && target == client.ErrUnknownOutcome }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/bulk/importer"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -188,7 +189,7 @@ func TestImportResumesWithoutRepeating(t *testing.T) {
 	}
 }
 
-func readProgress(t *testing.T, path string) (state progressState) {
+func readProgress(t *testing.T, path string) (state importer.State) {
 	t.Helper()
 	raw, err := os.ReadFile(path)
 	if err != nil {

@@ -11,25 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/wire"
 )
-
-// TestImportResumedLateUsesNewKeys resumes an import after more than five minutes. It must use new
-// idempotency keys.
-func TestImportResumedLateUsesNewKeys(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "progress")
-	state := progressState{ImportID: "old", Lanes: 5, Line: 3, Offset: 30}
-	for age, same := range map[time.Duration]bool{time.Minute: true, 6 * time.Minute: false, -time.Hour: false} {
-		state.Since = time.Now().Add(-age)
-		if err := state.save(path, 30, "sum"); err != nil {
-			t.Fatal(err)
-		}
-		loaded, err := loadProgress(path, false, 8)
-		if err != nil || (loaded.ImportID == "old") != same || (loaded.Lanes == 5) != same || loaded.Line != 3 {
-			t.Errorf("%s: %+v, %v", age, loaded, err)
-		}
-	}
-}
 
 func TestImportRefusesAnotherFile(t *testing.T) {
 	t.Parallel()
@@ -172,7 +156,7 @@ func (u *untilSaid) Write(p []byte) (int, error) {
 func TestLargeValueIsImportedAlone(t *testing.T) {
 	t.Parallel()
 	s, url := newFakeStore(t)
-	large := strings.Repeat("v", importBatchBytes+1)
+	large := strings.Repeat("v", bulk.BatchBytes+1)
 	in := `{"key":"a","value":"1"}` + "\n" + `{"key":"large","value":"` + large + `"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
 	if stdout, stderr, code := kvorum(t, in, "import", "-", "--parallel=1", "--endpoint", url); code != exitOK {
 		t.Fatal(stdout, stderr, code)

@@ -7,21 +7,15 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
+	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/internal/node/nodelog"
 )
-
-// progressMeter shows how far an import, a backup or a restore is.
-type progressMeter interface {
-	show(progressState)
-	say(text string) // a line of its own
-	end(progressState)
-}
 
 // newMeter returns a progress bar on a terminal, else one that prints a plain line every few
 // seconds. doing is a text such as "importing", done one such as "lines stored". size is the size
 // of the file in bytes, or -1 if unknown. The work never waits for the output: if the terminal is
 // stopped or nobody reads the pipe, some progress lines are lost.
-func newMeter(w io.Writer, doing, done string, size int64) progressMeter {
+func newMeter(w io.Writer, doing, done string, size int64) bulk.Meter {
 	progress := nodelog.NewWriter(w, func(uint64) []byte { return nil }, nil)
 	if !isTerminal(w) {
 		return &plainMeter{w: w, done: done, progress: progress, size: size, started: time.Now(), last: time.Now()}
@@ -44,18 +38,18 @@ type barMeter struct {
 	bar      *progressbar.ProgressBar
 }
 
-func (m *barMeter) show(s progressState) {
-	m.bar.Describe(fmt.Sprintf("%d %s", s.Stored, m.done))
-	_ = m.bar.Set64(s.Offset) // a file that grows past its size: the bar stays full
+func (m *barMeter) Show(stored, offset int64) {
+	m.bar.Describe(fmt.Sprintf("%d %s", stored, m.done))
+	_ = m.bar.Set64(offset) // a file that grows past its size: the bar stays full
 }
 
-func (m *barMeter) say(text string) {
+func (m *barMeter) Say(text string) {
 	_ = m.bar.Clear()
 	fmt.Fprintln(m.w, text)
 }
 
-func (m *barMeter) end(s progressState) {
-	m.show(s)
+func (m *barMeter) End(stored, offset int64) {
+	m.Show(stored, offset)
 	_ = m.bar.Exit()
 	fmt.Fprintln(m.progress)
 	m.progress.Close(flushTime)
@@ -72,17 +66,17 @@ type plainMeter struct {
 	started, last time.Time
 }
 
-func (m *plainMeter) show(s progressState) {
+func (m *plainMeter) Show(stored, offset int64) {
 	if time.Since(m.last) < plainEvery {
 		return
 	}
 	m.last = time.Now()
 	share := ""
 	if m.size > 0 {
-		share = fmt.Sprintf(" of %s (%d %%)", byteSize(m.size), min(100, 100*s.Offset/m.size))
+		share = fmt.Sprintf(" of %s (%d %%)", byteSize(m.size), min(100, 100*offset/m.size))
 	}
-	fmt.Fprintf(m.progress, "%d %s, %s%s after %s\n", s.Stored, m.done, byteSize(s.Offset), share, time.Since(m.started).Round(time.Second))
+	fmt.Fprintf(m.progress, "%d %s, %s%s after %s\n", stored, m.done, byteSize(offset), share, time.Since(m.started).Round(time.Second))
 }
 
-func (m *plainMeter) say(text string)   { fmt.Fprintln(m.w, text) }
-func (m *plainMeter) end(progressState) { m.progress.Close(flushTime) }
+func (m *plainMeter) Say(text string) { fmt.Fprintln(m.w, text) }
+func (m *plainMeter) End(_, _ int64)  { m.progress.Close(flushTime) }

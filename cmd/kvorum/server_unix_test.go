@@ -279,9 +279,9 @@ func TestImportDoesNotWaitForItsProgressOutput(t *testing.T) {
 		m, _ := newMeter(stderr, "importing", "lines stored", -1).(*plainMeter)
 		for range 3 {
 			<-time.After(plainEvery)
-			m.show(progressState{})
+			m.Show(0, 0)
 		}
-		m.end(progressState{})
+		m.End(0, 0)
 		_ = reader.Close()
 	})
 }

@@ -55,13 +55,14 @@ func importRules() map[string]importRule {
 		"kvorumtest":            {[]string{"client", "embedded"}, none},
 		"internal/history":      {[]string{"internal/await", "internal/kv"}, none},
 		// on top of what every client can do
+		"internal/bulk":             {[]string{"client", "internal/archive", "internal/atomicfile", "internal/await", "store", "wire"}, none},
 		"client/internal/namespace": {none, none},
 		"client/lease":              {[]string{"client", "wire"}, none},
 		"client/lock":               {[]string{"client", "client/internal/namespace", "wire"}, none},
 		"client/election":           {[]string{"client", "client/internal/namespace", "client/lock", "wire"}, none},
 		"client/queue":              {[]string{"client", "client/internal/namespace", "client/lock", "wire"}, none},
 		"examples":                  {[]string{"client", "client/lease", "client/queue", "wire"}, none},
-		"cmd/kvorum":                {[]string{"internal/await", "store", "internal/access", "internal/archive", "internal/diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "internal/node", "internal/node/nodelog", "client", "client/lock", "wire", "internal/network"}, []string{"github.com/alecthomas/kong", "github.com/dustin/go-humanize", "github.com/prometheus/client_golang", "github.com/schollz/progressbar", "go.yaml.in/yaml/v4", "golang.org/x/sys", "golang.org/x/term"}},
+		"cmd/kvorum":                {[]string{"internal/await", "internal/bulk", "internal/bulk/importer", "internal/bulk/restore", "store", "internal/access", "internal/archive", "internal/diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "internal/node", "internal/node/nodelog", "client", "client/lock", "wire", "internal/network"}, []string{"github.com/alecthomas/kong", "github.com/dustin/go-humanize", "github.com/prometheus/client_golang", "github.com/schollz/progressbar", "go.yaml.in/yaml/v4", "golang.org/x/sys", "golang.org/x/term"}},
 		"cmd/lincheck":              {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, []string{"github.com/schollz/progressbar", "golang.org/x/term"}},
 		"linearizability":           {none, []string{"github.com/anishathalye/porcupine"}},
 		// it shares the file formats

@@ -1,4 +1,4 @@
-package main
+package importer
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -18,10 +19,10 @@ const explainWaitAfter = 2 * time.Second
 // with such an error. An import continues, because the restart of a node should not stop the import
 // of a long file. result is a result that requires a retry. err is the error of the whole request,
 // if it failed. since is the time since the last line was stored.
-func (j *importJob) sayWhyItWaits(ctx context.Context, result wire.BatchResult, err error, since time.Duration) {
+func (j *Job) sayWhyItWaits(ctx context.Context, result wire.BatchResult, err error, since time.Duration) {
 	code, reason, lasting := wire.Code(""), "", false
 	if result.Problem != nil {
-		code, reason = result.Problem.Code, detailOf(result)
+		code, reason = result.Problem.Code, bulk.DetailOf(result)
 	}
 	var e *client.Error
 	if errors.As(err, &e) {
@@ -47,6 +48,6 @@ func (j *importJob) sayWhyItWaits(ctx context.Context, result wire.BatchResult, 
 			j.waits = map[wire.Code]bool{}
 		}
 		j.waits[code] = true
-		j.meter.say(fmt.Sprintf("%s; trying again until nothing could be stored for %s", reason, j.cmd.RetryFor))
+		j.meter.Say(fmt.Sprintf("%s; trying again until nothing could be stored for %s", reason, j.options.RetryFor))
 	}
 }

@@ -1,24 +1,20 @@
-package main
+package importer
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/wire"
 )
 
 const (
 	// importLinger is how long a batch that is not full waits for another line.
 	importLinger = 2 * time.Millisecond
-	// importBatchBytes limits the keys and values of one batch. JSON escaping can make them six
-	// times as large.
-	importBatchBytes = 2 << 20
 	// ownKeysFor is how long each line gets its own idempotency key after the servers had no space
 	// for the sequenced key of a lane.
 	ownKeysFor = 10 * time.Second
@@ -28,7 +24,7 @@ const (
 // next batch is sent only after the previous one is done. So the lines of one key are stored in
 // order, even if some must be sent again.
 type importWorker struct {
-	job     *importJob
+	job     *Job
 	lines   <-chan importLine
 	held    *importLine // already read, but did not fit into the previous batch
 	unknown bool        // a line of the current batch was sent and not answered
@@ -58,13 +54,13 @@ func (w *importWorker) collect(ctx context.Context) (batch []importLine, open bo
 	size, keys := 0, map[string]bool{}
 	take := func(line importLine) (full bool) {
 		size += len(line.key) + len(line.value)
-		if keys[string(line.key)] || (len(batch) > 0 && size > importBatchBytes) {
+		if keys[string(line.key)] || (len(batch) > 0 && size > bulk.BatchBytes) {
 			w.held = &line
 			return true
 		}
 		keys[string(line.key)] = true
 		batch = append(batch, line)
-		return len(batch) >= w.job.cmd.Batch
+		return len(batch) >= w.job.options.Batch
 	}
 	if w.held != nil {
 		held := *w.held
@@ -101,7 +97,7 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 	progress := time.Now()
 	for round := 0; ; round++ {
 		results, err := w.send(ctx, left)
-		if tooMuch(err) {
+		if bulk.TooMuch(err) {
 			if half := len(left) / 2; half > 0 {
 				if err := w.store(ctx, left[:half]); err != nil || ctx.Err() != nil {
 					return err
@@ -110,7 +106,7 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 			}
 			results, err = w.sendOne(ctx, left[0])
 		}
-		if isPermanent(err) {
+		if bulk.IsPermanent(err) {
 			return stopped{err.Error(), w.unknown}
 		}
 		again, cause := w.sortResults(left, results)
@@ -128,14 +124,14 @@ func (w *importWorker) store(ctx context.Context, left []importLine) error {
 			return nil
 		}
 		w.job.sayWhyItWaits(ctx, cause, err, time.Since(progress))
-		if time.Since(progress) > w.job.cmd.RetryFor {
-			reason := detailOf(cause)
+		if time.Since(progress) > w.job.options.RetryFor {
+			reason := bulk.DetailOf(cause)
 			if err != nil {
 				reason = err.Error()
 			}
-			return stopped{fmt.Sprintf("nothing could be stored for %s: %s", w.job.cmd.RetryFor, reason), w.unknown}
+			return stopped{fmt.Sprintf("nothing could be stored for %s: %s", w.job.options.RetryFor, reason), w.unknown}
 		}
-		backOff(ctx, round)
+		bulk.BackOff(ctx, round)
 	}
 }
 
@@ -148,8 +144,8 @@ func (w *importWorker) sortResults(lines []importLine, results []wire.BatchResul
 		switch {
 		case r.Outcome == wire.Applied, r.Problem != nil && r.Problem.Code == wire.CodeIdempotencyPassed:
 			w.job.tracker.done(line.sequence, false)
-		case r.Outcome == wire.NotApplied && isRefused(r.Status):
-			w.job.refuse(line, detailOf(r))
+		case r.Outcome == wire.NotApplied && bulk.IsRefused(r.Status):
+			w.job.refuse(line, bulk.DetailOf(r))
 			w.job.tracker.done(line.sequence, true)
 		default:
 			repeated := w.repeat(line, r)
@@ -181,51 +177,16 @@ func (w *importWorker) repeat(line importLine, r wire.BatchResult) importLine {
 	return line
 }
 
-func isRefused(status int) bool {
-	switch status {
-	case http.StatusBadRequest, http.StatusPreconditionFailed, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusUnprocessableEntity:
-		return true
-	}
-	return false
-}
-
-// isPermanent reports whether retrying the request is useless, because the other side is not kvorum
-// or does not accept our requests.
-func isPermanent(err error) bool {
-	var e *client.Error
-	if !errors.As(err, &e) {
-		return false
-	}
-	switch e.Status {
-	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed:
-		return true
-	}
-	return false
-}
-
-// tooMuch reports whether the node, or a proxy, refused the request because it is too large.
-func tooMuch(err error) bool {
-	var e *client.Error
-	return errors.As(err, &e) && e.Status == http.StatusRequestEntityTooLarge
-}
-
-func detailOf(r wire.BatchResult) string {
-	if r.Problem == nil {
-		return "no answer"
-	}
-	return strconv.Itoa(r.Status) + " " + string(r.Problem.Code) + ": " + r.Problem.Detail
-}
-
 // send stores lines with one request. A large value is sent alone by PUT, which allows the largest
 // values.
 func (w *importWorker) send(ctx context.Context, lines []importLine) ([]wire.BatchResult, error) {
-	if len(lines) == 1 && len(lines[0].value) > importBatchBytes {
+	if len(lines) == 1 && len(lines[0].value) > bulk.BatchBytes {
 		return w.sendOne(ctx, lines[0])
 	}
 	operations := make([]wire.BatchOperation, len(lines))
 	for i, line := range lines {
 		operations[i] = wire.BatchOperation{Op: "put", Key: line.key, Value: line.value, TTL: line.ttl, ExpiresAt: line.deadline}
-		if w.job.cmd.IdempotencyKeys {
+		if w.job.options.IdempotencyKeys {
 			operations[i].IdempotencyKey, operations[i].IdempotencyNumber = w.idempotencyKey(line)
 		}
 	}
@@ -234,7 +195,7 @@ func (w *importWorker) send(ctx context.Context, lines []importLine) ([]wire.Bat
 
 func (w *importWorker) sendOne(ctx context.Context, line importLine) ([]wire.BatchResult, error) {
 	var options []client.Option
-	if w.job.cmd.IdempotencyKeys {
+	if w.job.options.IdempotencyKeys {
 		line.ownKey = true // a single PUT takes no number
 		key, _ := w.idempotencyKey(line)
 		options = append(options, client.IdempotencyKey(key), client.OnlyThisCall())
@@ -262,16 +223,4 @@ func (w *importWorker) idempotencyKey(line importLine) (key string, number uint6
 		return key + "-" + strconv.FormatInt(line.number, 10), 0
 	}
 	return key, uint64(line.number)
-}
-
-// backOff waits before a batch is sent again, or until ctx ends. The wait is random, and its mean
-// grows from 50 ms to 2 s with the number of rounds without progress.
-func backOff(ctx context.Context, round int) {
-	d := min(2*time.Second, 50*time.Millisecond<<min(round, 6))
-	timer := time.NewTimer(d/2 + rand.N(d))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

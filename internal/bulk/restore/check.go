@@ -1,6 +1,7 @@
-package main
+package restore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,16 +9,17 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/wire"
 )
 
 // checkUndisturbed returns an error if a client has written to the cluster since the restore began.
 // The servers refuse to restore a key into a shard that a client wrote to, but no key may have been
 // left for that shard. It also refuses to be prepared again.
-func (j *restoreJob) checkUndisturbed(p *program) error {
-	err := j.kv.PrepareRestore(p.ctx, j.baseRevision)
+func (j *Job) checkUndisturbed(ctx context.Context) error {
+	err := j.kv.PrepareRestore(ctx, j.baseRevision)
 	if errors.Is(err, client.ErrConflict) {
-		return fmt.Errorf("a client wrote to the cluster during the restore (%s): restore into a new cluster", j.describeWrites(p))
+		return fmt.Errorf("a client wrote to the cluster during the restore (%s): restore into a new cluster", j.describeWrites(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("all keys are stored, but it is unknown whether a client wrote meanwhile; run the same command again to find out: %w", err)
@@ -26,20 +28,20 @@ func (j *restoreJob) checkUndisturbed(p *program) error {
 }
 
 // describeWrites reads all keys of the cluster and tells which ones clients have written.
-func (j *restoreJob) describeWrites(p *program) string {
+func (j *Job) describeWrites(ctx context.Context) string {
 	var written []string // the first few
 	count := 0
-	err := j.kv.Backup(p.ctx, func(in io.Reader) error {
+	err := j.kv.Backup(ctx, func(in io.Reader) error {
 		now, err := archive.NewReader(in)
 		if err != nil {
 			return err
 		}
-		return readEntries(p, now, "looking for other writes", "keys checked", -1, func(entry wire.Entry) {
+		return bulk.ReadEntries(now, j.options.NewMeter("looking for other writes", "keys checked", -1), func(entry wire.Entry) {
 			if entry.Revision <= j.baseRevision {
 				return
 			}
 			if count++; count <= 3 {
-				written = append(written, printable(string(entry.Key), isTerminal(p.stderr)))
+				written = append(written, j.options.Printable(string(entry.Key)))
 			}
 		})
 	})

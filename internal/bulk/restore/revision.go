@@ -1,4 +1,4 @@
-package main
+package restore
 
 import (
 	"context"
@@ -20,7 +20,8 @@ import (
 // toleratedClockSkew is how far the time of a backup may be ahead of this machine's clock.
 const toleratedClockSkew = time.Minute
 
-var errRevisionsTooHigh = errors.New("revisions would get too high for JavaScript: give a lower --revisions-above, or move the keys with 'kvorum import', which gives new revisions")
+// ErrRevisionsTooHigh means that new revisions would exceed wire.MaxBaseRevision.
+var ErrRevisionsTooHigh = errors.New("revisions would get too high for JavaScript: give a lower --revisions-above, or move the keys with 'kvorum import', which gives new revisions")
 
 // baseRevisionFor returns the revision from which the restored cluster counts. above is the
 // operator's lower bound; 0: none. The lowest bits come from the backup's checksum, so that an
@@ -37,7 +38,7 @@ func baseRevisionFor(header *archive.Header, sha256 string, now time.Time, above
 	}
 	lowest := max(clock, above, header.HighestRevision)
 	if lowest > limit {
-		return 0, errRevisionsTooHigh
+		return 0, ErrRevisionsTooHigh
 	}
 	if above == 0 && (clock <= header.HighestRevision || now.Add(toleratedClockSkew).Before(header.Time)) {
 		return 0, fmt.Errorf("this machine's clock (%s) does not fit the backup (%s, revisions up to %d), so fencing tokens could repeat: correct the clock, or give --revisions-above; nothing was restored",

@@ -1,4 +1,4 @@
-package main
+package importer
 
 import (
 	"bufio"
@@ -57,7 +57,7 @@ func newSource(in io.Reader, asLines bool) *source {
 }
 
 // resume skips what an earlier run has stored. It first checks that the file is the same.
-func (s *source) resume(state progressState) error {
+func (s *source) resume(state State) error {
 	if state.Offset == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package importer
 
 import (
 	"errors"
@@ -54,7 +54,7 @@ func FuzzSource(f *testing.F) {
 	f.Add("\r\n\r\n\xff\x00", true)
 	f.Fuzz(func(t *testing.T, text string, asLines bool) {
 		s := newSource(strings.NewReader(text), asLines)
-		var state progressState
+		var state State
 		for {
 			line, err := s.next()
 			var bad *badLine

@@ -1,4 +1,4 @@
-package main
+package importer
 
 import (
 	"context"
@@ -22,9 +22,9 @@ import (
 // the file. So the resumed import then uses new idempotency keys.
 const sameKeysFor = 5 * time.Minute
 
-// progressState is the progress file: all lines up to Line, which end at Offset, are stored or were
+// State is the progress file: all lines up to Line, which end at Offset, are stored or were
 // refused for good.
-type progressState struct {
+type State struct {
 	ImportID  string    `json:"import_id"`
 	ClusterID string    `json:"cluster_id"` // has the lines; "": none has answered
 	Lanes     int       `json:"lanes"`      // see importLine
@@ -38,10 +38,10 @@ type progressState struct {
 	HeadSum   string    `json:"head_sha256"`
 }
 
-// loadProgress reads a progress file. Without a file or a path it returns the state of a new import
+// LoadState reads a progress file. Without a file or a path it returns the state of a new import
 // with the given number of lanes.
-func loadProgress(path string, asLines bool, lanes int) (progressState, error) {
-	fresh := progressState{ImportID: client.NewIdempotencyKey()[:16], Lanes: lanes, AsLines: asLines}
+func LoadState(path string, asLines bool, lanes int) (State, error) {
+	fresh := State{ImportID: client.NewIdempotencyKey()[:16], Lanes: lanes, AsLines: asLines}
 	if path == "" {
 		return fresh, nil
 	}
@@ -49,7 +49,7 @@ func loadProgress(path string, asLines bool, lanes int) (progressState, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return fresh, nil
 	}
-	var state progressState
+	var state State
 	if err == nil {
 		err = json.Unmarshal(raw, &state)
 	}
@@ -67,8 +67,8 @@ func loadProgress(path string, asLines bool, lanes int) (progressState, error) {
 	return state, nil
 }
 
-// requireCluster makes other clusters refuse the rest of the import.
-func (s progressState) requireCluster(config *client.Config) {
+// RequireCluster makes other clusters refuse the rest of the import.
+func (s State) RequireCluster(config *client.Config) {
 	if s.ClusterID == "" {
 		return
 	}
@@ -79,7 +79,7 @@ func (s progressState) requireCluster(config *client.Config) {
 }
 
 // checkCluster tells at once of another cluster, also if no line is left. Any request shows it.
-func (s progressState) checkCluster(ctx context.Context, kv *client.Client, path string) error {
+func (s State) checkCluster(ctx context.Context, kv *client.Client, path string) error {
 	if s.ClusterID == "" {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (s progressState) checkCluster(ctx context.Context, kv *client.Client, path
 }
 
 // save replaces the progress file atomically.
-func (s progressState) save(path string, headBytes int64, headSum string) error {
+func (s State) save(path string, headBytes int64, headSum string) error {
 	s.HeadBytes, s.HeadSum = headBytes, headSum
 	raw, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
@@ -106,7 +106,7 @@ func (s progressState) save(path string, headBytes int64, headSum string) error 
 // tracker records which lines are done, and up to which line all are done.
 type tracker struct {
 	mu      sync.Mutex
-	current progressState
+	current State
 	marks   []mark // lines from the first that is not done
 	first   uint64 // sequence of marks[0]
 }
@@ -117,7 +117,7 @@ type mark struct {
 	done, refused bool
 }
 
-func newTracker(start progressState) *tracker { return &tracker{current: start} }
+func newTracker(start State) *tracker { return &tracker{current: start} }
 
 // add adds the next line of the file and returns its sequence number.
 func (t *tracker) add(line importLine) uint64 {
@@ -147,7 +147,7 @@ func (t *tracker) done(sequence uint64, refused bool) {
 }
 
 // state is what may be written to the progress file now.
-func (t *tracker) state() progressState {
+func (t *tracker) state() State {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	state := t.current

@@ -1,0 +1,64 @@
+// Package bulk has what an import and a restore both need to store many keys through the client:
+// the rules for sending a batch again, and the reporting of progress.
+package bulk
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/wire"
+)
+
+// BatchBytes limits the keys and values of one batch. JSON escaping can make them six
+// times as large.
+const BatchBytes = 2 << 20
+
+// IsRefused reports whether the status of an operation means that it will never be stored.
+func IsRefused(status int) bool {
+	switch status {
+	case http.StatusBadRequest, http.StatusPreconditionFailed, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusUnprocessableEntity:
+		return true
+	}
+	return false
+}
+
+// IsPermanent reports whether retrying the request is useless, because the other side is not kvorum
+// or does not accept our requests.
+func IsPermanent(err error) bool {
+	var e *client.Error
+	if !errors.As(err, &e) {
+		return false
+	}
+	switch e.Status {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed:
+		return true
+	}
+	return false
+}
+
+// TooMuch reports whether the node, or a proxy, refused the request because it is too large.
+func TooMuch(err error) bool {
+	var e *client.Error
+	return errors.As(err, &e) && e.Status == http.StatusRequestEntityTooLarge
+}
+
+// DetailOf describes why an operation of a batch was not applied.
+func DetailOf(r wire.BatchResult) string {
+	if r.Problem == nil {
+		return "no answer"
+	}
+	return strconv.Itoa(r.Status) + " " + string(r.Problem.Code) + ": " + r.Problem.Detail
+}
+
+// BackOff waits before a batch is sent again, or until ctx ends. The wait is random, and its mean
+// grows from 50 ms to 2 s with the number of rounds without progress.
+func BackOff(ctx context.Context, round int) {
+	d := min(2*time.Second, 50*time.Millisecond<<min(round, 6))
+	await.Sleep(ctx, d/2+rand.N(d))
+}
