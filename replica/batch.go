@@ -65,6 +65,8 @@ type batchRun struct {
 	// These are nil in an auto-batch.
 	readKeys map[string]bool     // the keys of gets
 	numbers  map[sequence]uint64 // the last number of each sequence
+	// noOps has the commands of the writes that wait for the read, by position in the batch.
+	noOps map[int]store.Command
 }
 
 // sequence names the writes with rising numbers under one idempotency key in one slot.
@@ -128,6 +130,7 @@ func (b *batchRun) sendAlone(at int, reason string) {
 // first, so that no get sees a later write.
 func (b *batchRun) runInOrder(ctx context.Context) {
 	b.readKeys, b.numbers = map[string]bool{}, map[sequence]uint64{}
+	b.noOps = map[int]store.Command{}
 	for i, req := range b.requests {
 		if ctx.Err() != nil {
 			b.results[i].Err = wire.Errorf(wire.CodeOverloaded, "the batch's time was up before this operation was started: send it again, in a smaller batch")
@@ -136,8 +139,12 @@ func (b *batchRun) runInOrder(ctx context.Context) {
 		if !req.Operation.Reads() && b.readKeys[string(req.Key)] {
 			b.endPhase(ctx)
 		}
-		if proposed := b.start(ctx, i, b.nextCommand(req)); !proposed {
+		command := b.nextCommand(req)
+		if proposed := b.start(ctx, i, command); !proposed {
 			b.readKeys[string(req.Key)] = true
+			if !req.Operation.Reads() {
+				b.noOps[i] = command
+			}
 		}
 	}
 	b.endPhase(ctx)
@@ -155,6 +162,15 @@ func (b *batchRun) nextCommand(req *kv.Request) store.Command {
 		b.numbers[in] = command.Number
 	}
 	return command
+}
+
+// commandAt returns the command of a write that waits for the read. The command keeps the fields
+// that nextCommand has set, because the write may have to be proposed after all.
+func (b *batchRun) commandAt(at int) store.Command {
+	if b.options.Auto {
+		return b.requests[at].Command()
+	}
+	return b.noOps[at]
 }
 
 // hasMoved reports whether another shard has got a key, which then is in the sequence of that one.
@@ -192,6 +208,7 @@ func (b *batchRun) endPhase(ctx context.Context) {
 	b.awaitWrites(ctx, len(b.writes))
 	b.runGets(ctx)
 	clear(b.readKeys)
+	clear(b.noOps)
 }
 
 // awaitWrites awaits the n oldest writes.
@@ -229,7 +246,7 @@ func (b *batchRun) runGets(ctx context.Context) {
 			if err != nil {
 				result.Err = err
 			} else if !b.answerFromView(rest[0], view, read) {
-				result.Reply, result.Err = r.write(ctx, req, req.Command())
+				result.Reply, result.Err = r.write(ctx, req, b.commandAt(rest[0]))
 				isFresh = false
 			}
 		}
@@ -244,7 +261,7 @@ func (b *batchRun) answerFromView(at int, view *store.View, read controller.Read
 		result.Reply, result.Err = r.answerRead(req, view, read)
 		return true
 	}
-	applied, isNoOp := r.controller.ConfirmNoOp(view, read, req.Command())
+	applied, isNoOp := r.controller.ConfirmNoOp(view, read, b.commandAt(at))
 	if isNoOp {
 		result.Reply, result.Err = r.answerWrite(req, applied)
 	}
