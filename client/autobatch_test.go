@@ -17,7 +17,7 @@ import (
 // serveBatches is serve with a known slot table. Keys that end in z have a shard of their own.
 func serveBatches(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Client, *script) {
 	c, s := serve(t, change, steps...)
-	table := &wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256)}
+	table := &wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256)}
 	table.Slots['z'] = 1
 	c.routes.table.Store(table)
 	c.batcher.maxWait, c.config.Timeout, c.config.AttemptTimeout = time.Hour, time.Hour, time.Hour

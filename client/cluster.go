@@ -50,7 +50,7 @@ func (c *Client) Table(ctx context.Context) (wire.Table, error) {
 }
 
 // TransferLeader transfers a shard's leadership to a node, or to any voter that is up if to is "".
-func (c *Client) TransferLeader(ctx context.Context, shard uint32, to string) (wire.TransferReply, error) {
+func (c *Client) TransferLeader(ctx context.Context, shard wire.Shard, to string) (wire.TransferReply, error) {
 	var reply wire.TransferReply
 	return reply, c.call(ctx, shardRequest("transfer the leader of", shard, "transfer-leader"), wire.TransferRequest{To: to}, &reply)
 }
@@ -72,13 +72,13 @@ func (c *Client) Plan(ctx context.Context) (wire.PlacementPlan, error) {
 
 // SplitShard begins to split a shard in two. The split goes on by itself: Table lists it until it
 // is finished.
-func (c *Client) SplitShard(ctx context.Context, shard uint32) (wire.SplitReply, error) {
+func (c *Client) SplitShard(ctx context.Context, shard wire.Shard) (wire.SplitReply, error) {
 	return c.SplitShardBy(ctx, shard, "")
 }
 
 // SplitShardBy is SplitShard that hands over about half of the shard's data or load. ErrConflict:
 // no split would do that, and the error says why.
-func (c *Client) SplitShardBy(ctx context.Context, shard uint32, by wire.SplitBy) (wire.SplitReply, error) {
+func (c *Client) SplitShardBy(ctx context.Context, shard wire.Shard, by wire.SplitBy) (wire.SplitReply, error) {
 	var reply wire.SplitReply
 	r := shardRequest("split", shard, "split")
 	if by != "" {
@@ -102,7 +102,7 @@ func (c *Client) RemoveNode(ctx context.Context, node string) (wire.Node, error)
 }
 
 // Snapshot makes every voter of a shard take a snapshot now.
-func (c *Client) Snapshot(ctx context.Context, shard uint32) (wire.SnapshotReply, error) {
+func (c *Client) Snapshot(ctx context.Context, shard wire.Shard) (wire.SnapshotReply, error) {
 	var reply wire.SnapshotReply
 	return reply, c.call(ctx, shardRequest("snapshot", shard, "snapshot"), nil, &reply)
 }
@@ -126,7 +126,7 @@ func (c *Client) Health(ctx context.Context, check string) error {
 	return nil
 }
 
-func shardRequest(name string, shard uint32, verb string) *request {
+func shardRequest(name string, shard wire.Shard, verb string) *request {
 	id := strconv.FormatUint(uint64(shard), 10)
 	return &request{operation: name, key: "shard " + id, method: http.MethodPost, path: "/v1/cluster/shards/" + id + "/" + verb, write: true}
 }

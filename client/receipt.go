@@ -12,7 +12,7 @@ import (
 // replica did.
 type Receipt struct {
 	Node  string // id of the replica: for a write the leader
-	Shard uint32
+	Shard wire.Shard
 	Epoch uint64 // of the slot table that the replica went by
 	Term  uint64
 	// write: the log index it was applied at; read: the applied index it was served at
@@ -23,7 +23,7 @@ type Receipt struct {
 func parseReceipt(h http.Header) Receipt {
 	return Receipt{
 		Node:        h.Get(wire.HeaderNode),
-		Shard:       uint32(parseNumber(h.Get(wire.HeaderShard), 32)),
+		Shard:       wire.Shard(parseNumber(h.Get(wire.HeaderShard), 32)),
 		Epoch:       parseNumber(h.Get(wire.HeaderEpoch), 64),
 		Term:        parseNumber(h.Get(wire.HeaderTerm), 64),
 		Index:       parseNumber(h.Get(wire.HeaderIndex), 64),

@@ -31,7 +31,7 @@ type routes struct {
 	stale   atomic.Bool // something did not go by the table: fetch it again
 	mu      sync.Mutex  // held while fetching
 	fetched time.Time   // guarded by mu: last try
-	leaders sync.Map    // shard uint32 -> node id string
+	leaders sync.Map    // wire.Shard -> node id string
 	zone    zoneRoutes
 }
 
@@ -150,7 +150,7 @@ func (rs *routes) avoid(endpoint *url.URL) {
 
 // avoidMember takes the next member for the leader of a shard, if calls would begin at address. The
 // next write learns who really leads.
-func (rs *routes) avoidMember(shard uint32, members []wire.Member, address string) {
+func (rs *routes) avoidMember(shard wire.Shard, members []wire.Member, address string) {
 	leader, _ := rs.leaders.Load(shard)
 	members = slices.DeleteFunc(slices.Clone(members), func(m wire.Member) bool { return rs.at(m.APIAddress) == nil })
 	first := max(0, slices.IndexFunc(members, func(m wire.Member) bool { return m.ID == leader }))

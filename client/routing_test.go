@@ -21,7 +21,7 @@ func TestDirectRoutingAsksTheShard(t *testing.T) {
 	one, two := httptest.NewServer(follower), httptest.NewServer(leader)
 	defer one.Close()
 	defer two.Close()
-	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256), Shards: map[uint32][]wire.Member{
+	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256), Shards: map[wire.Shard][]wire.Member{
 		2: {{ID: "n0", APIAddress: one.Listener.Addr().String()}, {ID: "n1", APIAddress: two.Listener.Addr().String()}, {ID: "n2"}},
 	}}
 	table.Slots['a'] = 2
@@ -59,7 +59,7 @@ func TestDirectRoutingLeavesASilentMember(t *testing.T) {
 	defer silent.Close()
 	defer silent.CloseClientConnections() // of a probe
 	defer healthy.Close()
-	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]uint32, 256), Shards: map[uint32][]wire.Member{
+	table := wire.Table{Epoch: 3, SlotFunction: "last-byte", Slots: make([]wire.Shard, 256), Shards: map[wire.Shard][]wire.Member{
 		0: {{ID: "n0", APIAddress: silent.Listener.Addr().String()}, {ID: "n1", APIAddress: healthy.Listener.Addr().String()}},
 	}}
 	c, _ := serve(t, func(c *Config) { c.DirectRouting = true }, bare(http.StatusNotFound))
@@ -84,8 +84,8 @@ func retryAfterClose(t *testing.T, c *Client) error {
 
 func TestKeyOfADividedSlotGoesStraightToItsShard(t *testing.T) {
 	// the CRC-32C of 123456789 is e3069283
-	table := &wire.Table{Slots: make([]uint32, 256), Divisions: []wire.Division{{Slots: []int{'9'}, Parts: []wire.Part{{}, {FirstBucket: 0x83, Shard: 1}, {FirstBucket: 0x84}}}},
-		Shards: map[uint32][]wire.Member{0: {{ID: "n0", APIAddress: "127.0.0.1:1"}}, 1: {{ID: "n1", APIAddress: "127.0.0.1:2"}}}}
+	table := &wire.Table{Slots: make([]wire.Shard, 256), Divisions: []wire.Division{{Slots: []int{'9'}, Parts: []wire.Part{{}, {FirstBucket: 0x83, Shard: 1}, {FirstBucket: 0x84}}}},
+		Shards: map[wire.Shard][]wire.Member{0: {{ID: "n0", APIAddress: "127.0.0.1:1"}}, 1: {{ID: "n1", APIAddress: "127.0.0.1:2"}}}}
 	c, err := New(Config{Endpoints: []string{"http://127.0.0.1:9"}, DirectRouting: true})
 	if err != nil {
 		t.Fatal(err)

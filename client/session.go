@@ -13,7 +13,7 @@ import (
 type session struct {
 	mu          sync.Mutex
 	fingerprint wire.ClusterFingerprint
-	indexes     map[uint32]uint64
+	indexes     map[wire.Shard]uint64
 	token       string
 }
 
@@ -36,7 +36,7 @@ func (s *session) merge(token string) {
 	changed := false
 	switch {
 	case !cluster.Matches(s.fingerprint):
-		s.fingerprint, s.indexes, s.token = cluster, map[uint32]uint64{}, ""
+		s.fingerprint, s.indexes, s.token = cluster, map[wire.Shard]uint64{}, ""
 	case cluster.HasID() && !s.fingerprint.HasID():
 		s.fingerprint, changed = cluster, true
 	}
@@ -44,18 +44,18 @@ func (s *session) merge(token string) {
 		shardText, indexText, ok := strings.Cut(part, ":")
 		shard, err1 := strconv.ParseUint(shardText, 10, 32)
 		index, err2 := strconv.ParseUint(indexText, 10, 64)
-		if !ok || err1 != nil || err2 != nil || index <= s.indexes[uint32(shard)] {
+		if !ok || err1 != nil || err2 != nil || index <= s.indexes[wire.Shard(shard)] {
 			continue
 		}
-		s.indexes[uint32(shard)], changed = index, true
+		s.indexes[wire.Shard(shard)], changed = index, true
 	}
 	if changed {
 		s.token = formatSession(s.indexes, s.fingerprint)
 	}
 }
 
-func formatSession(indexes map[uint32]uint64, cluster wire.ClusterFingerprint) string {
-	shards := make([]uint32, 0, len(indexes))
+func formatSession(indexes map[wire.Shard]uint64, cluster wire.ClusterFingerprint) string {
+	shards := make([]wire.Shard, 0, len(indexes))
 	for shard := range indexes {
 		shards = append(shards, shard)
 	}

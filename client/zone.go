@@ -26,7 +26,7 @@ type zoneRoutes struct {
 }
 
 // inZone lists the replicas of a shard in the client's zone. Each call begins with another one.
-func (rs *routes) inZone(table *wire.Table, shard uint32) (list []*url.URL) {
+func (rs *routes) inZone(table *wire.Table, shard wire.Shard) (list []*url.URL) {
 	now := time.Now()
 	if last := rs.zone.refreshed.Load(); last == nil || now.Sub(*last) > zoneRefresh {
 		rs.zone.refreshed.Store(new(now))

@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // growsWithoutReload adds three nodes with the profile grow. Replicas must move to each of them,
@@ -26,7 +27,7 @@ func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 	defer cancel()
 	worker, err := d.Worker(ctx)
 	check(t, err)
-	for shard := range uint32(3) {
+	for shard := range wire.Shard(3) {
 		_, err := d.kv.Put(ctx, keyOf(shard, "grow"), []byte("there"))
 		check(t, err)
 	}
@@ -39,7 +40,7 @@ func growsWithoutReload(ctx context.Context, t *testing.T, d *deployment) {
 	check(t, err)
 	backup := d.takeBackup(ctx, t, recorder)
 	check(t, cluster.WaitFor(ctx, "HAProxy to read from all nodes", func(ctx context.Context) error {
-		for i := range uint32(60) {
+		for i := range wire.Shard(60) {
 			if read, err := d.kv.Get(ctx, keyOf(i%3, "grow")); err != nil || string(read.Value) != "there" {
 				t.Fatalf("while replicas move: %q, %v", read.Value, err)
 			}

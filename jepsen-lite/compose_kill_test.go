@@ -22,7 +22,7 @@ const killGoal = 3 * time.Second // from the kill of a leader to the next write
 // shows, Raft waits for another timeout. One such kill may be repeated.
 func writesAfterKills(ctx context.Context, t *testing.T, d *deployment) {
 	mayRepeat := true
-	for shard := uint32(0); shard < 3; {
+	for shard := wire.Shard(0); shard < 3; {
 		terms, err := d.writeAfterKill(ctx, t, shard)
 		if err != nil && terms > 1 && mayRepeat {
 			t.Logf("shard %d: %v; the vote was split (%d terms), once more", shard, err, terms)
@@ -37,7 +37,7 @@ func writesAfterKills(ctx context.Context, t *testing.T, d *deployment) {
 }
 
 // writeAfterKill returns how many terms the election took.
-func (d *deployment) writeAfterKill(ctx context.Context, t *testing.T, shard uint32) (terms uint64, late error) {
+func (d *deployment) writeAfterKill(ctx context.Context, t *testing.T, shard wire.Shard) (terms uint64, late error) {
 	t.Helper()
 	pushes := d.waitHAProxyInStep(ctx, t, 0)
 	leader, before := d.leader(ctx, t, shard), d.term(ctx, t, shard)
@@ -67,7 +67,7 @@ func (d *deployment) writeAfterKill(ctx context.Context, t *testing.T, shard uin
 }
 
 // term returns the highest term that a replica of the shard reports.
-func (d *deployment) term(ctx context.Context, t *testing.T, shard uint32) (highest uint64) {
+func (d *deployment) term(ctx context.Context, t *testing.T, shard wire.Shard) (highest uint64) {
 	t.Helper()
 	status, err := d.kv.ClusterStatus(ctx)
 	check(t, err)

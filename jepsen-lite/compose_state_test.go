@@ -229,7 +229,7 @@ func (d *deployment) waitHAProxyInStep(ctx context.Context, t *testing.T, pushes
 }
 
 // askedToWrite writes a key of the shard, and returns the node to which HAProxy sent it.
-func (d *deployment) askedToWrite(ctx context.Context, table wire.Table, shard uint32) (string, error) {
+func (d *deployment) askedToWrite(ctx context.Context, table wire.Table, shard wire.Shard) (string, error) {
 	key := "asked" + string(rune('a'+slices.Index(table.Slots['a':], shard)))
 	id := "asked-" + rand.Text()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+d.API+cluster.KeyPath(key), strings.NewReader("v"))

@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -123,7 +124,7 @@ func (d *deployment) ready(ctx context.Context, t *testing.T) {
 
 // leader returns the service that leads a shard. It waits until that is a different one from but,
 // if given.
-func (d *deployment) leader(ctx context.Context, t *testing.T, shard uint32, but ...string) string {
+func (d *deployment) leader(ctx context.Context, t *testing.T, shard wire.Shard, but ...string) string {
 	t.Helper()
 	leader := ""
 	check(t, cluster.WaitFor(ctx, fmt.Sprintf("shard %d to have a leader", shard), func(ctx context.Context) error {
@@ -205,7 +206,7 @@ func (d *deployment) administer(ctx context.Context, t *testing.T) {
 func throughHAProxy(ctx context.Context, t *testing.T, d *deployment) {
 	for _, key := range []string{"demo:`", "demo:a", "demo:b"} {
 		// The last bytes are 96, 97 and 98, which belong to shards 0, 1 and 2.
-		shard := uint32(key[len(key)-1]) % 3
+		shard := wire.Shard(key[len(key)-1]) % 3
 		written, err := d.kv.Put(ctx, key, []byte("kept "+key))
 		check(t, err)
 		read, err := d.kv.Get(ctx, key)
@@ -278,7 +279,7 @@ const (
 func readsAreFastAfterWrites(ctx context.Context, t *testing.T, d *deployment) {
 	var took []time.Duration
 	for i := range readsAtOnce {
-		key, value := keyOf(uint32(i%3), "at-once:"), fmt.Sprint(i)
+		key, value := keyOf(wire.Shard(i%3), "at-once:"), fmt.Sprint(i)
 		_, err := d.kv.Put(ctx, key, []byte(value))
 		check(t, err)
 		start := time.Now()

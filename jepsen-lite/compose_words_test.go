@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // wordsThroughHAProxy imports the word list while the leader of each shard is killed and restarted.
@@ -17,7 +18,7 @@ func wordsThroughHAProxy(ctx context.Context, t *testing.T, d *deployment) {
 	start := time.Now()
 	im := startImport(ctx, d.kv, words)
 	quarter := len(words) / 4
-	for shard := range uint32(3) {
+	for shard := range wire.Shard(3) {
 		end := quarter * int(shard+1)
 		im.allow(end)
 		before, err := im.waitAcked(end - quarter/2)

@@ -37,7 +37,7 @@ func clusterOnDisk(ctx context.Context, t *testing.T) (*cluster.Cluster, *cluste
 
 // makeLeader moves the leadership of every shard to n.
 func makeLeader(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error {
-	return ofEveryShard(ctx, c, n.Name+" to lead", func(ctx context.Context, shard uint32) error {
+	return ofEveryShard(ctx, c, n.Name+" to lead", func(ctx context.Context, shard wire.Shard) error {
 		leader, err := c.Leader(ctx, shard)
 		if err != nil || leader == n {
 			return err
@@ -52,7 +52,7 @@ func makeLeader(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error 
 }
 
 // ofEveryShard waits until the condition holds of every shard, one after another.
-func ofEveryShard(ctx context.Context, c *cluster.Cluster, what string, condition func(context.Context, uint32) error) error {
+func ofEveryShard(ctx context.Context, c *cluster.Cluster, what string, condition func(context.Context, wire.Shard) error) error {
 	for shard := range c.Shards() {
 		what := fmt.Sprintf("%s, shard %d", what, shard)
 		if err := cluster.WaitFor(ctx, what, func(ctx context.Context) error { return condition(ctx, shard) }); err != nil {
@@ -65,7 +65,7 @@ func ofEveryShard(ctx context.Context, c *cluster.Cluster, what string, conditio
 // caughtUp waits until n is ready, its disk has no errors, and its replicas have the same state as
 // the leaders.
 func caughtUp(ctx context.Context, c *cluster.Cluster, n *cluster.Node) error {
-	return ofEveryShard(ctx, c, n.Name+" to recover", func(ctx context.Context, shard uint32) error {
+	return ofEveryShard(ctx, c, n.Name+" to recover", func(ctx context.Context, shard wire.Shard) error {
 		if err := n.Health(ctx, "ready"); err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func otherLeads(ctx context.Context, c *cluster.Cluster, victim *cluster.Node) e
 
 // waitDiskState waits until all replicas of the node report this state of the disk.
 func waitDiskState(ctx context.Context, c *cluster.Cluster, n *cluster.Node, state string) error {
-	return ofEveryShard(ctx, c, n.Name+" to say disk "+state, func(ctx context.Context, shard uint32) error {
+	return ofEveryShard(ctx, c, n.Name+" to say disk "+state, func(ctx context.Context, shard wire.Shard) error {
 		status, err := n.Status(ctx, shard)
 		if err == nil && status.Disk != state {
 			err = fmt.Errorf("it says disk %q", status.Disk)

@@ -73,7 +73,7 @@ func runWithoutQuorum(ctx context.Context, t *testing.T, c *cluster.Cluster, pro
 	return nil
 }
 
-func leaderOf(ctx context.Context, t *testing.T, c *cluster.Cluster, shard uint32) *cluster.Node {
+func leaderOf(ctx context.Context, t *testing.T, c *cluster.Cluster, shard wire.Shard) *cluster.Node {
 	t.Helper()
 	n, err := c.Leader(ctx, shard)
 	check(t, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -92,7 +93,7 @@ func TestHistoryIsLinearizable(t *testing.T) {
 	countExecutions(t, h.finish(ctx, t, c))
 }
 
-func killLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard uint32) {
+func killLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard wire.Shard) {
 	t.Helper()
 	leader, err := c.Leader(ctx, shard)
 	check(t, err)
@@ -103,7 +104,7 @@ func killLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard uin
 	check(t, leader.WaitReady(ctx))
 }
 
-func pauseLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard uint32) {
+func pauseLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard wire.Shard) {
 	t.Helper()
 	leader, err := c.Leader(ctx, shard)
 	check(t, err)

@@ -103,7 +103,7 @@ func specialTargets() []routingCheck {
 func batchOfAllShards() []routingCheck {
 	var lines strings.Builder
 	var reads []routingCheck
-	for shard := range uint32(3) {
+	for shard := range wire.Shard(3) {
 		key := keyOf(shard, "batch")
 		fmt.Fprintf(&lines, `{"op":"put","key":%q,"value":"of a batch"}`+"\n", key)
 		reads = append(reads, routingCheck{method: "GET", target: "/v1/kv/" + key, key: key, status: []int{200}, body: "of a batch"})

@@ -152,7 +152,7 @@ func silentBatchesDoNotBlockOthers(ctx context.Context, t *testing.T, c *cluster
 	}))
 	value := strings.Repeat("x", 500_000)
 	for i := range 30 {
-		reply, err := h.Front.Put(ctx, keyOf(uint32(i%3), "beside-silent-batches-"), value)
+		reply, err := h.Front.Put(ctx, keyOf(wire.Shard(i%3), "beside-silent-batches-"), value)
 		check(t, err)
 		if reply.Status != http.StatusOK && reply.Status != http.StatusCreated {
 			t.Fatalf("write %d beside %d silent batches: %s", i, silent, reply)

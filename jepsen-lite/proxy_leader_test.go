@@ -48,15 +48,15 @@ func TestLeaderChangesThroughHAProxy(t *testing.T) {
 	rows := map[string][]time.Duration{}
 	for i := range planned { // measures the delays without a leader change
 		start := time.Now()
-		check(t, w.waitAcknowledged(ctx, uint32(i%3), 20))
-		gap, _ := w.stall(uint32(i%3), start, start.Add(200*time.Millisecond))
+		check(t, w.waitAcknowledged(ctx, wire.Shard(i%3), 20))
+		gap, _ := w.stall(wire.Shard(i%3), start, start.Add(200*time.Millisecond))
 		rows[names[0]] = append(rows[names[0]], gap)
 	}
 	for i := 0; len(rows[names[1]]) < planned; i++ {
-		p.handOver(ctx, t, w, uint32(i%3), rows)
+		p.handOver(ctx, t, w, wire.Shard(i%3), rows)
 	}
 	for i := range n {
-		p.killLeader(ctx, t, w, uint32(i%3), rows)
+		p.killLeader(ctx, t, w, wire.Shard(i%3), rows)
 	}
 	w.stop()
 	repeats, executed, sent, err := w.repeats(ctx, p.h.Front)
@@ -103,7 +103,7 @@ func checkDelays(t *testing.T, rows map[string][]time.Duration, names []string, 
 }
 
 // handOver transfers the leadership of a shard while clients write.
-func (p *haproxyCluster) handOver(ctx context.Context, t *testing.T, w *countingWriters, shard uint32, rows map[string][]time.Duration) {
+func (p *haproxyCluster) handOver(ctx context.Context, t *testing.T, w *countingWriters, shard wire.Shard, rows map[string][]time.Duration) {
 	t.Helper()
 	leader, err := p.Leader(ctx, shard)
 	check(t, err)
@@ -128,7 +128,7 @@ func (p *haproxyCluster) handOver(ctx context.Context, t *testing.T, w *counting
 	rows["planned: longest gap between acknowledgements"] = append(rows["planned: longest gap between acknowledgements"], gap)
 }
 
-func (p *haproxyCluster) waitPushed(ctx context.Context, shard uint32, leader string) error {
+func (p *haproxyCluster) waitPushed(ctx context.Context, shard wire.Shard, leader string) error {
 	for {
 		have, err := p.h.Leader(ctx, shard)
 		if have == leader || ctx.Err() != nil {
@@ -138,7 +138,7 @@ func (p *haproxyCluster) waitPushed(ctx context.Context, shard uint32, leader st
 }
 
 // killLeader kills the leader of a shard with SIGKILL while clients write, and starts it again.
-func (p *haproxyCluster) killLeader(ctx context.Context, t *testing.T, w *countingWriters, shard uint32, rows map[string][]time.Duration) {
+func (p *haproxyCluster) killLeader(ctx context.Context, t *testing.T, w *countingWriters, shard wire.Shard, rows map[string][]time.Duration) {
 	t.Helper()
 	leader, err := p.Leader(ctx, shard)
 	check(t, err)
@@ -160,7 +160,7 @@ func (p *haproxyCluster) killLeader(ctx context.Context, t *testing.T, w *counti
 }
 
 // nextLeader repeatedly asks the other nodes for the shard's new leader.
-func (p *haproxyCluster) nextLeader(ctx context.Context, t *testing.T, shard uint32, killed *cluster.Node) (name string, when time.Time) {
+func (p *haproxyCluster) nextLeader(ctx context.Context, t *testing.T, shard wire.Shard, killed *cluster.Node) (name string, when time.Time) {
 	t.Helper()
 	for ctx.Err() == nil {
 		for _, n := range p.Others(killed) {
@@ -183,7 +183,7 @@ func TestWritesWaitForTheElection(t *testing.T) {
 	// A follower starts an election after 2.2 to 4.4 s without a leader. Requests wait up to 8 s
 	// for a leader.
 	p := startHAProxyCluster(ctx, t, "--heartbeat-timeout=2200ms", "--election-timeout=2200ms", "--leader-lease-timeout=2200ms")
-	for shard := range uint32(size(1, 3)) {
+	for shard := range wire.Shard(size(1, 3)) {
 		leader, err := p.Leader(ctx, shard)
 		check(t, err)
 		check(t, leader.Kill())

@@ -43,7 +43,7 @@ func TestLoadToolsCountWhatWasDone(t *testing.T) {
 }
 
 // killOnce kills the leader of a shard while the tool writes, and restarts it before the tool ends.
-func (p *haproxyCluster) killOnce(ctx context.Context, t *testing.T, shard uint32, written func() int, before int) {
+func (p *haproxyCluster) killOnce(ctx context.Context, t *testing.T, shard wire.Shard, written func() int, before int) {
 	t.Helper()
 	check(t, cluster.WaitFor(ctx, "the tool to write", func(context.Context) error {
 		if n := written(); n < before {

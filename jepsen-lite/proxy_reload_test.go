@@ -30,7 +30,7 @@ type readLoad struct {
 
 func startReadLoad(ctx context.Context, t *testing.T, front *cluster.Node, clients int) *readLoad {
 	t.Helper()
-	for shard := range uint32(3) {
+	for shard := range wire.Shard(3) {
 		reply, err := front.Put(ctx, keyOf(shard, "get"), "there")
 		check(t, err)
 		if reply.Status != 201 {
@@ -41,7 +41,7 @@ func startReadLoad(ctx context.Context, t *testing.T, front *cluster.Node, clien
 	for i := range clients {
 		g.done.Go(func() {
 			for number := i; !g.stopped.Load() && ctx.Err() == nil; number++ {
-				reply, err := front.Get(ctx, keyOf(uint32(number%3), "get"))
+				reply, err := front.Get(ctx, keyOf(wire.Shard(number%3), "get"))
 				g.n.Add(1)
 				if err != nil || string(reply.Body) != "there" {
 					g.mu.Lock()
@@ -71,7 +71,7 @@ func TestReloadAndKillsInFront(t *testing.T) {
 		check(t, w.waitAcknowledged(ctx, 0, 20))
 		check(t, p.h.Reload(ctx))
 		check(t, w.waitAcknowledged(ctx, 1, 20))
-		check(t, p.h.WaitUp(ctx, p.Shards(), 3))
+		check(t, p.h.WaitUp(ctx, uint32(p.Shards()), 3))
 	}
 	check(t, p.r.Kill())
 	check(t, w.waitAcknowledged(ctx, 2, 50))
@@ -102,7 +102,7 @@ func TestReloadAndKillsInFront(t *testing.T) {
 		reloads, g.n.Load(), len(g.failed), sent, executed, w.outcomes, told.Round(time.Millisecond))
 	check(t, p.h.Kill())
 	for _, n := range p.Nodes {
-		for shard := range uint32(3) {
+		for shard := range wire.Shard(3) {
 			reply, err := n.Get(ctx, keyOf(shard, "get"))
 			check(t, err)
 			if string(reply.Body) != "there" {
@@ -119,7 +119,7 @@ func TestReloadAndKillsInFront(t *testing.T) {
 
 // handOverWithoutRouter transfers the leadership of a shard while no router runs, and returns the
 // new leader. HAProxy sends writes to the old one, which forwards them.
-func (p *haproxyCluster) handOverWithoutRouter(ctx context.Context, t *testing.T, shard uint32, w *countingWriters) (to string) {
+func (p *haproxyCluster) handOverWithoutRouter(ctx context.Context, t *testing.T, shard wire.Shard, w *countingWriters) (to string) {
 	t.Helper()
 	leader, err := p.Leader(ctx, shard)
 	check(t, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // TestRepeatedWritesAreSeen checks that the test above can fail: it configures HAProxy to repeat
@@ -36,7 +37,7 @@ func (p *haproxyCluster) killUntilRepeated(ctx context.Context, t *testing.T, w 
 		if w.anyRepeated() {
 			return n
 		}
-		p.killLeader(ctx, t, w, uint32(n%3), map[string][]time.Duration{})
+		p.killLeader(ctx, t, w, wire.Shard(n%3), map[string][]time.Duration{})
 	}
 	return most
 }
@@ -80,7 +81,7 @@ func TestHTTP2WouldRepeatWrites(t *testing.T) {
 }
 
 // startHTTP2 starts writers that only use HTTP/2.
-func startHTTP2(ctx context.Context, base string, n int, shards ...uint32) *countingWriters {
+func startHTTP2(ctx context.Context, base string, n int, shards ...wire.Shard) *countingWriters {
 	c := newCountingWriters(base, n, shards...)
 	for _, w := range c.writers {
 		w.client = newHTTPClient(http2Only)

@@ -95,16 +95,16 @@ func (p *haproxyCluster) startFront(ctx context.Context, t *testing.T) {
 	check(t, cluster.WaitFor(ctx, "the router", func(ctx context.Context) error {
 		return errors.Join(p.r.Alive(), p.r.Front.Health(ctx, "ready"))
 	}))
-	check(t, p.h.WaitUp(ctx, p.Shards(), 3))
+	check(t, p.h.WaitUp(ctx, uint32(p.Shards()), 3))
 }
 
 // keyOf returns a key of the shard. Different names give different keys.
-func keyOf(shard uint32, name string) string { return name + string(rune('a'+(shard+3-'a'%3)%3)) }
+func keyOf(shard wire.Shard, name string) string { return name + string(rune('a'+(shard+3-'a'%3)%3)) }
 
 func TestKeyBelongsToItsShard(t *testing.T) {
 	t.Parallel()
-	for shard := range uint32(3) {
-		if key := keyOf(shard, "k"); uint32(key[1])%3 != shard {
+	for shard := range wire.Shard(3) {
+		if key := keyOf(shard, "k"); wire.Shard(key[1])%3 != shard {
 			t.Errorf("key %q is not of shard %d", key, shard)
 		}
 	}

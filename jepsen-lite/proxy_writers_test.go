@@ -29,10 +29,10 @@ type countingWriters struct {
 	done    sync.WaitGroup
 
 	mu       sync.Mutex
-	acks     map[uint32][]acknowledgedWrite // by shard, sorted by time
-	outcomes map[string]int                 // "503 not-applied"
-	carried  map[string]int                 // number of replies by protocol
-	refused  int                            // connections that tried HTTP/2 and got a reply in HTTP/1.1
+	acks     map[wire.Shard][]acknowledgedWrite // by shard, sorted by time
+	outcomes map[string]int                     // "503 not-applied"
+	carried  map[string]int                     // number of replies by protocol
+	refused  int                                // connections that tried HTTP/2 and got a reply in HTTP/1.1
 	writers  []*countingWriter
 }
 
@@ -70,7 +70,7 @@ func newHTTPClient(s httpVersion) *http.Client {
 // countedKey is the key of one writer. counted.mu guards its counters.
 type countedKey struct {
 	key                                string
-	shard                              uint32
+	shard                              wire.Shard
 	sent, applied, notApplied, unknown uint64
 	value                              uint64 // after the last acknowledged write
 	beyond                             uint64 // largest number of executions that no sent write explains
@@ -83,7 +83,7 @@ const knockEvery = 10
 
 // startCountingWriters starts n clients that write through HAProxy. Half of them support HTTP/2:
 // they sometimes try it with prior knowledge, like clients that fall back to HTTP/1.1.
-func startCountingWriters(ctx context.Context, base string, n int, shards ...uint32) *countingWriters {
+func startCountingWriters(ctx context.Context, base string, n int, shards ...wire.Shard) *countingWriters {
 	c := newCountingWriters(base, n, shards...)
 	for i, w := range c.writers {
 		w.client = newHTTPClient(http1)
@@ -96,13 +96,13 @@ func startCountingWriters(ctx context.Context, base string, n int, shards ...uin
 }
 
 // newCountingWriters returns the writers without starting clients.
-func newCountingWriters(base string, n int, shards ...uint32) *countingWriters {
-	c := &countingWriters{acks: map[uint32][]acknowledgedWrite{}, outcomes: map[string]int{}, carried: map[string]int{}}
+func newCountingWriters(base string, n int, shards ...wire.Shard) *countingWriters {
+	c := &countingWriters{acks: map[wire.Shard][]acknowledgedWrite{}, outcomes: map[string]int{}, carried: map[string]int{}}
 	for i := range n {
 		w := &countingWriter{name: fmt.Sprintf("w%d", i), base: base}
 		for _, shard := range shards {
 			last := byte(3*(i+1)) + byte(shard) // one slot for each writer and shard, from slot 3 on
-			w.keys = append(w.keys, &countedKey{key: fmt.Sprintf("count-%s-%%%02X", w.name, last), shard: uint32(last) % 3})
+			w.keys = append(w.keys, &countedKey{key: fmt.Sprintf("count-%s-%%%02X", w.name, last), shard: wire.Shard(last) % 3})
 		}
 		c.writers = append(c.writers, w)
 	}
@@ -218,7 +218,7 @@ func (c *countingWriters) stop() {
 }
 
 // acknowledged returns the number of acknowledged writes of a shard.
-func (c *countingWriters) acknowledged(shard uint32) int {
+func (c *countingWriters) acknowledged(shard wire.Shard) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.acks[shard])
@@ -237,7 +237,7 @@ func (c *countingWriters) anyRepeated() bool {
 }
 
 // waitAcknowledged waits until n more writes of a shard are acknowledged.
-func (c *countingWriters) waitAcknowledged(ctx context.Context, shard uint32, n int) error {
+func (c *countingWriters) waitAcknowledged(ctx context.Context, shard wire.Shard, n int) error {
 	target := c.acknowledged(shard) + n
 	return cluster.WaitFor(ctx, fmt.Sprintf("%d acknowledged writes of shard %d", n, shard), func(context.Context) error {
 		if have := c.acknowledged(shard); have < target {
@@ -249,7 +249,7 @@ func (c *countingWriters) waitAcknowledged(ctx context.Context, shard uint32, n 
 
 // stall returns the longest time without an acknowledged write of the shard that overlaps the time
 // from event to until, and when it ended.
-func (c *countingWriters) stall(shard uint32, event, until time.Time) (longest time.Duration, ended time.Time) {
+func (c *countingWriters) stall(shard wire.Shard, event, until time.Time) (longest time.Duration, ended time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := time.Time{}

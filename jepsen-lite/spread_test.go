@@ -76,9 +76,9 @@ func evenSpread(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 	t.Logf("keys by shard: %v before, %v after %d random keys", before, after, keys)
 }
 
-func keysByShard(ctx context.Context, t *testing.T, c *cluster.Cluster) map[uint32]uint64 {
+func keysByShard(ctx context.Context, t *testing.T, c *cluster.Cluster) map[wire.Shard]uint64 {
 	t.Helper()
-	counts := map[uint32]uint64{}
+	counts := map[wire.Shard]uint64{}
 	for shard := range c.Shards() {
 		leader, err := c.Leader(ctx, shard)
 		check(t, err)

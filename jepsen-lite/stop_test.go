@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // TestGracefulStopLosesNothing restarts every leader under load with SIGTERM, and then all nodes at
@@ -20,7 +21,7 @@ func TestGracefulStopLosesNothing(t *testing.T) {
 	c := startCluster(t, 3, 3)
 	ctx := within(t, 2*time.Minute)
 	w := startWriters(ctx, t, 6, c.Endpoints())
-	for shard := range uint32(size(1, 3)) {
+	for shard := range wire.Shard(size(1, 3)) {
 		check(t, w.waitAcked(ctx, 200))
 		leader, err := c.Leader(ctx, shard)
 		check(t, err)

@@ -174,7 +174,7 @@ func TestImportWords(t *testing.T) {
 
 // killAndRestartLeader returns the number of acknowledged words when the leader was killed and when
 // it was ready again.
-func killAndRestartLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard uint32, im *wordImport) (before, after int) {
+func killAndRestartLeader(ctx context.Context, t *testing.T, c *cluster.Cluster, shard wire.Shard, im *wordImport) (before, after int) {
 	t.Helper()
 	leader, err := c.Leader(ctx, shard)
 	check(t, err)

@@ -14,7 +14,7 @@ import (
 // Admin implements kv.ReplicaAdmin for a replica in this process.
 type Admin struct {
 	controller  *controller.Controller
-	shard       store.Shard
+	shard       wire.Shard
 	opt         Options
 	traffic     *traffic
 	isPreparing atomic.Bool // a split
@@ -38,7 +38,7 @@ func (a *Admin) Transfer(ctx context.Context, to string) (wire.TransferReply, er
 	if to == "" {
 		to = a.controller.Leader() // it has waited until this replica knows
 	}
-	return wire.TransferReply{Shard: uint32(a.shard), From: from, Leader: to}, nil
+	return wire.TransferReply{Shard: a.shard, From: from, Leader: to}, nil
 }
 
 // WaitLeader waits until this replica has applied an entry of a later term than after and knows the
@@ -50,7 +50,7 @@ func (a *Admin) WaitLeader(ctx context.Context, after uint64, wait time.Duration
 	if err != nil {
 		leader, term = "", after
 	}
-	return kv.Leadership{Node: a.controller.Node(), Shard: uint32(a.shard), Leader: leader, Term: term}, ctx.Err()
+	return kv.Leadership{Node: a.controller.Node(), Shard: a.shard, Leader: leader, Term: term}, ctx.Err()
 }
 
 // Sizes implements kv.ReplicaAdmin.

@@ -88,10 +88,10 @@ func (r *Replica) readable(view *store.View, key []byte) error {
 // the key to; 0 if it never had it. The refusal names all that went there of the slot: the router
 // must keep the writes of one slot to one shard together, or their sequence numbers would overtake
 // each other.
-func notOwner(shard store.Shard, view *store.View, slot store.Slot, movedTo store.Shard) *wire.Error {
+func notOwner(shard wire.Shard, view *store.View, slot store.Slot, movedTo wire.Shard) *wire.Error {
 	refusal := wire.Errorf(wire.CodeMisdirected, "a key in slot %d is not shard %d's at epoch %d", slot, shard, view.Epoch())
 	if movedTo != 0 {
-		refusal.Code, refusal.MovedTo, refusal.Moved = wire.CodeSlotMoved, uint32(movedTo), view.Ownership().HandedTo(movedTo).InSlot(slot).String()
+		refusal.Code, refusal.MovedTo, refusal.Moved = wire.CodeSlotMoved, movedTo, view.Ownership().HandedTo(movedTo).InSlot(slot).String()
 	}
 	return refusal
 }

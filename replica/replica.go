@@ -4,7 +4,7 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Options of a replica.
@@ -24,7 +24,7 @@ type Options struct {
 type Replica struct {
 	admin      *Admin
 	controller *controller.Controller
-	shard      store.Shard
+	shard      wire.Shard
 	opt        Options
 	slow       *slowReplies
 	watches    watches
@@ -36,7 +36,7 @@ type Replica struct {
 func New(c *controller.Controller, opt Options) *Replica {
 	r := &Replica{
 		controller: c,
-		shard:      store.Shard(c.Shard()),
+		shard:      c.Shard(),
 		opt:        opt,
 		slow:       newSlowReplies(opt.Budget, c.View),
 	}
@@ -62,7 +62,7 @@ func (r *Replica) Admin() *Admin { return r.admin }
 
 // Target is the replica as the router and the peer API call it.
 func (r *Replica) Target() kv.Target {
-	return kv.Target{Shard: uint32(r.shard), Node: r.controller.Node(), Replica: r, Admin: r.admin, Local: r.controller}
+	return kv.Target{Shard: r.shard, Node: r.controller.Node(), Replica: r, Admin: r.admin, Local: r.controller}
 }
 
 // Controller is the replication controller of the replica.
@@ -73,7 +73,7 @@ func (r *Replica) SlotUsage() (all []kv.SlotUsage) {
 	view := r.controller.View()
 	for slot := range view.Places().Slots {
 		keys, bytes := view.SlotSize(slot)
-		all = append(all, kv.SlotUsage{Shard: uint32(r.shard), Index: view.Index(), Slot: slot, Keys: keys, Bytes: bytes, Operations: r.traffic.bySlot[slot].Load()})
+		all = append(all, kv.SlotUsage{Shard: r.shard, Index: view.Index(), Slot: slot, Keys: keys, Bytes: bytes, Operations: r.traffic.bySlot[slot].Load()})
 	}
 	return all
 }

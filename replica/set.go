@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Set has the replicas of one node, at most one of each shard. They may come and go while it is
@@ -24,9 +25,9 @@ func (s *Set) All() []*Replica {
 }
 
 // Get returns the replica of a shard; nil if the node has none.
-func (s *Set) Get(shard uint32) *Replica {
+func (s *Set) Get(shard wire.Shard) *Replica {
 	for _, r := range s.All() { // few: a search is not faster
-		if uint32(r.shard) == shard {
+		if r.shard == shard {
 			return r
 		}
 	}
@@ -51,7 +52,7 @@ func (s *Set) Remove(r *Replica) {
 }
 
 // Target returns the replica of a shard, if the node has one.
-func (s *Set) Target(shard uint32) (kv.Target, bool) {
+func (s *Set) Target(shard wire.Shard) (kv.Target, bool) {
 	if r := s.Get(shard); r != nil {
 		return r.Target(), true
 	}

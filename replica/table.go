@@ -94,19 +94,19 @@ func tableBody(identity store.Identity, table store.Table) wire.Table {
 		if split.State == store.SplitHandedOver {
 			state = "handed-over"
 		}
-		body.Splits = append(body.Splits, wire.Split{Shard: uint32(split.Parent), NewShard: uint32(split.NewShard), Slots: kv.SlotsIn(split.Places), State: state})
+		body.Splits = append(body.Splits, wire.Split{Shard: split.Parent, NewShard: split.NewShard, Slots: kv.SlotsIn(split.Places), State: state})
 	}
 	return body
 }
 
-func membersBody(byShard map[store.Shard][]store.Member) map[uint32][]wire.Member {
-	body := make(map[uint32][]wire.Member, len(byShard))
+func membersBody(byShard map[wire.Shard][]store.Member) map[wire.Shard][]wire.Member {
+	body := make(map[wire.Shard][]wire.Member, len(byShard))
 	for shard, members := range byShard {
 		list := make([]wire.Member, len(members))
 		for i, m := range members {
 			list[i] = wire.Member(m)
 		}
-		body[uint32(shard)] = list
+		body[shard] = list
 	}
 	return body
 }
@@ -123,14 +123,14 @@ func (a *Admin) Register(ctx context.Context, registration kv.Registration) erro
 	for i, m := range registration.Members {
 		members[i] = store.Member(m)
 	}
-	applied, err := a.controller.Propose(ctx, store.Command{Kind: kind, Shard: store.Shard(registration.Shard), Members: members})
+	applied, err := a.controller.Propose(ctx, store.Command{Kind: kind, Shard: registration.Shard, Members: members})
 	if err != nil {
 		return err
 	}
 	return registered(applied, registration.Shard)
 }
 
-func registered(applied controller.Applied, shard uint32) error {
+func registered(applied controller.Applied, shard wire.Shard) error {
 	switch applied.Result.Code {
 	case store.OK:
 		return nil

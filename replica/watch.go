@@ -16,7 +16,7 @@ import (
 // new view, so that a change costs the same work however many watchers it does not concern.
 type watches struct {
 	controller *controller.Controller
-	shard      store.Shard
+	shard      wire.Shard
 
 	mu struct {
 		sync.Mutex
@@ -42,7 +42,7 @@ type watch struct {
 // needsMoreThan reports whether the watch asks for a value that a change does not have any more.
 func (o *watch) needsMoreThan(c *store.Change) bool { return o.query.Previous && c.LacksOldValue() }
 
-func (w *watches) init(c *controller.Controller, shard store.Shard) {
+func (w *watches) init(c *controller.Controller, shard wire.Shard) {
 	w.controller, w.shard = c, shard
 	w.mu.byKey, w.mu.byStart, w.mu.lengths = map[string]map[*watch]struct{}{}, map[string]map[*watch]struct{}{}, map[int]int{}
 }

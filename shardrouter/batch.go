@@ -52,7 +52,7 @@ func runBatch(ctx context.Context, shards *Shards, items []kv.BatchItem, o kv.Ba
 }
 
 func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
-	byShard := map[uint32]*shardBatch{}
+	byShard := map[wire.Shard]*shardBatch{}
 	for i := range b.items {
 		item := &b.items[i]
 		if item.Err != nil {
@@ -77,7 +77,7 @@ func (b *batch) group(routing *kv.Routing, o kv.BatchOptions) error {
 }
 
 // admitToAutoBatch allows one group only, so that no operation waits for another shard.
-func (b *batch) admitToAutoBatch(req *kv.Request, shard uint32) error {
+func (b *batch) admitToAutoBatch(req *kv.Request, shard wire.Shard) error {
 	switch {
 	case req.IdempotencyNumber > 0:
 		return wire.Invalid("an auto-batch has no order, so it takes no idempotency_number: leave out %s", wire.AutoBatchQuery)
@@ -115,7 +115,7 @@ func (b *batch) Close() {
 
 // shardBatch has the operations of a batch that belong to one shard, in their order.
 type shardBatch struct {
-	shard    uint32
+	shard    wire.Shard
 	options  kv.BatchOptions
 	requests []*kv.Request
 	session  kv.Session // covers the results

@@ -103,7 +103,7 @@ func TestBatchRepeatsOnlyWhatWasRefused(t *testing.T) {
 		"auto-batch":      {scriptedBatches{errs: []error{moved, refused, lost, lost}, incomplete: true}, true, "abcd", "send-alone send-alone outcome-unknown shard-unreachable"},
 	} {
 		withStubs(t, func(t *testing.T, c *stubCluster) {
-			c.dir.Install(wire.Table{Version: 1, SlotFunction: store.LastByte.String(), Slots: make([]uint32, store.SlotCount), Shards: map[uint32][]wire.Member{0: membersAt("n1")}})
+			c.dir.Install(wire.Table{Version: 1, SlotFunction: store.LastByte.String(), Slots: make([]wire.Shard, store.SlotCount), Shards: map[wire.Shard][]wire.Member{0: membersAt("n1")}})
 			c.elect(c.n1)
 			c.leaders.Learn(1, "n1")
 			c.n1.data = &test.replica

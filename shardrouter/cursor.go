@@ -124,7 +124,7 @@ func (s cursorScope) parseEventID(given string) (p store.Position, err error) {
 		var number [8]byte
 		copy(number[:], text[n:end])
 		zigzag := binary.LittleEndian.Uint64(number[:])
-		next.Shard += store.Shard(leftOut)
+		next.Shard += wire.Shard(leftOut)
 		next.Revision += store.Revision(zigzag>>1 ^ -(zigzag & 1))
 		p, text = append(p, next), text[end:]
 	}

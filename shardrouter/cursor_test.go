@@ -39,7 +39,7 @@ func TestEventIDOfTwelveShardsIsShort(t *testing.T) {
 		"worst case":      {func(shard store.Revision) store.Revision { return shard % 2 * (1<<53 - 1) }, 150},
 	} {
 		var position store.Position
-		for shard := range store.Shard(12) {
+		for shard := range wire.Shard(12) {
 			position = append(position, store.ShardRevision{Shard: shard, Revision: test.revision(store.Revision(shard + 1))})
 		}
 		scope := cursorScope{wire.FingerprintOf("c"), 7}

@@ -53,7 +53,7 @@ func (d *prefixDeletion) run(ctx context.Context, routing *kv.Routing) (moved er
 	return moved
 }
 
-func (d *prefixDeletion) inShard(ctx context.Context, shard uint32, places store.PlaceSet) error {
+func (d *prefixDeletion) inShard(ctx context.Context, shard wire.Shard, places store.PlaceSet) error {
 	var last kv.Applied
 	for !time.Now().After(d.until) {
 		piece := &store.PrefixDeletion{Prefix: d.prefix, Above: last.Result.LastKey, Places: places}

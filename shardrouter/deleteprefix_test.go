@@ -29,13 +29,13 @@ func (s *splittingReplica) Propose(_ context.Context, c store.Command, _ kv.Lock
 func TestPrefixDeletionFollowsASplit(t *testing.T) {
 	withStubs(t, func(t *testing.T, c *stubCluster) {
 		install := func(shards uint32) {
-			table := wire.Table{Version: uint64(shards), SlotFunction: store.LastByte.String(), Shards: map[uint32][]wire.Member{}}
-			for slot := range uint32(store.SlotCount) {
-				table.Slots = append(table.Slots, slot%shards)
-				table.Shards[slot%shards] = membersAt("n1")
+			table := wire.Table{Version: uint64(shards), SlotFunction: store.LastByte.String(), Shards: map[wire.Shard][]wire.Member{}}
+			for slot := range wire.Shard(store.SlotCount) {
+				table.Slots = append(table.Slots, slot%wire.Shard(shards))
+				table.Shards[slot%wire.Shard(shards)] = membersAt("n1")
 			}
 			c.dir.Install(table)
-			c.leaders.Learn(shards-1, "n1")
+			c.leaders.Learn(wire.Shard(shards-1), "n1")
 		}
 		install(1)
 		c.elect(c.n1)

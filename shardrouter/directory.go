@@ -30,9 +30,9 @@ type Directory struct {
 
 	mu struct {
 		sync.Mutex
-		first    map[uint32][]wire.Member // by shard, when the cluster was created
-		reported map[uint32][]wire.Member // by shard, from status replies
-		news     chan struct{}            // closed when a newer table is installed; nil: nobody waits
+		first    map[wire.Shard][]wire.Member // by shard, when the cluster was created
+		reported map[wire.Shard][]wire.Member // by shard, from status replies
+		news     chan struct{}                // closed when a newer table is installed; nil: nobody waits
 	}
 }
 
@@ -41,7 +41,7 @@ func newDirectory(cfg Config) *Directory {
 		name: cfg.Node, isNode: cfg.Waiting != nil, local: cfg.Local, peers: cfg.Peers,
 		addresses: cfg.Addresses, refresh: make(chan struct{}, 1),
 	}
-	d.mu.reported = map[uint32][]wire.Member{}
+	d.mu.reported = map[wire.Shard][]wire.Member{}
 	d.current.Store(&kv.Routing{Table: wire.Table{Cluster: cfg.Cluster}})
 	d.SetCluster(cfg.Peers.ClusterID(), cfg.ShardCount, cfg.SlotFunction, nil)
 	return d
@@ -49,7 +49,7 @@ func newDirectory(cfg Config) *Directory {
 
 // SetCluster says how the cluster was created, and its random id. Shard count, function and members
 // count until the slot table is known.
-func (d *Directory) SetCluster(id string, shardCount uint32, function store.SlotFunction, members map[uint32][]wire.Member) {
+func (d *Directory) SetCluster(id string, shardCount uint32, function store.SlotFunction, members map[wire.Shard][]wire.Member) {
 	d.peers.AdoptCluster(id)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,7 +59,7 @@ func (d *Directory) SetCluster(id string, shardCount uint32, function store.Slot
 	}
 	table := wire.Table{
 		Cluster: old.Cluster, ID: id, SlotFunction: function.String(), ShardCount: shardCount,
-		Slots: []uint32{}, Shards: map[uint32][]wire.Member{},
+		Slots: []wire.Shard{}, Shards: map[wire.Shard][]wire.Member{},
 	}
 	if shardCount > 0 {
 		kv.SetPlaces(&table, function.FirstPlaces(shardCount))
@@ -138,7 +138,7 @@ func (d *Directory) LearnMembers(status wire.NodeStatus) {
 
 // forgetMembers forgets what nodes said of a shard's replicas: one of them has refused a request.
 // So what the slot table says counts again.
-func (d *Directory) forgetMembers(shard uint32) {
+func (d *Directory) forgetMembers(shard wire.Shard) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, reported := d.mu.reported[shard]
@@ -152,8 +152,8 @@ func (d *Directory) forgetMembers(shard uint32) {
 }
 
 // mergeMembers needs mu.
-func (d *Directory) mergeMembers(table wire.Table) map[uint32][]wire.Member {
-	members := map[uint32][]wire.Member{}
+func (d *Directory) mergeMembers(table wire.Table) map[wire.Shard][]wire.Member {
+	members := map[wire.Shard][]wire.Member{}
 	maps.Copy(members, d.mu.first)
 	maps.Copy(members, table.Shards)
 	maps.Copy(members, d.mu.reported)
@@ -191,7 +191,7 @@ func (d *Directory) noteEpoch(epoch uint64) {
 
 // learnMove records that places went to a new shard, until the slot table says so. The new shard
 // begins on the nodes of the old one.
-func (d *Directory) learnMove(from uint32, move kv.Move) {
+func (d *Directory) learnMove(from wire.Shard, move kv.Move) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.Routing()

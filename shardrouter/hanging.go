@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -62,7 +63,7 @@ func (h *hangDetector) hangs(ctx context.Context, to kv.Target) bool {
 }
 
 // awaitLeader returns a node that says that it leads; "" when ctx ends.
-func (h *hangDetector) awaitLeader(ctx context.Context, shard uint32) string {
+func (h *hangDetector) awaitLeader(ctx context.Context, shard wire.Shard) string {
 	for ; ctx.Err() == nil; await.Sleep(ctx, hangLeaderPause) {
 		if found := h.leaders.find(ctx, shard, h.leaders.changed(shard)); found.node != "" {
 			return found.node

@@ -15,7 +15,7 @@ func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err e
 		return reply, err
 	}
 	req.AttemptTimeout = r.cfg.ReadAttempt
-	err = r.shards.AtKey(ctx, req.Key, func(shard uint32) (err error) {
+	err = r.shards.AtKey(ctx, req.Key, func(shard wire.Shard) (err error) {
 		local, has := r.dir.Local(shard)
 		readsHere := req.Operation.Reads() && has && local.Local.HasCaughtUp()
 		if readsHere { // most reads end here, so this path makes no context and no timer
@@ -32,7 +32,7 @@ func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err e
 }
 
 // executeIn finds a replica of the shard that executes the request.
-func (r *Router) executeIn(ctx context.Context, shard uint32, req *kv.Request, localFailed bool) (reply kv.Reply, err error) {
+func (r *Router) executeIn(ctx context.Context, shard wire.Shard, req *kv.Request, localFailed bool) (reply kv.Reply, err error) {
 	try := func(ctx context.Context, to kv.Target) (err error) {
 		if reply, err = to.Replica.Execute(ctx, req); !to.IsLocal() {
 			r.metrics.countForward(err)

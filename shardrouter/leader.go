@@ -18,8 +18,8 @@ type Leaders struct {
 
 	mu struct {
 		sync.Mutex
-		known   map[uint32]string
-		answers map[uint32]*await.Shared[leaderAnswer]
+		known   map[wire.Shard]string
+		answers map[wire.Shard]*await.Shared[leaderAnswer]
 	}
 }
 
@@ -32,19 +32,19 @@ type leaderAnswer struct {
 
 func newLeaders(dir *Directory, seeds []string) *Leaders {
 	l := &Leaders{dir: dir, seeds: seeds}
-	l.mu.known = map[uint32]string{}
-	l.mu.answers = map[uint32]*await.Shared[leaderAnswer]{}
+	l.mu.known = map[wire.Shard]string{}
+	l.mu.answers = map[wire.Shard]*await.Shared[leaderAnswer]{}
 	return l
 }
 
-func (l *Leaders) get(shard uint32) string {
+func (l *Leaders) get(shard wire.Shard) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.known[shard]
 }
 
 // Learn records who leads a shard. It ignores "".
-func (l *Leaders) Learn(shard uint32, node string) {
+func (l *Leaders) Learn(shard wire.Shard, node string) {
 	if node == "" {
 		return
 	}
@@ -54,7 +54,7 @@ func (l *Leaders) Learn(shard uint32, node string) {
 }
 
 // forget removes node unless another one has become the known leader.
-func (l *Leaders) forget(shard uint32, node string) {
+func (l *Leaders) forget(shard wire.Shard, node string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.known[shard] == node {
@@ -63,7 +63,7 @@ func (l *Leaders) forget(shard uint32, node string) {
 }
 
 // answerOf is shared by all requests that ask for the shard's leader.
-func (l *Leaders) answerOf(shard uint32) *await.Shared[leaderAnswer] {
+func (l *Leaders) answerOf(shard wire.Shard) *await.Shared[leaderAnswer] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	shared := l.mu.answers[shard]
@@ -82,13 +82,15 @@ const (
 )
 
 // Find asks the replicas of a shard who leads; "" if none does.
-func (l *Leaders) Find(ctx context.Context, shard uint32) string { return l.find(ctx, shard, nil).node }
+func (l *Leaders) Find(ctx context.Context, shard wire.Shard) string {
+	return l.find(ctx, shard, nil).node
+}
 
 // find asks all replicas of a shard who leads, and remembers the answer.
 // Requests at the same time share one answer. It ends early when news is closed (nil: never): a
 // replica that does not answer takes the whole probeTimeout, and the local replica may know the
 // next leader before.
-func (l *Leaders) find(ctx context.Context, shard uint32, news <-chan struct{}) leaderAnswer {
+func (l *Leaders) find(ctx context.Context, shard wire.Shard, news <-chan struct{}) leaderAnswer {
 	ctx, stop := untilNews(ctx, news)
 	defer stop()
 	answer, abandoned := l.answerOf(shard).Get(ctx, leaderAnswerFresh, func() (leaderAnswer, bool) {
@@ -105,7 +107,7 @@ func (l *Leaders) find(ctx context.Context, shard uint32, news <-chan struct{}) 
 // queryReplicas asks all replicas at once and takes the leader of the highest term: one that was
 // cut off may still believe that it leads in an older term. It returns as soon as no better answer
 // can come.
-func (l *Leaders) queryReplicas(ctx context.Context, shard uint32) (found leaderAnswer) {
+func (l *Leaders) queryReplicas(ctx context.Context, shard wire.Shard) (found leaderAnswer) {
 	targets := l.dir.Targets(shard)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -142,7 +144,7 @@ func (l *Leaders) queryReplicas(ctx context.Context, shard uint32) (found leader
 
 // local is the leader of a shard as the replica of this node knows it, which is the fastest
 // source; "" without a replica.
-func (l *Leaders) local(shard uint32) string {
+func (l *Leaders) local(shard wire.Shard) string {
 	if local, ok := l.dir.Local(shard); ok {
 		return local.Local.Leader()
 	}
@@ -151,7 +153,7 @@ func (l *Leaders) local(shard uint32) string {
 
 // changed is closed when the replica of this node learns of another leader of the shard. Without
 // a replica it is nil.
-func (l *Leaders) changed(shard uint32) <-chan struct{} {
+func (l *Leaders) changed(shard wire.Shard) <-chan struct{} {
 	if local, ok := l.dir.Local(shard); ok {
 		return local.Local.LeaderChanged()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 
 // Leader says who leads a shard, and in which term.
 type Leader struct {
-	Shard uint32
+	Shard wire.Shard
 	Node  string
 	Term  uint64
 }
@@ -30,7 +31,7 @@ type Leader struct {
 // term as soon as that leader reports it. Calls to tell do not overlap. It returns after ctx has
 // ended and all its goroutines have.
 func (l *Leaders) Watch(ctx context.Context, tell func(Leader)) {
-	w := &leaderWatch{terms: map[uint32]uint64{}, tell: func(leader Leader) {
+	w := &leaderWatch{terms: map[wire.Shard]uint64{}, tell: func(leader Leader) {
 		l.Learn(leader.Shard, leader.Node)
 		tell(leader)
 	}}
@@ -68,7 +69,7 @@ type leaderWatch struct {
 	tell func(Leader)
 
 	mu    sync.Mutex
-	terms map[uint32]uint64
+	terms map[wire.Shard]uint64
 }
 
 // follow polls one replica.
@@ -89,7 +90,7 @@ func (w *leaderWatch) follow(ctx context.Context, t kv.Target) {
 	}
 }
 
-func (w *leaderWatch) report(shard uint32, said kv.Leadership) {
+func (w *leaderWatch) report(shard wire.Shard, said kv.Leadership) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if said.Leader == "" || said.Term <= w.terms[shard] {

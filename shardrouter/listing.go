@@ -46,7 +46,7 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 
 // openAllPlaces is openMerge for all shards. During a split it waits for the new one.
 func openAllPlaces(ctx context.Context, s *Shards, scan kv.ShardScan, session kv.Session) (rows *merge, err error) {
-	err = s.WhileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
+	err = s.WhileSplitting(ctx, func(shards []wire.Shard) (fits bool, err error) {
 		rows, err = openMerge(ctx, s, shards, scan, session)
 		if err != nil || rows.coversAllPlaces() {
 			return true, err
@@ -110,19 +110,19 @@ type merge struct {
 
 // rowSource is the open scan of one shard.
 type rowSource struct {
-	shard  store.Shard
+	shard  wire.Shard
 	header kv.ScanHeader
 	rows   kv.Rows // nil: it could not be opened
 	head   wire.Entry
 }
 
 // openMerge scans these shards at once, each at any replica, and reads the first row of each.
-func openMerge(ctx context.Context, s *Shards, shards []uint32, scan kv.ShardScan, session kv.Session) (*merge, error) {
+func openMerge(ctx context.Context, s *Shards, shards []wire.Shard, scan kv.ShardScan, session kv.Session) (*merge, error) {
 	m := &merge{sources: make([]rowSource, len(shards)), heads: sourceHeap{reverse: scan.Reverse}}
 	options := readOptions{spread: scan.Consistency != wire.Linearizable}
-	err := await.All(shards, func(i int, shard uint32) error {
+	err := await.All(shards, func(i int, shard wire.Shard) error {
 		source, scan := &m.sources[i], scan
-		source.shard, scan.MinIndex = store.Shard(shard), session.Index(store.Shard(shard))
+		source.shard, scan.MinIndex = shard, session.Index(shard)
 		return s.readWith(ctx, shard, options, func(ctx context.Context, to kv.Target) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, s.readAttempt)
 			defer cancel()

@@ -14,7 +14,7 @@ import (
 
 // followMove reports whether err says which shard has the key now, and there is time to go
 // there. The key is routed to that shard from now on.
-func (s *Shards) followMove(ctx context.Context, from uint32, key []byte, err error) bool {
+func (s *Shards) followMove(ctx context.Context, from wire.Shard, key []byte, err error) bool {
 	refusal := slotMoved(err)
 	if refusal == nil || refusal.MovedTo == 0 {
 		return false
@@ -36,7 +36,7 @@ func slotMoved(err error) *wire.Error {
 
 // AtKey calls try with the shard that has a key. If try fails because the key has moved, it
 // is called again at once, with the shard that the refusal names.
-func (s *Shards) AtKey(ctx context.Context, key []byte, try func(shard uint32) error) error {
+func (s *Shards) AtKey(ctx context.Context, key []byte, try func(shard wire.Shard) error) error {
 	for {
 		shard, err := s.dir.Routing().ShardOf(key)
 		if err == nil {
@@ -68,7 +68,7 @@ func (s *Shards) FollowMoves(ctx context.Context, try func() error) error {
 
 // WhileSplitting is FollowMoves for a read of all shards. try reports whether their views fit
 // together: if not, keys have moved between them.
-func (s *Shards) WhileSplitting(ctx context.Context, try func(shards []uint32) (fits bool, err error)) error {
+func (s *Shards) WhileSplitting(ctx context.Context, try func(shards []wire.Shard) (fits bool, err error)) error {
 	err := s.FollowMoves(ctx, func() error {
 		fits, err := try(s.dir.Routing().Shards())
 		if !fits && err == nil {

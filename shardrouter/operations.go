@@ -67,9 +67,9 @@ func slotsOf(operations []kv.OperationRecord) (slots []string) {
 
 // operationsOfAllShards returns what the shards know, and the error of one that did not answer.
 func (r *Router) operationsOfAllShards(ctx context.Context, key string) (found []kv.OperationRecord, err error) {
-	err = r.shards.WhileSplitting(ctx, func(shards []uint32) (fits bool, err error) {
+	err = r.shards.WhileSplitting(ctx, func(shards []wire.Shard) (fits bool, err error) {
 		records, places := make([][]kv.OperationRecord, len(shards)), make([]store.PlaceSet, len(shards))
-		err = await.All(shards, func(i int, shard uint32) error {
+		err = await.All(shards, func(i int, shard wire.Shard) error {
 			return r.shards.Read(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 				ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadAttempt)
 				defer cancel()

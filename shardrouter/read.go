@@ -19,12 +19,12 @@ type readOptions struct {
 
 // Read carries out a read at any replica that answers. It tries them all, again and again, until
 // one answers or the time to wait is over.
-func (s *Shards) Read(ctx context.Context, shard uint32, try kv.Attempt) error {
+func (s *Shards) Read(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return s.readWith(ctx, shard, readOptions{}, try)
 }
 
 // readOnce is Read with at most one attempt at each replica. It does not wait for an election.
-func (s *Shards) readOnce(ctx context.Context, shard uint32, try kv.Attempt) error {
+func (s *Shards) readOnce(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	if reached, err := s.tryInOrder(ctx, shard, s.readOrder(shard, false), try); err != nil || !reached {
 		return s.gaveUpError(shard, err)
 	}
@@ -32,7 +32,7 @@ func (s *Shards) readOnce(ctx context.Context, shard uint32, try kv.Attempt) err
 }
 
 // readWith is Read with options.
-func (s *Shards) readWith(ctx context.Context, shard uint32, opt readOptions, try kv.Attempt) error {
+func (s *Shards) readWith(ctx context.Context, shard wire.Shard, opt readOptions, try kv.Attempt) error {
 	wait := s.newBackoff()
 	for pass := 0; ; pass++ {
 		news := s.leaders.changed(shard) // before the pass: a change in between is not missed
@@ -59,7 +59,7 @@ func (s *Shards) readWith(ctx context.Context, shard uint32, opt readOptions, tr
 // tryInOrder asks a shard's replicas one after the other until one gives a final answer. last is
 // nil after success, the refusal if it is final, otherwise the last error: of a replica that was
 // reached, if any was.
-func (s *Shards) tryInOrder(ctx context.Context, shard uint32, order []kv.Target, try kv.Attempt) (reached bool, last error) {
+func (s *Shards) tryInOrder(ctx context.Context, shard wire.Shard, order []kv.Target, try kv.Attempt) (reached bool, last error) {
 	for _, to := range order {
 		began := time.Now()
 		err := s.hangs.attempt(ctx, to, try)
@@ -105,7 +105,7 @@ const (
 // readOrder is the order in which a shard's voters and read replicas are asked for a read. With
 // spread, which is for reads that need no leader, the local one is always the first, and the leader
 // takes turns with the others.
-func (s *Shards) readOrder(shard uint32, spread bool) []kv.Target {
+func (s *Shards) readOrder(shard wire.Shard, spread bool) []kv.Target {
 	leader := s.leaders.local(shard)
 	if leader == "" {
 		leader = s.leaders.get(shard)
@@ -135,7 +135,7 @@ func (s *Shards) readOrder(shard uint32, spread bool) []kv.Target {
 		// Only writes make a leader known. Without them all routers would read at the same replica.
 		// Each stays with its own, so that its reads share a stream.
 		place := slices.IndexFunc(table.Nodes, func(n wire.Node) bool { return n.Name == s.dir.name })
-		rotate(ranks[rankOther], shard+uint32(max(place, 0)))
+		rotate(ranks[rankOther], uint32(shard)+uint32(max(place, 0)))
 	}
 	return slices.Concat(ranks[:]...)
 }
@@ -152,7 +152,7 @@ func rotate(targets []kv.Target, by uint32) {
 
 // CommittedMembers asks the other replicas of a shard for its committed members, by a linearizable
 // read. The local replica is not asked: it may have been removed.
-func (s *Shards) CommittedMembers(ctx context.Context, shard uint32) (members store.Configuration, err error) {
+func (s *Shards) CommittedMembers(ctx context.Context, shard wire.Shard) (members store.Configuration, err error) {
 	err = wire.Errorf(wire.CodeUnreachable, "no other replica of shard %d is known", shard)
 	for _, to := range s.readOrder(shard, false) {
 		if to.IsLocal() {

@@ -141,7 +141,7 @@ func (r *Router) checkSession(ctx context.Context, session kv.Session) error {
 		return nil // the table is not known yet; the request fails later for that reason
 	}
 	for _, mark := range session {
-		if !r.dir.Await(ctx, func(t *kv.Routing) bool { return t.Has(uint32(mark.Shard)) }) {
+		if !r.dir.Await(ctx, func(t *kv.Routing) bool { return t.Has(mark.Shard) }) {
 			return wire.Errorf(wire.CodeSessionUnknown, "Kvorum-Session names shard %d, which this cluster does not have: the token is of another cluster, or was changed; leave it out and start a new one", mark.Shard)
 		}
 	}

@@ -46,7 +46,7 @@ func (s *Shards) Attempt(ctx context.Context, to kv.Target, try kv.Attempt) erro
 
 // noteRefusal learns from a failed attempt who leads, or does not, and that the table may be out of
 // date.
-func (s *Shards) noteRefusal(shard uint32, to kv.Target, err error) {
+func (s *Shards) noteRefusal(shard wire.Shard, to kv.Target, err error) {
 	s.leaders.forget(shard, to.Node)
 	var refusal *wire.Error
 	if errors.As(err, &refusal) {
@@ -61,7 +61,7 @@ func (s *Shards) noteRefusal(shard uint32, to kv.Target, err error) {
 // gaveUpError is what the client gets when no further attempt may follow, since the time is over or
 // too many nodes have refused. last is the error of the last attempt, nil if there was none.
 // Clients never see 421: they have nobody else to ask.
-func (s *Shards) gaveUpError(shard uint32, last error) error {
+func (s *Shards) gaveUpError(shard wire.Shard, last error) error {
 	if last == nil {
 		return wire.Errorf(wire.CodeNoLeader, "%s", s.whyNoLeader(shard))
 	}
@@ -88,7 +88,7 @@ func (s *Shards) noLeader(w *writeRetry) error {
 }
 
 // whyNoLeader says what this node knows of a shard that nobody leads.
-func (s *Shards) whyNoLeader(shard uint32) string {
+func (s *Shards) whyNoLeader(shard wire.Shard) string {
 	if s.waiting != nil {
 		if reason := s.waiting(); reason != "" {
 			return fmt.Sprintf("no leader of shard %d is known; node %s is not ready: %s", shard, s.dir.name, reason)

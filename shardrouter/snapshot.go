@@ -52,7 +52,7 @@ func (v *scanViews) Open(ctx context.Context) (err error) {
 func (v *scanViews) Recheck(ctx context.Context) error {
 	found := make([]kv.Rechecked, len(v.rows.sources))
 	err := await.All(v.rows.sources, func(i int, source rowSource) error {
-		return v.shards.Read(ctx, uint32(source.shard), func(ctx context.Context, to kv.Target) (err error) {
+		return v.shards.Read(ctx, source.shard, func(ctx context.Context, to kv.Target) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, v.shards.readAttempt)
 			defer cancel()
 			found[i], err = to.Admin.Recheck(ctx, kv.Recheck{Keys: v.scan.Selection, Since: source.header})

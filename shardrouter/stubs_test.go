@@ -79,7 +79,7 @@ func (c *stubCluster) elect(leader *stubReplica) {
 
 // want makes a request for shard 0, and checks which nodes were tried and the code of the error.
 // tried is a regular expression. It returns how long the request took.
-func (c *stubCluster) want(request func(context.Context, uint32, kv.Attempt) error, tried string, code wire.Code) time.Duration {
+func (c *stubCluster) want(request func(context.Context, wire.Shard, kv.Attempt) error, tried string, code wire.Code) time.Duration {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
 	defer cancel()
@@ -148,11 +148,11 @@ func (stubPeers) ClusterID() string        { return "" }
 func (stubPeers) AdoptCluster(string) bool { return true }
 func (stubPeers) Targets() []kv.Target     { return nil }
 
-func (p stubPeers) Target(uint32) (kv.Target, bool) {
+func (p stubPeers) Target(wire.Shard) (kv.Target, bool) {
 	return kv.Target{Node: "n0", Admin: p.cluster.local, Local: p.cluster.local}, p.cluster.local != nil
 }
 
-func (p stubPeers) Replica(shard uint32, node, address string) kv.Target {
+func (p stubPeers) Replica(shard wire.Shard, node, address string) kv.Target {
 	if node != address {
 		return kv.Target{Node: node, Admin: &stubReplica{fault: isDown}}
 	}

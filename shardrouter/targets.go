@@ -9,7 +9,7 @@ import (
 )
 
 // Local returns the replica of a shard in this process, if there is one.
-func (d *Directory) Local(shard uint32) (kv.Target, bool) {
+func (d *Directory) Local(shard wire.Shard) (kv.Target, bool) {
 	if d.local == nil {
 		return kv.Target{}, false
 	}
@@ -25,7 +25,7 @@ func (d *Directory) Locals() []kv.Target {
 }
 
 // Targets returns the known voters of a shard.
-func (d *Directory) Targets(shard uint32) []kv.Target {
+func (d *Directory) Targets(shard wire.Shard) []kv.Target {
 	members := d.Routing().Members[shard]
 	targets := make([]kv.Target, len(members))
 	for i, m := range members {
@@ -38,7 +38,7 @@ func (d *Directory) Targets(shard uint32) []kv.Target {
 }
 
 // readTargets returns the known voters and read replicas of a shard.
-func (d *Directory) readTargets(shard uint32) []kv.Target {
+func (d *Directory) readTargets(shard wire.Shard) []kv.Target {
 	targets := d.Targets(shard)
 	for _, m := range d.Routing().Table.ReadReplicas[shard] {
 		if to := d.TargetFor(shard, d.locate(m)); !slices.Contains(targets, to) {
@@ -49,7 +49,7 @@ func (d *Directory) readTargets(shard uint32) []kv.Target {
 }
 
 // TargetFor returns the replica of a shard at one of its members.
-func (d *Directory) TargetFor(shard uint32, m wire.Member) kv.Target {
+func (d *Directory) TargetFor(shard wire.Shard, m wire.Member) kv.Target {
 	if local, ok := d.Local(shard); ok && m.ID == d.name {
 		return local
 	}
@@ -57,7 +57,7 @@ func (d *Directory) TargetFor(shard uint32, m wire.Member) kv.Target {
 }
 
 // targetOf finds the replica of a shard on one node.
-func (d *Directory) targetOf(shard uint32, node string) (kv.Target, bool) {
+func (d *Directory) targetOf(shard wire.Shard, node string) (kv.Target, bool) {
 	if node == "" {
 		return kv.Target{}, false
 	}

@@ -28,13 +28,13 @@ type keyWatch struct {
 	previous bool           // the client wants the values before, too
 	scope    cursorScope    // of its event ids
 
-	rows       *merge               // the present rows; nil: none are left
-	feed       watchFeed            // the changes after them
-	seen       store.Position       // what the client has been told; nil: everything until now
-	catchingUp map[store.Shard]bool // shards that have not yet sent what there was
-	ready      bool                 // the event ready was sent
-	wrote      time.Time            // when something was sent last
-	requested  time.Time            // when positions were requested last
+	rows       *merge              // the present rows; nil: none are left
+	feed       watchFeed           // the changes after them
+	seen       store.Position      // what the client has been told; nil: everything until now
+	catchingUp map[wire.Shard]bool // shards that have not yet sent what there was
+	ready      bool                // the event ready was sent
+	wrote      time.Time           // when something was sent last
+	requested  time.Time           // when positions were requested last
 }
 
 // Watch implements kv.Service.
@@ -80,7 +80,7 @@ func (k *keyWatch) openRows() error {
 	if !k.keys.IsPrefix {
 		scan.Limit = 1 // of all keys with this prefix it is the first one
 	}
-	return k.shards.WhileSplitting(ctx, func([]uint32) (bool, error) {
+	return k.shards.WhileSplitting(ctx, func([]wire.Shard) (bool, error) {
 		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().PlacesByShard(k.places)))
 		rows, err := openMerge(ctx, k.shards, shards, scan, nil)
 		if err != nil {
@@ -109,7 +109,7 @@ func (k *keyWatch) subscribe() error {
 	defer cancel()
 	return k.shards.FollowMoves(ctx, func() error {
 		k.Close()
-		k.feed.queue, k.catchingUp = kv.NewWatchQueue(k.budget), map[store.Shard]bool{}
+		k.feed.queue, k.catchingUp = kv.NewWatchQueue(k.budget), map[wire.Shard]bool{}
 		placesOf := k.shards.dir.Routing().PlacesByShard(k.places)
 		var start store.Position
 		for i, shard := range slices.Sorted(maps.Keys(placesOf)) {
@@ -117,8 +117,8 @@ func (k *keyWatch) subscribe() error {
 			if err := k.feed.add(ctx, k.shards, shard, query); err != nil {
 				return err
 			}
-			start = append(start, store.ShardRevision{Shard: store.Shard(shard), Revision: k.feed.subscriptions[i].Start()})
-			k.catchingUp[store.Shard(shard)] = true
+			start = append(start, store.ShardRevision{Shard: shard, Revision: k.feed.subscriptions[i].Start()})
+			k.catchingUp[shard] = true
 		}
 		k.seen = start
 		return nil
@@ -234,7 +234,7 @@ type watchFeed struct {
 const gapTimeout = 400 * time.Millisecond
 
 // add watches one shard at any replica that has all changes since the position.
-func (f *watchFeed) add(ctx context.Context, s *Shards, shard uint32, query kv.ShardWatch) error {
+func (f *watchFeed) add(ctx context.Context, s *Shards, shard wire.Shard, query kv.ShardWatch) error {
 	var gap error
 	tried, replicas, timeout := 0, len(s.dir.readTargets(shard)), s.readAttempt
 	full := map[string]bool{} // nodes to which no connection is left

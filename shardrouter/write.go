@@ -13,7 +13,7 @@ import (
 
 // Write carries a write out at its shard's leader. It retries only after proof that the attempt
 // before had no effect: see afterWrite. While there is no leader it waits for one.
-func (s *Shards) Write(ctx context.Context, shard uint32, try kv.Attempt) error {
+func (s *Shards) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	retry := &writeRetry{dir: s.dir, leaders: s.leaders, shard: shard, wait: s.newBackoff(), refusedBy: refusedBy{}}
 	for {
 		to, term, err := retry.nextLeader(ctx)
@@ -79,7 +79,7 @@ var retryableCodes = []wire.Code{wire.CodeMisdirected, wire.CodeNoLeader, wire.C
 const suspectAfter = time.Second
 
 // tryLeader makes one attempt. If it takes longer than suspectAfter, the router forgets who leads.
-func (s *Shards) tryLeader(ctx context.Context, shard uint32, to kv.Target, try kv.Attempt) error {
+func (s *Shards) tryLeader(ctx context.Context, shard wire.Shard, to kv.Target, try kv.Attempt) error {
 	suspect := time.AfterFunc(suspectAfter, func() { s.leaders.forget(shard, to.Node) })
 	defer suspect.Stop()
 	return s.hangs.attempt(ctx, to, try)
@@ -89,7 +89,7 @@ func (s *Shards) tryLeader(ctx context.Context, shard uint32, to kv.Target, try 
 type writeRetry struct {
 	dir       *Directory
 	leaders   *Leaders
-	shard     uint32
+	shard     wire.Shard
 	wait      *await.Backoff
 	reached   bool // some replica has answered, even if only that it does not lead
 	refusedBy refusedBy

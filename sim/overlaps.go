@@ -144,7 +144,7 @@ func (p *featurePeriods) addSnapshots(messages []*traceviewer.Message) {
 
 func (p *featurePeriods) addReads(history []lin.Operation) {
 	for i := range history {
-		if o := &history[i]; o.Kind == lin.Get && o.Receipt != nil && o.Receipt.Shard == p.log.Shard {
+		if o := &history[i]; o.Kind == lin.Get && o.Receipt != nil && o.Receipt.Shard == uint32(p.log.Shard) {
 			p.add(overlap.Read, timeline.Time(o.Call), timeline.Time(o.Return))
 		}
 	}

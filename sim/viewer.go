@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/oracles"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Nothing in this file draws a random number, schedules an event or writes to the trace. So the
@@ -87,9 +88,9 @@ func (w *simulation) addWrongRead(f *traceviewer.Failure) {
 	f.Reply = read
 	switch f.Check {
 	case "read index":
-		committed := w.Tap.CommittedBefore(read.Receipt.Shard, timeline.Time(read.Call))
+		committed := w.Tap.CommittedBefore(wire.Shard(read.Receipt.Shard), timeline.Time(read.Call))
 		f.Summary = fmt.Sprintf("%s answered a read from old data: it had applied the log up to entry %d, but entry %d was already committed", read.Node, read.Receipt.Index, committed)
-		f.Messages = w.Tap.Acknowledgement(read.Receipt.Shard, committed)
+		f.Messages = w.Tap.Acknowledgement(wire.Shard(read.Receipt.Shard), committed)
 	case "bounded reads":
 		f.Summary = read.Node + " answered a read with a value that is older than its limit allows"
 	case "session reads":

@@ -1,5 +1,7 @@
 package store
 
+import "github.com/kvorum/kvorum/wire"
+
 // CommandKind says what a command does. The numbers are part of the log format: never change or
 // reuse them.
 type CommandKind uint8
@@ -117,7 +119,7 @@ type Command struct {
 	Node     string    // term start: the leader
 
 	// Register shard, register read replicas: Members replaces the member list of Shard.
-	Shard   Shard
+	Shard   wire.Shard
 	Members []Member
 
 	Split *Split // plan split, advance split, split, release split snapshot

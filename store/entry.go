@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // ErrEntry is wrapped by every error of DecodeEntry and Apply: the entry is damaged or was written
@@ -299,7 +301,7 @@ func decodeCommand(c *cursor, cmd *Command) {
 	case CommandRestore, restoreWithDeadline:
 		decodeRestore(c, cmd)
 	case CommandRegisterShard, CommandRegisterReadReplicas:
-		cmd.Shard = Shard(c.uvarint32())
+		cmd.Shard = wire.Shard(c.uvarint32())
 		cmd.Members = decodeMembers(c)
 	case CommandPrepareRestore:
 		cmd.BaseRevision = Revision(c.uvarint())
@@ -375,7 +377,7 @@ func decodeFlags(c *cursor, cmd *Command) {
 
 func decodeIdentity(c *cursor) *Identity {
 	return &Identity{
-		Cluster: c.string(), Shard: Shard(c.uvarint32()), ShardCount: c.uvarint32(),
+		Cluster: c.string(), Shard: wire.Shard(c.uvarint32()), ShardCount: c.uvarint32(),
 		SlotFunction: SlotFunction(c.byte()), IdempotencyBytes: c.uvarint(),
 	}
 }

@@ -3,6 +3,8 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // appendSplitCommand appends the fields of a split that the kind of the command has.
@@ -37,15 +39,15 @@ func decodeSplitCommand(c *cursor, cmd *Command) {
 		s.Epoch = Epoch(c.uvarint())
 		fallthrough
 	case CommandPlanSplit:
-		s.Parent, s.Places = Shard(c.uvarint32()), c.places()
+		s.Parent, s.Places = wire.Shard(c.uvarint32()), c.places()
 	case CommandAdvanceSplit:
-		s.NewShard, s.State = Shard(c.uvarint32()), SplitState(c.byte())
+		s.NewShard, s.State = wire.Shard(c.uvarint32()), SplitState(c.byte())
 		if c.err == nil && (s.State < SplitPlanned || s.State > SplitDone) {
 			c.err = fmt.Errorf("unknown state %d of a split", s.State)
 		}
 	case CommandSplit:
-		s.NewShard, s.Epoch, s.Places = Shard(c.uvarint32()), Epoch(c.uvarint()), c.places()
+		s.NewShard, s.Epoch, s.Places = wire.Shard(c.uvarint32()), Epoch(c.uvarint()), c.places()
 	default:
-		s.NewShard = Shard(c.uvarint32())
+		s.NewShard = wire.Shard(c.uvarint32())
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // pick draws one of the values. Duplicates are weights.
@@ -144,7 +146,7 @@ func drawTransaction(t *rapid.T, kind CommandKind, keys *rapid.Generator[[]byte]
 }
 
 func drawAdministration(t *rapid.T, c *Command) {
-	shard, name := Shard(rapid.IntRange(0, 5).Draw(t, "shard")), pick(t, "name", "n1", "n2", "n3")
+	shard, name := wire.Shard(rapid.IntRange(0, 5).Draw(t, "shard")), pick(t, "name", "n1", "n2", "n3")
 	switch c.Kind {
 	case CommandInit:
 		c.Identity = new(GenIdentity.Draw(t, "identity"))

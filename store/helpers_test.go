@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // testingT has the methods that these tests use of both testing.TB and *rapid.T.
@@ -55,14 +57,14 @@ func put(key, value string) Command {
 func del(key string) Command { return Command{Kind: CommandDelete, Key: []byte(key)} }
 
 // splitting hands slots to a new shard.
-func splitting(newShard Shard, epoch Epoch, slots ...Slot) Command {
+func splitting(newShard wire.Shard, epoch Epoch, slots ...Slot) Command {
 	return dividing(newShard, epoch, WholeSlots(slots...))
 }
 
 func buckets(s Slot, first, last uint8) PlaceSet { return PlaceRange(s.Place(first), s.Place(last)) }
 
 // dividing hands any places to a new shard.
-func dividing(newShard Shard, epoch Epoch, places PlaceSet) Command {
+func dividing(newShard wire.Shard, epoch Epoch, places PlaceSet) Command {
 	return Command{Kind: CommandSplit, Split: &Split{NewShard: newShard, Epoch: epoch, Places: places}}
 }
 

@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"fmt"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Member is one replica of a shard. Addresses are host:port.
@@ -12,8 +14,8 @@ type Member struct{ ID, PeerAddress, APIAddress string }
 // and it never changes.
 type Identity struct {
 	Cluster      string
-	Shard        Shard  // at or above ShardCount: made by a split
-	ShardCount   uint32 // when the cluster was created, 1..MaxShards
+	Shard        wire.Shard // at or above ShardCount: made by a split
+	ShardCount   uint32     // when the cluster was created, 1..MaxShards
 	SlotFunction SlotFunction
 	// IdempotencyBytes limits the memory of the idempotency rows, in bytes as View.IdempotencyBytes
 	// counts them. With 0 every write with an idempotency key gets IdempotencyFull.

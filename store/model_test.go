@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/internal/testkit/model"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // It applies the same random log to the state machine and to the reference model, with restarts and
@@ -159,7 +160,7 @@ func (r *modelTest) drawPlaces(t *rapid.T) store.PlaceSet {
 
 // split tries to hand over some places. The test goes on with either shard.
 func (r *modelTest) split(t *rapid.T) {
-	shard := store.Shard(10 + len(r.log))
+	shard := wire.Shard(10 + len(r.log))
 	r.applyCommands(t, store.Command{Kind: store.CommandSplit, Split: &store.Split{NewShard: shard, Epoch: r.model.Epoch + 1, Places: r.drawPlaces(t)}})
 	if child, isMade := r.model.SplitSnapshots[shard]; isMade && rapid.Bool().Draw(t, "new shard") {
 		splitSnapshots := r.machine.View().SplitSnapshots()

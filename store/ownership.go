@@ -1,6 +1,10 @@
 package store
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/wire"
+)
 
 // Ownership says which keys a state machine reads and writes. It is immutable.
 type Ownership struct {
@@ -13,7 +17,7 @@ type Ownership struct {
 // handover is what a shard has handed to a new one, which may have split again since. It stays
 // known for ever, so that a split is executed only once.
 type handover struct {
-	NewShard Shard
+	NewShard wire.Shard
 	Places   PlaceSet
 }
 
@@ -38,7 +42,7 @@ func (o *Ownership) after(h handover) *Ownership {
 }
 
 // HandedTo returns the places that went to a shard.
-func (o *Ownership) HandedTo(shard Shard) PlaceSet {
+func (o *Ownership) HandedTo(shard wire.Shard) PlaceSet {
 	for _, h := range o.handovers {
 		if h.NewShard == shard {
 			return h.Places
@@ -48,7 +52,7 @@ func (o *Ownership) HandedTo(shard Shard) PlaceSet {
 }
 
 // MovedTo returns the shard that got a place from this one; 0 if there is none.
-func (o *Ownership) MovedTo(p Place) Shard {
+func (o *Ownership) MovedTo(p Place) wire.Shard {
 	for _, h := range o.handovers {
 		if h.Places.Has(p) {
 			return h.NewShard
@@ -85,7 +89,7 @@ func readOwnership(c *cursor) *Ownership {
 	places, since := c.places(), Epoch(c.uvarint())
 	var handovers []handover
 	for n, all := c.count(2+rangeBytes), places; len(handovers) < n; {
-		h := handover{Shard(c.uvarint32()), c.places()}
+		h := handover{wire.Shard(c.uvarint32()), c.places()}
 		if h.NewShard == 0 || h.Places == "" || all.Intersection(h.Places) != "" || n >= MaxShards {
 			c.fail()
 		}

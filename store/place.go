@@ -40,9 +40,6 @@ func (p Place) Slot() Slot { return Slot(p / BucketCount) }
 // Bucket returns the number of the place within its slot.
 func (p Place) Bucket() uint8 { return uint8(p % BucketCount) }
 
-// Shard is the number of a replica group, from 0.
-type Shard uint32
-
 // Epoch is the version of the assignment of places to shards, from 1; 0 before the first. Each
 // split has its own.
 type Epoch uint64

@@ -18,6 +18,7 @@ var allowedImports = map[string]bool{
 	"bufio": true, "bytes": true, "cmp": true, "crypto/sha256": true, "encoding/binary": true, "encoding/hex": true,
 	"errors": true, "fmt": true, "hash": true, "hash/crc32": true, "io": true, "math": true, "math/bits": true, "slices": true, "strconv": true, "strings": true,
 	"sync/atomic": true, "github.com/zeebo/xxh3": true,
+	"github.com/kvorum/kvorum/wire": true, // only for the type Shard
 }
 
 // TestSourceIsDeterministic refuses source code that could make two state machines with the same
@@ -96,6 +97,10 @@ func impurities(t *testing.T, set *token.FileSet, files []*ast.File) (problems [
 			case *ast.ImportSpec:
 				if path, _ := strconv.Unquote(n.Path.Value); !allowedImports[path] {
 					report(n, "import of "+path)
+				}
+			case *ast.SelectorExpr:
+				if name, ok := n.X.(*ast.Ident); ok && name.Name == "wire" && n.Sel.Name != "Shard" {
+					report(n, "wire."+n.Sel.Name)
 				}
 			case *ast.GoStmt:
 				report(n, "goroutine")

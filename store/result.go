@@ -1,6 +1,10 @@
 package store
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/wire"
+)
 
 // Code is the result of a command. The numbers are part of the format, as snapshots contain
 // results: never change or reuse them.
@@ -128,7 +132,7 @@ type Result struct {
 	Replayed bool
 	// Shard is the new shard after CommandPlanSplit. With NotOwner, it is the shard to which this
 	// one handed the key, 0 if it never did.
-	Shard Shard
+	Shard wire.Shard
 	// Revision of the key after a put; of the shard after a delete of a present key; with
 	// PreconditionFailed the current revision of the key, 0 if it is absent. Otherwise 0.
 	Revision Revision

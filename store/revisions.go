@@ -3,6 +3,8 @@ package store
 import (
 	"cmp"
 	"slices"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // revisions is how a shard counts its changes.
@@ -16,16 +18,16 @@ type revisions struct {
 
 // ShardRevision is a point in the changes of a shard.
 type ShardRevision struct {
-	Shard    Shard    `json:"shard"`
-	Revision Revision `json:"revision"`
+	Shard    wire.Shard `json:"shard"`
+	Revision Revision   `json:"revision"`
 }
 
 // Position says which changes somebody has seen: in each of these shards, those up to a revision.
 // It is ascending by shard. It also covers the shards that are split off from them later.
 type Position []ShardRevision
 
-func (p Position) find(shard Shard) (at int, found bool) {
-	return slices.BinarySearchFunc(p, shard, func(r ShardRevision, s Shard) int { return cmp.Compare(r.Shard, s) })
+func (p Position) find(shard wire.Shard) (at int, found bool) {
+	return slices.BinarySearchFunc(p, shard, func(r ShardRevision, s wire.Shard) int { return cmp.Compare(r.Shard, s) })
 }
 
 // Advance notes that the changes up to a point were seen. The position must name its shard.
@@ -54,7 +56,7 @@ func (v *View) SeenUpTo(p Position) (Revision, bool) {
 }
 
 // forChild returns the revisions with which a new shard begins.
-func (r revisions) forChild(parent Shard) revisions {
+func (r revisions) forChild(parent wire.Shard) revisions {
 	r.ancestors = append(slices.Clone(r.ancestors), ShardRevision{parent, r.revision})
 	return r
 }
@@ -82,7 +84,7 @@ func (f *frameWriter) revisions(r *revisions) {
 func readRevisions(c *cursor) revisions {
 	r := revisions{revision: Revision(c.uvarint()), restore: restoreState{from: Revision(c.uvarint()), isOpen: c.flag()}}
 	for range c.count(2) {
-		r.ancestors = append(r.ancestors, ShardRevision{Shard(c.uvarint32()), Revision(c.uvarint())})
+		r.ancestors = append(r.ancestors, ShardRevision{wire.Shard(c.uvarint32()), Revision(c.uvarint())})
 	}
 	if r.restore.from > r.revision {
 		c.fail()

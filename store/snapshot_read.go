@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Restore replaces the state of the state machine with a snapshot. It builds and verifies the new
@@ -142,14 +144,14 @@ func (b *builder) table() error {
 	if err != nil {
 		return err
 	}
-	t := &Table{Epoch: Epoch(c.uvarint()), Version: c.uvarint(), Shards: map[Shard][]Member{}}
-	for s := range Shard(c.count(2)) {
+	t := &Table{Epoch: Epoch(c.uvarint()), Version: c.uvarint(), Shards: map[wire.Shard][]Member{}}
+	for s := range wire.Shard(c.count(2)) {
 		if t.Places = append(t.Places, c.places()); c.flag() {
 			t.Shards[s] = decodeMembers(&c)
 		}
 	}
 	for range c.count(5 + rangeBytes) {
-		s := Split{Parent: Shard(c.uvarint32()), NewShard: Shard(c.uvarint32()), Epoch: Epoch(c.uvarint())}
+		s := Split{Parent: wire.Shard(c.uvarint32()), NewShard: wire.Shard(c.uvarint32()), Epoch: Epoch(c.uvarint())}
 		s.State, s.Places = SplitState(c.byte()), c.places()
 		if t.Splits = append(t.Splits, s); max(s.Parent, s.NewShard) >= t.next() {
 			c.fail()

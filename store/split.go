@@ -3,6 +3,8 @@ package store
 import (
 	"cmp"
 	"slices"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // A shard hands some of its places to a new shard by one entry in its log:
@@ -22,7 +24,7 @@ import (
 //	CommandAdvanceSplit  NewShard, State
 //	CommandReleaseSplit   NewShard
 type Split struct {
-	Parent, NewShard Shard
+	Parent, NewShard wire.Shard
 	Places           PlaceSet
 	Epoch            Epoch // since which the new shard owns the places
 	State            SplitState
@@ -68,7 +70,7 @@ func (m *StateMachine) split(s *Split) Code {
 }
 
 // releaseSplit executes CommandReleaseSplit.
-func (st *state) releaseSplit(newShard Shard) Code {
+func (st *state) releaseSplit(newShard wire.Shard) Code {
 	at, kept := st.findSplitSnapshot(newShard)
 	switch {
 	case kept:
@@ -80,6 +82,6 @@ func (st *state) releaseSplit(newShard Shard) Code {
 	return OK
 }
 
-func (st *state) findSplitSnapshot(newShard Shard) (at int, found bool) {
-	return slices.BinarySearchFunc(st.splitSnapshots, newShard, func(p *SplitSnapshot, s Shard) int { return cmp.Compare(p.NewShard, s) })
+func (st *state) findSplitSnapshot(newShard wire.Shard) (at int, found bool) {
+	return slices.BinarySearchFunc(st.splitSnapshots, newShard, func(p *SplitSnapshot, s wire.Shard) int { return cmp.Compare(p.NewShard, s) })
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 type logged struct {
@@ -21,8 +23,8 @@ type logged struct {
 // its value and revision, and replicas at the same index have the same snapshot.
 func TestShardsThatSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := &splitCluster{groups: map[Shard]*group{}, rows: map[string]Row{}, revision: map[string]Revision{}}
-		for s := range Shard(2) {
+		c := &splitCluster{groups: map[wire.Shard]*group{}, rows: map[string]Row{}, revision: map[string]Revision{}}
+		for s := range wire.Shard(2) {
 			id := Identity{Cluster: "c", Shard: s, ShardCount: 2, SlotFunction: LastByte, IdempotencyBytes: 1 << 20}
 			g := c.add(s, 0)
 			for i := range g.replicas {
@@ -41,8 +43,8 @@ func TestShardsThatSplit(t *testing.T) {
 
 // splitCluster is a cluster with what its clients know.
 type splitCluster struct {
-	groups   map[Shard]*group
-	shards   []Shard // keys of groups, ascending
+	groups   map[wire.Shard]*group
+	shards   []wire.Shard // keys of groups, ascending
 	rows     map[string]Row
 	revision map[string]Revision // of the last change, by key
 	writes   int
@@ -56,20 +58,20 @@ type askedWrite struct {
 }
 
 type sentCommand struct {
-	to      Shard
+	to      wire.Shard
 	command Command
 }
 
 // group is a shard. The first replica is always up to date; the second may lag. Replicas of a new
 // shard are nil until they are made.
 type group struct {
-	parent   Shard
+	parent   wire.Shard
 	replicas [2]*StateMachine
 	log      []logged
 	elapsed  uint64
 }
 
-func (c *splitCluster) add(s, parent Shard) *group {
+func (c *splitCluster) add(s, parent wire.Shard) *group {
 	g := &group{parent: parent}
 	c.groups[s] = g
 	c.shards = append(c.shards, s)
@@ -77,7 +79,7 @@ func (c *splitCluster) add(s, parent Shard) *group {
 }
 
 // propose applies an entry at the first replica. The log begins at index 2, in term 1 or 2.
-func (c *splitCluster) propose(t *rapid.T, to Shard, commands ...Command) []Result {
+func (c *splitCluster) propose(t *rapid.T, to wire.Shard, commands ...Command) []Result {
 	g := c.groups[to]
 	g.elapsed += rapid.Uint64Range(0, 500).Draw(t, "passes")
 	const term = 2
@@ -91,13 +93,13 @@ func (c *splitCluster) propose(t *rapid.T, to Shard, commands ...Command) []Resu
 }
 
 // live draws a shard that has its first replica.
-func (c *splitCluster) live(t *rapid.T) Shard {
-	return rapid.SampledFrom(slices.DeleteFunc(slices.Clone(c.shards), func(s Shard) bool { return c.groups[s].replicas[0] == nil })).Draw(t, "shard")
+func (c *splitCluster) live(t *rapid.T) wire.Shard {
+	return rapid.SampledFrom(slices.DeleteFunc(slices.Clone(c.shards), func(s wire.Shard) bool { return c.groups[s].replicas[0] == nil })).Draw(t, "shard")
 }
 
 // owner returns the shard that owns a key. It reports false if no replica of this shard was made
 // yet, so that only its parent has the content.
-func (c *splitCluster) owner(t *rapid.T, key []byte) (owner Shard, live bool) {
+func (c *splitCluster) owner(t *rapid.T, key []byte) (owner wire.Shard, live bool) {
 	owners := 0
 	for _, s := range c.shards {
 		if g := c.groups[s]; g.replicas[0] != nil && g.replicas[0].View().Owns(key) {
@@ -115,7 +117,7 @@ func (c *splitCluster) owner(t *rapid.T, key []byte) (owner Shard, live bool) {
 }
 
 // child returns what a replica of the parent keeps for a new shard.
-func (c *splitCluster) child(of Shard, replica int) *SplitSnapshot {
+func (c *splitCluster) child(of wire.Shard, replica int) *SplitSnapshot {
 	parent := c.groups[c.groups[of].parent]
 	if parent.replicas[replica] == nil {
 		return nil
@@ -203,7 +205,7 @@ func (c *splitCluster) repeatWrite(t *rapid.T) {
 }
 
 // manage sends a command of a split.
-func (c *splitCluster) manage(t *rapid.T, to Shard, kind CommandKind, s Split) Result {
+func (c *splitCluster) manage(t *rapid.T, to wire.Shard, kind CommandKind, s Split) Result {
 	command := Command{Kind: kind, Split: &s}
 	c.commands = append(c.commands, sentCommand{to, command})
 	r := c.propose(t, to, command)[0]

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // slotsOfShard returns the slots that a shard owns when a cluster of so many shards is created.
-func slotsOfShard(shard Shard, shards int) PlaceSet {
+func slotsOfShard(shard wire.Shard, shards int) PlaceSet {
 	var slots []Slot
 	for s := int(shard); s < SlotCount; s += shards {
 		slots = append(slots, Slot(s))
@@ -65,7 +67,7 @@ func TestSplitIsRefused(t *testing.T) {
 // snapshot back: a replica made from it would not know what the new shard has written since.
 func TestReleasedPartStaysAway(t *testing.T) {
 	m := started(t, identity(LastByte))
-	release := func(s Shard) Command { return Command{Kind: CommandReleaseSplit, Split: &Split{NewShard: s}} }
+	release := func(s wire.Shard) Command { return Command{Kind: CommandReleaseSplit, Split: &Split{NewShard: s}} }
 	steps := []struct {
 		command        Command
 		want           Code

@@ -3,13 +3,15 @@ package store
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // SplitSnapshot is the content of places that a shard handed to a new one: the first state of the
 // new shard. The parent keeps it until CommandReleaseSplit. It never changes, and all its fields
 // are read only.
 type SplitSnapshot struct {
-	NewShard    Shard
+	NewShard    wire.Shard
 	Places      PlaceSet
 	Index, Term uint64   // of the split in the log of the parent
 	Members     []string // the voters of the parent at that index

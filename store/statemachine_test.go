@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 func TestWriteIsAppliedOnlyIfItsConditionHolds(t *testing.T) {
@@ -134,7 +136,7 @@ func TestSlotTableListsRegisteredShards(t *testing.T) {
 	if got := fmt.Sprint(table.Places); got != "[0-255:0-85 0-255:86-170 0-255:171-255]" {
 		t.Errorf("the shards have %s", got)
 	}
-	register := func(shard Shard, version uint64, code Code, members ...Member) {
+	register := func(shard wire.Shard, version uint64, code Code, members ...Member) {
 		t.Helper()
 		r := do(t, m, 1, Command{Kind: CommandRegisterShard, Shard: shard, Members: members})[0]
 		table, _ := m.View().Table()

@@ -1,6 +1,10 @@
 package store
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/wire"
+)
 
 // Table is the slot table: the places of each shard, and the addresses of the shards' replicas.
 // Only shard 0 has it; other shards use copies that can be out of date. It is read only: each
@@ -10,9 +14,9 @@ type Table struct {
 	Version uint64 // counts all changes, also of members, from 1
 	// Places are by shard, for each number that was given out; a planned shard has none. Read only.
 	Places []PlaceSet
-	Shards map[Shard][]Member // shards that have registered; read only
+	Shards map[wire.Shard][]Member // shards that have registered; read only
 	// ReadReplicas are those that have caught up, of shards that have any. Read only.
-	ReadReplicas map[Shard][]Member
+	ReadReplicas map[wire.Shard][]Member
 	Splits       []Split // unfinished ones, ascending by NewShard; read only
 	Nodes        []Node  // ascending by name; read only
 	// Removed are the disks of nodes that were removed: they never come back. Read only.
@@ -22,11 +26,11 @@ type Table struct {
 }
 
 func initialTable(id *Identity) *Table {
-	return &Table{Epoch: 1, Version: 1, Shards: map[Shard][]Member{}, Settings: DefaultSettings(), Places: id.SlotFunction.FirstPlaces(id.ShardCount)}
+	return &Table{Epoch: 1, Version: 1, Shards: map[wire.Shard][]Member{}, Settings: DefaultSettings(), Places: id.SlotFunction.FirstPlaces(id.ShardCount)}
 }
 
 // next is the number of the next new shard.
-func (t *Table) next() Shard { return Shard(len(t.Places)) }
+func (t *Table) next() wire.Shard { return wire.Shard(len(t.Places)) }
 
 // changesTable reports whether the command is for the table of shard 0.
 func (k CommandKind) changesTable() bool {
@@ -63,10 +67,10 @@ func (t *Table) apply(c *Command, shardCount uint32, r *Result) *Table {
 }
 
 // with returns a copy of the table with another member list for one shard.
-func (t *Table) with(shard Shard, members []Member) *Table {
+func (t *Table) with(shard wire.Shard, members []Member) *Table {
 	changed := *t
 	changed.Version++
-	changed.Shards = make(map[Shard][]Member, len(t.Shards)+1)
+	changed.Shards = make(map[wire.Shard][]Member, len(t.Shards)+1)
 	for s := range t.next() { // in order, not by ranging over the map
 		if present, ok := t.Shards[s]; ok {
 			changed.Shards[s] = present
@@ -78,7 +82,7 @@ func (t *Table) with(shard Shard, members []Member) *Table {
 
 // register replaces the member list of a shard. If the list is the same, nothing changes, not even
 // the version.
-func (t *Table) register(shard Shard, members []Member) (*Table, Code) {
+func (t *Table) register(shard wire.Shard, members []Member) (*Table, Code) {
 	if shard >= t.next() {
 		return t, IdentityMismatch
 	}
@@ -89,7 +93,7 @@ func (t *Table) register(shard Shard, members []Member) (*Table, Code) {
 }
 
 // registerReadReplicas is register for the read replicas of a shard.
-func (t *Table) registerReadReplicas(shard Shard, members []Member) (*Table, Code) {
+func (t *Table) registerReadReplicas(shard wire.Shard, members []Member) (*Table, Code) {
 	if shard >= t.next() {
 		return t, IdentityMismatch
 	}
@@ -109,12 +113,12 @@ func (t *Table) registerReadReplicas(shard Shard, members []Member) (*Table, Cod
 }
 
 // addReadReplicas is for a table that is being made.
-func (t *Table) addReadReplicas(shard Shard, members []Member) {
+func (t *Table) addReadReplicas(shard wire.Shard, members []Member) {
 	if len(members) == 0 {
 		return
 	}
 	if t.ReadReplicas == nil {
-		t.ReadReplicas = map[Shard][]Member{}
+		t.ReadReplicas = map[wire.Shard][]Member{}
 	}
 	t.ReadReplicas[shard] = members
 }

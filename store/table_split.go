@@ -1,10 +1,14 @@
 package store
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/wire"
+)
 
 // mayPlan reports whether a shard can hand over these places. It must keep one, and may take part
 // in one unfinished split only.
-func (t *Table) mayPlan(parent Shard, places PlaceSet) bool {
+func (t *Table) mayPlan(parent wire.Shard, places PlaceSet) bool {
 	busy := slices.ContainsFunc(t.Splits, func(s Split) bool { return s.Parent == parent || s.NewShard == parent })
 	return !busy && parent < t.next() && t.next() < MaxShards && mayLeave(places, t.Places[parent])
 }

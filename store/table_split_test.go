@@ -4,18 +4,20 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 func TestSplitInTheTable(t *testing.T) {
 	m := started(t, Identity{Cluster: "c", ShardCount: 3, SlotFunction: LastByte})
-	plan := func(parent Shard, slots ...Slot) Command {
+	plan := func(parent wire.Shard, slots ...Slot) Command {
 		return Command{Kind: CommandPlanSplit, Split: &Split{Parent: parent, Places: WholeSlots(slots...)}}
 	}
 	all := Command{Kind: CommandPlanSplit, Split: &Split{Parent: 2, Places: slotsOfShard(2, 3)}}
-	advance := func(s Shard, state SplitState) Command {
+	advance := func(s wire.Shard, state SplitState) Command {
 		return Command{Kind: CommandAdvanceSplit, Split: &Split{NewShard: s, State: state}}
 	}
-	register := func(s Shard, name string) Command {
+	register := func(s wire.Shard, name string) Command {
 		return Command{Kind: CommandRegisterShard, Shard: s, Members: []Member{{ID: name}}}
 	}
 	steps := []struct {
@@ -78,7 +80,7 @@ func TestSplitInTheTable(t *testing.T) {
 // TestAutomaticSplitNeedsTheTableThatItWasDecidedOn: its command may arrive late, or twice.
 func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
 	table := initialTable(&Identity{ShardCount: 3, SlotFunction: LastByte})
-	automatic := func(parent Shard, epoch Epoch) Command {
+	automatic := func(parent wire.Shard, epoch Epoch) Command {
 		return Command{Kind: CommandPlanAutomaticSplit, Split: &Split{Parent: parent, Places: WholeSlots(Slot(parent)), Epoch: epoch}}
 	}
 	turn := func(on bool) Command {
@@ -109,7 +111,7 @@ func TestAutomaticSplitNeedsTheTableThatItWasDecidedOn(t *testing.T) {
 func TestNumberOfShardsIsLimited(t *testing.T) {
 	m := started(t, Identity{Cluster: "c", ShardCount: MaxShards - 1, SlotFunction: LastByte})
 	for parent, want := range []Code{OK, SplitRefused} {
-		split := &Split{Parent: Shard(parent), Places: buckets(Slot(parent), 0, 9)}
+		split := &Split{Parent: wire.Shard(parent), Places: buckets(Slot(parent), 0, 9)}
 		if r := do(t, m, 1, Command{Kind: CommandPlanSplit, Split: split})[0]; r.Code != want {
 			t.Errorf("split of shard %d: %v", parent, r.Code)
 		}

@@ -11,7 +11,7 @@ const MaxAutoBatchValueBytes = 16 << 10
 // Receipt has what the headers Kvorum-Node to Kvorum-Consistency say of a single request.
 type Receipt struct {
 	Node        string `json:"node"`
-	Shard       uint32 `json:"shard"`
+	Shard       Shard  `json:"shard"`
 	Epoch       uint64 `json:"epoch"`
 	Term        uint64 `json:"term"`
 	Index       uint64 `json:"index"`

@@ -107,7 +107,7 @@ type IdempotencyResult struct {
 	Outcome        Outcome `json:"outcome"`
 	Status         int     `json:"status"`
 	Revision       uint64  `json:"revision"`
-	Shard          uint32  `json:"shard"`
+	Shard          Shard   `json:"shard"`
 	Slot           uint8   `json:"slot"`
 	// of a transaction that was executed: whether its comparisons held
 	Succeeded *bool `json:"succeeded,omitempty"`
@@ -130,20 +130,20 @@ type Member struct {
 type Table struct {
 	Cluster string `json:"cluster"`
 	// tells clusters of one name apart; "" while it is not known
-	ID           string              `json:"id,omitempty"`
-	Epoch        uint64              `json:"epoch"`
-	Version      uint64              `json:"version"`
-	SlotFunction string              `json:"slot_function"`       // at creation: last-byte or hash
-	ShardCount   uint32              `json:"shard_count"`         // at creation
-	Slots        []uint32            `json:"slots"`               // 256 shard ids, by slot; for a divided one, of bucket 0
-	Divisions    []Division          `json:"divisions,omitempty"` // of the slots that have several owners
-	Shards       map[uint32][]Member `json:"shards"`              // the voters
+	ID           string             `json:"id,omitempty"`
+	Epoch        uint64             `json:"epoch"`
+	Version      uint64             `json:"version"`
+	SlotFunction string             `json:"slot_function"`       // at creation: last-byte or hash
+	ShardCount   uint32             `json:"shard_count"`         // at creation
+	Slots        []Shard            `json:"slots"`               // 256 shard ids, by slot; for a divided one, of bucket 0
+	Divisions    []Division         `json:"divisions,omitempty"` // of the slots that have several owners
+	Shards       map[Shard][]Member `json:"shards"`              // the voters
 	// ReadReplicas are those that have caught up, by shard. They do not vote.
-	ReadReplicas map[uint32][]Member `json:"read_replicas,omitempty"`
-	Nodes        []Node              `json:"nodes,omitempty"`
-	Splits       []Split             `json:"splits,omitempty"`  // unfinished ones
-	Tokens       []Token             `json:"tokens,omitempty"`  // between nodes only
-	Settings     Settings            `json:"settings,omitzero"` // zero while the table is not known
+	ReadReplicas map[Shard][]Member `json:"read_replicas,omitempty"`
+	Nodes        []Node             `json:"nodes,omitempty"`
+	Splits       []Split            `json:"splits,omitempty"`  // unfinished ones
+	Tokens       []Token            `json:"tokens,omitempty"`  // between nodes only
+	Settings     Settings           `json:"settings,omitzero"` // zero while the table is not known
 }
 
 // Node is a node of the cluster. PeerAddress and APIAddress are host:port.
@@ -168,7 +168,7 @@ type NodeReport struct {
 	Joined       bool         `json:"joined"`   // it has opened its replicas
 	Replicas     []NodeStatus `json:"replicas"` // those that are open
 	// Has are the Raft ids of all replicas that the node has, by shard, also of those that wait.
-	Has map[uint32]string `json:"has"`
+	Has map[Shard]string `json:"has"`
 	// StaleJoin: see PlacementNode.
 	StaleJoin []string `json:"stale_join,omitempty"`
 	LacksJoin bool     `json:"lacks_join,omitempty"` // its --join names no other node
@@ -190,12 +190,12 @@ const PathNewReplica = "/v1/node/replica"
 // NewReplica asks a node to make a replica of a shard that exists. In the reply ID is the replica's
 // id in Raft.
 type NewReplica struct {
-	Shard uint32 `json:"shard"`
+	Shard Shard `json:"shard"`
 	// Parent, unless nil, is a shard of which the node has a replica, and that is about to split:
 	// the node prepares the new replica, and makes it when the shard has split. Members and
 	// Configuration are not used.
-	Parent *uint32 `json:"parent,omitempty"`
-	ID     string  `json:"id,omitempty"`
+	Parent *Shard `json:"parent,omitempty"`
+	ID     string `json:"id,omitempty"`
 	// Configuration is the index of the log entry that made Members the members of the shard.
 	Configuration uint64   `json:"configuration"`
 	Members       []Member `json:"members"`
@@ -225,9 +225,9 @@ type ShardMembers struct {
 
 // Split is a split of a shard that is not finished yet.
 type Split struct {
-	Shard    uint32 `json:"shard"`
-	NewShard uint32 `json:"new_shard"`
-	Slots    Slots  `json:"slots"` // how many of them the new shard gets
+	Shard    Shard `json:"shard"`
+	NewShard Shard `json:"new_shard"`
+	Slots    Slots `json:"slots"` // how many of them the new shard gets
 	// planned: the slots are still the old shard's; handed-over: the new shard has them, and the
 	// old one keeps a copy until each replica of the new one has a snapshot
 	State string `json:"state"`
@@ -235,16 +235,16 @@ type Split struct {
 
 // SplitReply is the reply of POST /v1/cluster/shards/{shard}/split. The split goes on by itself.
 type SplitReply struct {
-	Shard    uint32 `json:"shard"`
-	NewShard uint32 `json:"new_shard"`
-	Slots    Slots  `json:"slots"`
+	Shard    Shard `json:"shard"`
+	NewShard Shard `json:"new_shard"`
+	Slots    Slots `json:"slots"`
 }
 
 // NodeStatus is what one replica says of itself.
 type NodeStatus struct {
 	Node          string       `json:"node"`
 	Cluster       string       `json:"cluster"`
-	Shard         uint32       `json:"shard"`
+	Shard         Shard        `json:"shard"`
 	Role          string       `json:"role"` // leader, follower, candidate, stopped
 	Leader        string       `json:"leader,omitempty"`
 	Term          uint64       `json:"term"`
@@ -307,7 +307,7 @@ type NodeState struct {
 
 // ShardStatus is one shard as the answering node sees it.
 type ShardStatus struct {
-	Shard        uint32          `json:"shard"`
+	Shard        Shard           `json:"shard"`
 	Slots        Slots           `json:"slots"`
 	Leader       string          `json:"leader,omitempty"`
 	Replicas     []ReplicaStatus `json:"replicas"` // the voters
@@ -341,7 +341,7 @@ func (t *TransferRequest) UnmarshalJSON(b []byte) error {
 
 // TransferReply says who leads now.
 type TransferReply struct {
-	Shard  uint32 `json:"shard"`
+	Shard  Shard  `json:"shard"`
 	From   string `json:"from"`
 	Leader string `json:"leader"`
 }
@@ -349,7 +349,7 @@ type TransferReply struct {
 // SnapshotReply is the reply of POST /v1/cluster/shards/{shard}/snapshot: the index each replica's
 // snapshot stands at.
 type SnapshotReply struct {
-	Shard    uint32            `json:"shard"`
+	Shard    Shard             `json:"shard"`
 	Replicas map[string]uint64 `json:"replicas"`
 	Errors   map[string]string `json:"errors,omitempty"`
 }

@@ -13,7 +13,7 @@ type Error struct {
 	Leader string // on CodeMisdirected: the node taken for the leader, "" if none is known
 	// MovedTo, on CodeSlotMoved, is the shard that has the key now. Moved lists all that it got of
 	// the key's slot, as in "101:128-255".
-	MovedTo uint32
+	MovedTo Shard
 	Moved   string
 	// RetryAfter is how many seconds the client should wait, if more than its code says.
 	RetryAfter int

@@ -21,7 +21,7 @@ func readObject(text []byte, into any, known []string) error {
 	err := json.Unmarshal(text, into)
 	var wrong *json.UnmarshalTypeError
 	if errors.As(err, &wrong) && wrong.Field != "" { // said without Go's types
-		want := map[string]string{"string": "text in quotes", "bool": "true or false", "uint32": "a whole number from 0", "uint64": "a whole number from 0", "int64": "a whole number"}[wrong.Type.String()]
+		want := map[string]string{"string": "text in quotes", "bool": "true or false", "uint32": "a whole number from 0", "wire.Shard": "a whole number from 0", "uint64": "a whole number from 0", "int64": "a whole number"}[wrong.Type.String()]
 		if wrong.Type.Kind() == reflect.Slice {
 			want = "a list, [...]"
 		}

@@ -18,7 +18,7 @@ type PlacementPlan struct {
 // ReplicaCopy is a new replica that does not vote yet. It gets a snapshot, unless the leader still
 // has the whole log, and then the log entries that it lacks.
 type ReplicaCopy struct {
-	Shard uint32 `json:"shard"`
+	Shard Shard  `json:"shard"`
 	Node  string `json:"node"`
 	// Both are 0 unless a snapshot is being sent or loaded.
 	SnapshotSentBytes int64 `json:"snapshot_sent_bytes,omitempty"`
@@ -49,8 +49,8 @@ type PlacementNode struct {
 
 // PlacementShard is a shard in a PlacementPlan.
 type PlacementShard struct {
-	Shard uint32 `json:"shard"`
-	Bytes int64  `json:"bytes"`
+	Shard Shard `json:"shard"`
+	Bytes int64 `json:"bytes"`
 	// OperationsPerSecond is what the leader did, on average over about a minute.
 	OperationsPerSecond int64 `json:"operations_per_second"`
 }
@@ -58,7 +58,7 @@ type PlacementShard struct {
 // PlacementStep is one step of a PlacementPlan.
 type PlacementStep struct {
 	Step   string `json:"step"`
-	Shard  uint32 `json:"shard"`
+	Shard  Shard  `json:"shard"`
 	Node   string `json:"node"`
 	Bytes  int64  `json:"bytes"`
 	Reason string `json:"reason"`
@@ -67,8 +67,8 @@ type PlacementStep struct {
 // AutomaticSplit is a split that the cluster has begun by itself, or has left out because it would
 // not have helped.
 type AutomaticSplit struct {
-	Shard    uint32  `json:"shard"`
-	NewShard uint32  `json:"new_shard,omitempty"` // 0 with a Refusal
+	Shard    Shard   `json:"shard"`
+	NewShard Shard   `json:"new_shard,omitempty"` // 0 with a Refusal
 	Reason   string  `json:"reason"`              // what called for it at that time
 	Refusal  string  `json:"refusal,omitempty"`   // why it would not have helped
 	Seconds  float64 `json:"seconds"`             // since then

@@ -145,7 +145,7 @@ type Problem struct {
 	Revision uint64 `json:"revision,omitempty"`
 	Request  string `json:"request_id,omitempty"`
 	// between nodes, on slot-moved: see Error
-	MovedTo uint32 `json:"moved_to,omitempty"`
+	MovedTo Shard  `json:"moved_to,omitempty"`
 	Moved   string `json:"moved,omitempty"`
 	// RetryAfter is Error.RetryAfter. It is sent as a header only.
 	RetryAfter int `json:"-"`

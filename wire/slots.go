@@ -7,6 +7,9 @@ import (
 	"strconv"
 )
 
+// Shard is the number of a shard. Shards are numbered from 0, and a split adds the next number.
+type Shard uint32
+
 // Division says which shards own the 256 buckets of some slots.
 type Division struct {
 	Slots []int  `json:"slots"` // ascending
@@ -15,12 +18,12 @@ type Division struct {
 
 // Part is the buckets from FirstBucket up to the next part, or to the end.
 type Part struct {
-	FirstBucket uint8  `json:"first_bucket"`
-	Shard       uint32 `json:"shard"`
+	FirstBucket uint8 `json:"first_bucket"`
+	Shard       Shard `json:"shard"`
 }
 
 // ShardOf returns the owner of a bucket.
-func (d *Division) ShardOf(bucket uint8) (shard uint32) {
+func (d *Division) ShardOf(bucket uint8) (shard Shard) {
 	for _, part := range d.Parts {
 		if part.FirstBucket > bucket {
 			break
@@ -41,7 +44,7 @@ func (t *Table) DivisionOf(slot uint8) *Division {
 }
 
 // HasKeys reports whether a shard owns a slot, or a part of one.
-func (t *Table) HasKeys(shard uint32) bool {
+func (t *Table) HasKeys(shard Shard) bool {
 	return slices.Contains(t.Slots, shard) || slices.ContainsFunc(t.Divisions, func(d Division) bool {
 		return slices.ContainsFunc(d.Parts, func(p Part) bool { return p.Shard == shard })
 	})
@@ -50,7 +53,7 @@ func (t *Table) HasKeys(shard uint32) bool {
 // ShardOf returns the shard of a key by a table. The slot of a key is its last byte, and its bucket
 // the lowest byte of its CRC-32C. It reports false for the empty key, and if the table is nil or
 // has no slots yet.
-func ShardOf[Key string | []byte](t *Table, key Key) (shard uint32, known bool) {
+func ShardOf[Key string | []byte](t *Table, key Key) (shard Shard, known bool) {
 	if t == nil || len(t.Slots) != 256 || len(key) == 0 {
 		return 0, false
 	}

@@ -13,7 +13,7 @@ func (t *Table) ZoneOf(node string) string {
 }
 
 // ReplicasInZone returns the voters and read replicas of a shard that are in a zone; none for "".
-func (t *Table) ReplicasInZone(shard uint32, zone string) []Member {
+func (t *Table) ReplicasInZone(shard Shard, zone string) []Member {
 	if zone == "" {
 		return nil
 	}

@@ -69,7 +69,7 @@ func (c *Cluster) kvorumLeaders(ctx context.Context) (bySlot []string, err error
 	if err != nil {
 		return nil, err
 	}
-	byShard, leads, holds := map[uint32]string{}, map[string]int{}, map[string]int{}
+	byShard, leads, holds := map[wire.Shard]string{}, map[string]int{}, map[string]int{}
 	voters := c.layout.Voters
 	share := func(each int) int { return (each*len(status.Shards) + len(c.Nodes) - 1) / len(c.Nodes) }
 	for _, shard := range status.Shards {

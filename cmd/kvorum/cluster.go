@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 type clusterCmd struct {
@@ -21,8 +23,8 @@ type clusterCmd struct {
 }
 
 type transferCmd struct {
-	Shard      uint32 `required:"" placeholder:"N" help:"The shard."`
-	To         string `placeholder:"NODE" help:"The new leader; by default the replica with the longest log."`
+	Shard      wire.Shard `required:"" placeholder:"N" help:"The shard."`
+	To         string     `placeholder:"NODE" help:"The new leader; by default the replica with the longest log."`
 	connection `embed:""`
 }
 
@@ -46,7 +48,7 @@ func (c *transferCmd) Run(p *program) error {
 }
 
 type snapshotCmd struct {
-	Shard      *uint32 `placeholder:"N" help:"The shard. Default: all shards."`
+	Shard      *wire.Shard `placeholder:"N" help:"The shard. Default: all shards."`
 	connection `embed:""`
 }
 
@@ -57,9 +59,9 @@ func (c *snapshotCmd) Run(p *program) error {
 		return err
 	}
 	defer kv.Close()
-	var shards []uint32
+	var shards []wire.Shard
 	if c.Shard != nil {
-		shards = []uint32{*c.Shard}
+		shards = []wire.Shard{*c.Shard}
 	} else {
 		status, err := kv.ClusterStatus(p.ctx)
 		if err != nil {

@@ -33,15 +33,15 @@ func TestRebalanceCountsStepsAndSaysDone(t *testing.T) {
 
 func TestShardsToSplit(t *testing.T) {
 	shards := []wire.PlacementShard{{Shard: 2, Bytes: 5, OperationsPerSecond: 1}, {Shard: 0, Bytes: 9}, {Shard: 1, OperationsPerSecond: 7}}
-	seven := uint32(7)
+	seven := wire.Shard(7)
 	for name, c := range map[string]struct {
 		given splitCmd
-		want  []uint32
+		want  []wire.Shard
 	}{
-		"one":     {splitCmd{Shard: &seven}, []uint32{7}},
-		"all":     {splitCmd{All: true}, []uint32{0, 1, 2}},
-		"largest": {splitCmd{Largest: true}, []uint32{0}},
-		"busiest": {splitCmd{Busiest: true}, []uint32{1}},
+		"one":     {splitCmd{Shard: &seven}, []wire.Shard{7}},
+		"all":     {splitCmd{All: true}, []wire.Shard{0, 1, 2}},
+		"largest": {splitCmd{Largest: true}, []wire.Shard{0}},
+		"busiest": {splitCmd{Busiest: true}, []wire.Shard{1}},
 	} {
 		if got, err := c.given.choose(shards); err != nil || len(got) != len(c.want) || got[0] != c.want[0] {
 			t.Errorf("%s: %v, %v, want %v", name, got, err, c.want)

@@ -14,10 +14,10 @@ import (
 )
 
 type splitCmd struct {
-	Shard      *uint32 `arg:"" optional:"" help:"The shard to split."`
-	All        bool    `help:"Split each shard once, which doubles their number."`
-	Largest    bool    `help:"Split the shard with the most data, so that each part has half of it."`
-	Busiest    bool    `help:"Split the shard with the most reads and writes in the last minutes, so that each part has half of them."`
+	Shard      *wire.Shard `arg:"" optional:"" help:"The shard to split."`
+	All        bool        `help:"Split each shard once, which doubles their number."`
+	Largest    bool        `help:"Split the shard with the most data, so that each part has half of it."`
+	Busiest    bool        `help:"Split the shard with the most reads and writes in the last minutes, so that each part has half of them."`
 	connection `embed:""`
 }
 
@@ -59,21 +59,21 @@ func (c *splitCmd) Run(p *program) error {
 
 // choose lists the shards to split. With --all they come in the order of their numbers, so that the
 // slots are afterwards spread as in a cluster that was created with so many shards.
-func (c *splitCmd) choose(shards []wire.PlacementShard) (chosen []uint32, err error) {
+func (c *splitCmd) choose(shards []wire.PlacementShard) (chosen []wire.Shard, err error) {
 	ways := 0
 	for _, given := range []bool{c.Shard != nil, c.All, c.Largest, c.Busiest} {
 		if given {
 			ways++
 		}
 	}
-	most := func(of func(wire.PlacementShard) int64) []uint32 {
-		return []uint32{slices.MaxFunc(shards, func(a, b wire.PlacementShard) int { return cmp.Compare(of(a), of(b)) }).Shard}
+	most := func(of func(wire.PlacementShard) int64) []wire.Shard {
+		return []wire.Shard{slices.MaxFunc(shards, func(a, b wire.PlacementShard) int { return cmp.Compare(of(a), of(b)) }).Shard}
 	}
 	switch {
 	case ways != 1:
 		return nil, cli.Usagef("which shard? give its number, or one of --all, --largest and --busiest")
 	case c.Shard != nil:
-		return []uint32{*c.Shard}, nil
+		return []wire.Shard{*c.Shard}, nil
 	case len(shards) == 0:
 		return nil, errors.New("no shard has a leader at the moment: try again")
 	case c.Largest:
@@ -99,7 +99,7 @@ func (c *splitCmd) by() wire.SplitBy {
 }
 
 // splitShard splits one shard and says how far it is.
-func splitShard(p *program, kv *client.Client, shard uint32, by wire.SplitBy) error {
+func splitShard(p *program, kv *client.Client, shard wire.Shard, by wire.SplitBy) error {
 	begun := time.Now()
 	split, err := kv.SplitShardBy(p.ctx, shard, by)
 	if err != nil {
@@ -138,7 +138,7 @@ func splitShard(p *program, kv *client.Client, shard uint32, by wire.SplitBy) er
 const usualSplitTime = 5 * time.Second
 
 // splitWaitsFor says why the split that has made a shard is not finished.
-func splitWaitsFor(p *program, kv *client.Client, newShard uint32) string {
+func splitWaitsFor(p *program, kv *client.Client, newShard wire.Shard) string {
 	plan, err := kv.Plan(p.ctx)
 	if err == nil {
 		for _, n := range plan.Nodes {
@@ -151,7 +151,7 @@ func splitWaitsFor(p *program, kv *client.Client, newShard uint32) string {
 }
 
 // handoverTime says how long the keys of a new shard took no writes; "" if nobody knows.
-func handoverTime(p *program, kv *client.Client, shard uint32) string {
+func handoverTime(p *program, kv *client.Client, shard wire.Shard) string {
 	status, err := kv.ClusterStatus(p.ctx)
 	if err != nil {
 		return "" // the split goes on without

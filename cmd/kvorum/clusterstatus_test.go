@@ -11,14 +11,14 @@ import (
 // statusOfNodes is a cluster with a replica of each shard on three of the nodes n1, n2 and so on.
 // The first of them leads.
 func statusOfNodes(nodes, shards int) wire.ClusterStatus {
-	status := wire.ClusterStatus{Table: wire.Table{Cluster: "c", SlotFunction: "last-byte", Slots: make([]uint32, 256)}}
+	status := wire.ClusterStatus{Table: wire.Table{Cluster: "c", SlotFunction: "last-byte", Slots: make([]wire.Shard, 256)}}
 	for i := range nodes {
 		name := fmt.Sprintf("n%d", i+1)
 		status.Table.Nodes = append(status.Table.Nodes, wire.Node{Name: name, APIAddress: name + ":8080"})
 		status.Nodes = append(status.Nodes, wire.NodeState{Name: name, Joined: true})
 	}
 	for shard := range shards {
-		s := wire.ShardStatus{Shard: uint32(shard), Slots: wire.Slots(256 / shards)}
+		s := wire.ShardStatus{Shard: wire.Shard(shard), Slots: wire.Slots(256 / shards)}
 		for i := range min(3, nodes) {
 			name, role := fmt.Sprintf("n%d", (shard+i)%nodes+1), "follower"
 			if i == 0 {

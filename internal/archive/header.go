@@ -32,8 +32,8 @@ type Header struct {
 
 // Shard says which state of a shard the backup holds.
 type Shard struct {
-	Shard uint32 `json:"shard"`
-	Index uint64 `json:"index"` // of the last log entry in it
+	Shard wire.Shard `json:"shard"`
+	Index uint64     `json:"index"` // of the last log entry in it
 	// The others are set by a recovery from data directories, which may use two states of a shard
 	// that has split.
 	Term        uint64 `json:"term,omitempty"`         // of that entry

@@ -1,16 +1,20 @@
 package archive
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/wire"
+)
 
 // Loss says what a backup lacks or may lack. It is zero for a backup of a whole, running cluster.
 type Loss struct {
 	// The backup lacks the keys of MissingShards, their last known owners. These keys are in
 	// MissingSlots. Both are ascending.
-	MissingShards []uint32 `json:"missing_shards,omitempty"`
-	MissingSlots  []int    `json:"missing_slots,omitempty"`
+	MissingShards []wire.Shard `json:"missing_shards,omitempty"`
+	MissingSlots  []int        `json:"missing_slots,omitempty"`
 	// StaleShards were recovered from a minority of their replicas. They may lack their latest
 	// acknowledged writes, and so their parts of transactions.
-	StaleShards []uint32 `json:"stale_shards,omitempty"`
+	StaleShards []wire.Shard `json:"stale_shards,omitempty"`
 	// UncertainKeys were last written or deleted by a log entry that may not have been committed.
 	UncertainKeys [][]byte `json:"uncertain_keys_base64,omitempty"`
 	// UncertainTransactions were open, and may be applied in part. Each lists its known keys.
@@ -21,11 +25,11 @@ type Loss struct {
 func (l *Loss) IsPartial() bool { return len(l.MissingSlots) > 0 }
 
 // AddMissing notes that the keys of a shard in a slot are missing.
-func (l *Loss) AddMissing(slot int, owner uint32) {
+func (l *Loss) AddMissing(slot int, owner wire.Shard) {
 	l.MissingSlots, l.MissingShards = with(l.MissingSlots, slot), with(l.MissingShards, owner)
 }
 
-func with[N int | uint32](ascending []N, n N) []N {
+func with[N int | wire.Shard](ascending []N, n N) []N {
 	if at, known := slices.BinarySearch(ascending, n); !known {
 		return slices.Insert(ascending, at, n)
 	}

@@ -26,12 +26,12 @@ func importRules() map[string]importRule {
 		"internal/access":            {none, none},
 		"internal/diagnosis":         {[]string{"wire"}, none},
 		"internal/console":           {none, none},
-		"internal/placement":         {none, none},
-		"store":                      {none, []string{"github.com/zeebo/xxh3"}},
-		"internal/peer":              {[]string{"internal/access", "internal/network"}, none},
+		"internal/placement":         {[]string{"wire"}, none},
+		"store":                      {[]string{"wire"}, []string{"github.com/zeebo/xxh3"}},
+		"internal/peer":              {[]string{"internal/access", "internal/network", "wire"}, none},
 		"replica/internal/highwater": {none, none},
 		"replica/internal/journal":   {none, []string{"github.com/hashicorp/raft", "golang.org/x/sys"}},
-		"replica/raftstore":          {[]string{"replica/internal/highwater", "replica/internal/journal"}, []string{"github.com/hashicorp", "go.etcd.io/bbolt"}},
+		"replica/raftstore":          {[]string{"replica/internal/highwater", "replica/internal/journal", "wire"}, []string{"github.com/hashicorp", "go.etcd.io/bbolt"}},
 		"replica/raftguard":          {[]string{"internal/await", "replica/raftstore", "store", "wire"}, []string{"github.com/hashicorp"}},
 		"replica/controller":         {[]string{"replica/internal/highwater", "replica/internal/journal", "internal/kv", "internal/await", "replica/raftguard", "replica/raftstore", "store", "internal/peer", "wire"}, []string{"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "github.com/prometheus/client_golang"}},
 		"internal/kv":                {[]string{"internal/budget", "store", "wire"}, none},
@@ -68,8 +68,8 @@ func importRules() map[string]importRule {
 		// it shares the file formats
 		"linearizability/transactions": {[]string{"linearizability/internal/format"}, none},
 		// what a node left on its disk, and the order in which a shard executed everything
-		"internal/testkit/nodedisk":  {none, []string{"github.com/hashicorp/go-msgpack/v2", "go.etcd.io/bbolt"}},
-		"internal/testkit/commitlog": {[]string{"linearizability", "internal/testkit/model", "store"}, none},
+		"internal/testkit/nodedisk":  {[]string{"wire"}, []string{"github.com/hashicorp/go-msgpack/v2", "go.etcd.io/bbolt"}},
+		"internal/testkit/commitlog": {[]string{"linearizability", "internal/testkit/model", "store", "wire"}, none},
 		// network: to find free ports; nothing of the simulator
 		"jepsen-lite":                  {[]string{"internal/await", "internal/access", "client", "internal/testkit/traceviewer", "linearizability", "internal/testkit/workload", "wire", "internal/network", "internal/testkit/testrun", "internal/testkit/nodedisk", "internal/testkit/commitlog", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/netns", "jepsen-lite/internal/dockernet"}, none},
 		"jepsen-lite/internal/faultfs": {none, []string{"github.com/hanwen/go-fuse/v2"}},
@@ -78,7 +78,7 @@ func importRules() map[string]importRule {
 		"jepsen-lite/internal/dockernet": {[]string{"internal/await", "jepsen-lite/internal/netns"}, none},
 		"internal/testkit/workload":      {[]string{"internal/await", "internal/access", "internal/network", "internal/archive", "client", "client/election", "client/lease", "client/lock", "client/queue", "linearizability", "linearizability/transactions", "wire"}, none},
 		"sim":                            {[]string{"internal/access", "internal/archive", "internal/atomicfile", "client", "internal/testkit/traceviewer", "linearizability", "wire", "store", "internal/testkit/workload", "internal/testkit/nodedisk", "internal/peer", "internal/placement", "internal/testkit/commitlog", "internal/testkit/model", "internal/testkit/patch", "internal/cli", "internal/testkit/testrun", "internal/testkit/wasmbuild/wasm"}, []string{"github.com/hashicorp/go-msgpack", "github.com/tetratelabs/wazero", "github.com/zeebo/xxh3", "golang.org/x/crypto"}},
-		"internal/testkit/model":         {[]string{"store"}, []string{"github.com/zeebo/xxh3"}},
+		"internal/testkit/model":         {[]string{"store", "wire"}, []string{"github.com/zeebo/xxh3"}},
 		"sim/internal/protocol":          {none, none},
 		"cmd/kvsim":                      {[]string{"sim/kvsim"}, none},
 		"cmd/jepsen-lite":                {[]string{"jepsen-lite/command"}, none},
@@ -86,7 +86,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/patch":         {[]string{"internal/testkit/wasmbuild/wasm"}, none},
 		// what sim and jepsen-lite share: the directory of a run holds a history
 		"internal/testkit/testrun":     {[]string{"linearizability", "wire"}, none},
-		"internal/testkit/traceviewer": {[]string{"internal/testkit/testrun", "linearizability"}, none},
+		"internal/testkit/traceviewer": {[]string{"internal/testkit/testrun", "linearizability", "wire"}, none},
 		"internal/testkit/wasmbuild":   {[]string{"internal/atomicfile"}, none},
 		"internal/archtest":            {none, none},
 		"internal/atomicfile":          {none, none},
@@ -151,7 +151,7 @@ func TestPackagesImportOnlyWhatTheyMay(t *testing.T) { checkRepository(t, checkI
 
 func TestForbiddenImportsAreReported(t *testing.T) {
 	checkSnippets(t, checkImports, map[string]snippet{
-		"store imports ours":         {"store/a.go", `package store; import _ "github.com/kvorum/kvorum/wire"`, "store may not import wire"},
+		"store imports ours":         {"store/a.go", `package store; import _ "github.com/kvorum/kvorum/internal/kv"`, "store may not import internal/kv"},
 		"client imports the server":  {"client/a.go", `package client; import _ "github.com/kvorum/kvorum/replica"`, "client may not import replica"},
 		"handler imports peers":      {"replica/a.go", `package replica; import _ "github.com/kvorum/kvorum/internal/peer"`, "replica may not import internal/peer"},
 		"controller imports replica": {"replica/controller/a.go", `package controller; import _ "github.com/kvorum/kvorum/replica"`, "may not import replica"},

@@ -12,9 +12,9 @@ import (
 
 // Shards calls replicas, with the retry rules of shardrouter.Shards.
 type Shards interface {
-	Read(ctx context.Context, shard uint32, try kv.Attempt) error
-	Write(ctx context.Context, shard uint32, try kv.Attempt) error
-	WhileSplitting(ctx context.Context, try func(shards []uint32) (fits bool, err error)) error
+	Read(ctx context.Context, shard wire.Shard, try kv.Attempt) error
+	Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error
+	WhileSplitting(ctx context.Context, try func(shards []wire.Shard) (fits bool, err error)) error
 }
 
 // Directory has the slot table.
@@ -86,7 +86,7 @@ type dumpViews struct {
 func (v *dumpViews) Open(ctx context.Context) error {
 	shards := v.scope.shards()
 	v.dumps = make([]dump, len(shards))
-	err := await.All(shards, func(i int, shard uint32) (err error) {
+	err := await.All(shards, func(i int, shard wire.Shard) (err error) {
 		v.dumps[i], err = v.reader.openDump(ctx, shard, v.scope.isPartial())
 		return err
 	})
@@ -112,7 +112,7 @@ func (v *dumpViews) Recheck(ctx context.Context) error {
 func (v *dumpViews) Close() { closeDumps(v.dumps) }
 
 // read calls any replica of a shard, each for ReadAttempt at most.
-func (c *Coordinator) read(ctx context.Context, shard uint32, try kv.Attempt) error {
+func (c *Coordinator) read(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return c.Shards.Read(ctx, shard, func(ctx context.Context, to kv.Target) error {
 		ctx, cancel := context.WithTimeout(ctx, c.ReadAttempt)
 		defer cancel()
@@ -120,7 +120,7 @@ func (c *Coordinator) read(ctx context.Context, shard uint32, try kv.Attempt) er
 	})
 }
 
-func (c *Coordinator) openDump(ctx context.Context, shard uint32, acceptLocks bool) (dump, error) {
+func (c *Coordinator) openDump(ctx context.Context, shard wire.Shard, acceptLocks bool) (dump, error) {
 	d := dump{shard: shard}
 	err := c.read(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 		d.rows, d.header, err = to.Replica.Dump(ctx, acceptLocks)
@@ -129,7 +129,7 @@ func (c *Coordinator) openDump(ctx context.Context, shard uint32, acceptLocks bo
 	return d, err
 }
 
-func (c *Coordinator) summary(ctx context.Context, shard uint32) (summary kv.ShardSummary, err error) {
+func (c *Coordinator) summary(ctx context.Context, shard wire.Shard) (summary kv.ShardSummary, err error) {
 	err = c.read(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 		summary, err = to.Admin.Summary(ctx)
 		return err

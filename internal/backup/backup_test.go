@@ -78,19 +78,19 @@ func newCoordinator() (c *Coordinator, zero, one *fakeShard) {
 
 func (s twoShards) Refresh() {}
 func (s twoShards) Routing() *kv.Routing {
-	return &kv.Routing{Table: wire.Table{Cluster: "fake", Slots: (&[store.SlotCount]uint32{1, 1})[:]}}
+	return &kv.Routing{Table: wire.Table{Cluster: "fake", Slots: (&[store.SlotCount]wire.Shard{1, 1})[:]}}
 }
 
-func (s twoShards) Read(ctx context.Context, shard uint32, try kv.Attempt) error {
+func (s twoShards) Read(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return try(ctx, kv.Target{Replica: s[shard], Admin: s[shard]})
 }
 
-func (s twoShards) Write(ctx context.Context, shard uint32, try kv.Attempt) error {
+func (s twoShards) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return s.Read(ctx, shard, try)
 }
 
-func (s twoShards) WhileSplitting(_ context.Context, try func([]uint32) (bool, error)) error {
-	if fits, err := try([]uint32{0, 1}); fits || err != nil {
+func (s twoShards) WhileSplitting(_ context.Context, try func([]wire.Shard) (bool, error)) error {
+	if fits, err := try([]wire.Shard{0, 1}); fits || err != nil {
 		return err
 	}
 	return wire.Errorf(wire.CodeNotReady, "a shard is splitting")

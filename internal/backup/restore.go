@@ -23,7 +23,7 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Rev
 	ctx, cancel := context.WithTimeout(ctx, c.RequestTimeout)
 	defer cancel()
 	changed := false
-	err := c.Shards.WhileSplitting(ctx, func(shards []uint32) (bool, error) {
+	err := c.Shards.WhileSplitting(ctx, func(shards []wire.Shard) (bool, error) {
 		before, err := c.surveyShards(ctx, shards, baseRevision)
 		if err != nil || !before.hasAllKeys {
 			return false, err
@@ -32,7 +32,7 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Rev
 		if _, err := c.prepareShards(ctx, before.raised, baseRevision); err != nil {
 			return false, err
 		}
-		for _, group := range [][]uint32{before.used, before.empty, before.resumed} {
+		for _, group := range [][]wire.Shard{before.used, before.empty, before.resumed} {
 			some, err := c.prepareShards(ctx, group, baseRevision)
 			if changed = changed || some; err != nil {
 				return false, err
@@ -49,17 +49,17 @@ func (c *Coordinator) PrepareRestore(ctx context.Context, baseRevision store.Rev
 
 // shardSurvey is what a restore needs to know about shards.
 type shardSurvey struct {
-	raised     []uint32 // with a revision as high as that of the restore: they refuse
-	used       []uint32 // others with keys or locks: they refuse, unless those go meanwhile
-	empty      []uint32 // they refuse if clients have deleted the rows of this backup
-	resumed    []uint32 // prepared for this backup, and not written to since
-	hasAllKeys bool     // no other shard has keys
+	raised     []wire.Shard // with a revision as high as that of the restore: they refuse
+	used       []wire.Shard // others with keys or locks: they refuse, unless those go meanwhile
+	empty      []wire.Shard // they refuse if clients have deleted the rows of this backup
+	resumed    []wire.Shard // prepared for this backup, and not written to since
+	hasAllKeys bool         // no other shard has keys
 }
 
 // surveyShards asks shards for their state after all acknowledged writes.
-func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, baseRevision store.Revision) (survey shardSurvey, err error) {
+func (c *Coordinator) surveyShards(ctx context.Context, shards []wire.Shard, baseRevision store.Revision) (survey shardSurvey, err error) {
 	summaries := make([]kv.ShardSummary, len(shards))
-	err = await.All(shards, func(i int, shard uint32) (err error) {
+	err = await.All(shards, func(i int, shard wire.Shard) (err error) {
 		summaries[i], err = c.summary(ctx, shard)
 		return err
 	})
@@ -82,9 +82,9 @@ func (c *Coordinator) surveyShards(ctx context.Context, shards []uint32, baseRev
 }
 
 // prepareShards prepares shards. some says that one of them was prepared, or may have been.
-func (c *Coordinator) prepareShards(ctx context.Context, shards []uint32, baseRevision store.Revision) (some bool, err error) {
+func (c *Coordinator) prepareShards(ctx context.Context, shards []wire.Shard, baseRevision store.Revision) (some bool, err error) {
 	prepared := make([]bool, len(shards))
-	err = await.All(shards, func(i int, shard uint32) error {
+	err = await.All(shards, func(i int, shard wire.Shard) error {
 		err := kv.FinalError(c.Shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) error {
 			return to.Admin.PrepareRestore(ctx, baseRevision)
 		}))

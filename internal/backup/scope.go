@@ -15,7 +15,7 @@ import (
 type backupScope struct {
 	routing *kv.Routing
 	// leftOut are the shards that did not answer a partial backup.
-	leftOut []uint32
+	leftOut []wire.Shard
 	// acceptsUnfinished: splits and transactions may wait for a lost shard for ever. So the last
 	// attempts at a partial backup report them instead of failing.
 	acceptsUnfinished bool
@@ -23,12 +23,12 @@ type backupScope struct {
 
 // unavailableShards returns the shards that do not answer a linearizable read. It waits long enough
 // for an election, or for one replica that hangs. It returns an error if none answers.
-func (c *Coordinator) unavailableShards(ctx context.Context) (unavailable []uint32, err error) {
+func (c *Coordinator) unavailableShards(ctx context.Context) (unavailable []wire.Shard, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.ReadAttempt*3/2)
 	defer cancel()
 	shards := c.Directory.Routing().Shards()
 	errs := make([]error, len(shards))
-	err = await.All(shards, func(i int, shard uint32) error {
+	err = await.All(shards, func(i int, shard wire.Shard) error {
 		_, errs[i] = c.summary(ctx, shard)
 		return errs[i]
 	})
@@ -45,13 +45,13 @@ func (c *Coordinator) unavailableShards(ctx context.Context) (unavailable []uint
 
 func (s backupScope) isPartial() bool { return len(s.leftOut) > 0 }
 
-func (s backupScope) shards() []uint32 {
-	return slices.DeleteFunc(slices.Clone(s.routing.Shards()), func(shard uint32) bool { return slices.Contains(s.leftOut, shard) })
+func (s backupScope) shards() []wire.Shard {
+	return slices.DeleteFunc(slices.Clone(s.routing.Shards()), func(shard wire.Shard) bool { return slices.Contains(s.leftOut, shard) })
 }
 
 // check returns an error if the views were opened during a split or a transaction that can end.
 func (s backupScope) check(dumps []dump) error {
-	mayLack := func(shard uint32) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
+	mayLack := func(shard wire.Shard) bool { return s.acceptsUnfinished || slices.Contains(s.leftOut, shard) }
 	loss := lossOf(s.routing.Table, dumps)
 	places := []store.PlaceSet{missingIn(dumps)}
 	for _, d := range dumps {
@@ -62,7 +62,7 @@ func (s backupScope) check(dumps []dump) error {
 			}
 		}
 	}
-	if !store.CoversAllPlaces(places) || slices.ContainsFunc(loss.MissingShards, func(shard uint32) bool { return !mayLack(shard) }) {
+	if !store.CoversAllPlaces(places) || slices.ContainsFunc(loss.MissingShards, func(shard wire.Shard) bool { return !mayLack(shard) }) {
 		return wire.Errorf(wire.CodeBackupDisturbed, "a shard was splitting at each attempt to read all shards at one moment: try again")
 	}
 	return nil

@@ -69,7 +69,7 @@ func (b *Backup) WriteArchive(to io.Writer, withTokens bool) error {
 
 // dump is the view of one shard.
 type dump struct {
-	shard  uint32
+	shard  wire.Shard
 	header kv.DumpHeader
 	rows   kv.Rows // nil: it was not opened
 	ended  bool    // all rows were read

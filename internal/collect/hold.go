@@ -9,13 +9,14 @@ import (
 
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const holdTimeout = time.Second // for all leaders to hold writes, or to let them go on
 
 // Leaders calls the leader of a shard, with the retry rules of shardrouter.Shards.
 type Leaders interface {
-	Write(ctx context.Context, shard uint32, try kv.Attempt) error
+	Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error
 }
 
 // Hold says which leaders hold writes.
@@ -28,12 +29,12 @@ type Hold struct {
 // HoldWrites has the leaders of all shards hold new writes. Where that fails, the reader goes on:
 // it finds out by itself whether something was written. Release must follow. For forListing see
 // kv.Hold.
-func HoldWrites(ctx context.Context, leaders Leaders, shards []uint32, forListing bool) Hold {
+func HoldWrites(ctx context.Context, leaders Leaders, shards []wire.Shard, forListing bool) Hold {
 	deadline := time.Now().Add(holdTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	held := Hold{id: rand.Text(), by: make([]kv.ReplicaAdmin, len(shards))}
-	err := await.All(shards, func(i int, shard uint32) error {
+	err := await.All(shards, func(i int, shard wire.Shard) error {
 		return leaders.Write(ctx, shard, func(ctx context.Context, to kv.Target) error {
 			held.by[i] = to.Admin // also after an error: the reply may be lost, and the writes held
 			err := to.Admin.HoldWrites(ctx, kv.Hold{ID: held.id, ForListing: forListing})

@@ -50,7 +50,7 @@ func IDMemory(node string) string { return "memory/" + node }
 func IDDrained(node string) string { return "drained/" + node }
 
 // IDNoLeader is the ID of the finding that a shard has no leader, and perhaps later ones, too.
-func IDNoLeader(shard uint32) string { return fmt.Sprint("no-leader/", shard) }
+func IDNoLeader(shard wire.Shard) string { return fmt.Sprint("no-leader/", shard) }
 
 // Findings lists what is wrong with a cluster, and what is under way. Failures come first.
 func Findings(status wire.ClusterStatus, plan wire.PlacementPlan) []Finding {
@@ -191,7 +191,7 @@ const fewKeys = 1000
 // ofKeys finds a shard with most of the keys, and far more than its share.
 func ofKeys(status wire.ClusterStatus) []Finding {
 	var all, most uint64
-	var fullest uint32
+	var fullest wire.Shard
 	for _, shard := range status.Shards {
 		var keys uint64
 		for _, replica := range shard.Replicas {
@@ -274,7 +274,7 @@ func ofSplits(status wire.ClusterStatus) (all []Finding) {
 }
 
 // withoutFirstSnapshot lists the nodes of a new shard that have no snapshot of it, or do not say.
-func withoutFirstSnapshot(status wire.ClusterStatus, shard uint32) (nodes []string) {
+func withoutFirstSnapshot(status wire.ClusterStatus, shard wire.Shard) (nodes []string) {
 	for _, s := range status.Shards {
 		for _, r := range s.Replicas {
 			if s.Shard == shard && (r.Status == nil || r.Status.NeedsSplitSnapshot) {
@@ -286,7 +286,7 @@ func withoutFirstSnapshot(status wire.ClusterStatus, shard uint32) (nodes []stri
 }
 
 // ShardList names shards in a sentence: "shard 1" or "shards 1, 2".
-func ShardList(shards []uint32) string {
+func ShardList(shards []wire.Shard) string {
 	name := "shards "
 	if len(shards) == 1 {
 		name = "shard "

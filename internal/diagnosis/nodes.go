@@ -79,7 +79,7 @@ func Nodes(status wire.ClusterStatus) []*Node {
 	return nodes
 }
 
-func (n *Node) add(shard uint32, replica wire.ReplicaStatus) {
+func (n *Node) add(shard wire.Shard, replica wire.ReplicaStatus) {
 	n.Replicas++
 	s := replica.Status
 	if s == nil {
@@ -104,12 +104,12 @@ func (n *Node) add(shard uint32, replica wire.ReplicaStatus) {
 // byReason collects the shards that the same is said of.
 type byReason struct {
 	texts  []string // in order
-	shards map[string][]uint32
+	shards map[string][]wire.Shard
 }
 
-func (b *byReason) add(text string, shard uint32) {
+func (b *byReason) add(text string, shard wire.Shard) {
 	if b.shards == nil {
-		b.shards = map[string][]uint32{}
+		b.shards = map[string][]wire.Shard{}
 	}
 	if len(b.shards[text]) == 0 {
 		b.texts = append(b.texts, text)

@@ -82,7 +82,7 @@ func zoneName(zone string) string {
 }
 
 // stoppedWithout lists the shards that have no majority of voters that count outside a zone.
-func stoppedWithout(status wire.ClusterStatus, zone string, counts func(wire.ReplicaStatus) bool) (shards []uint32) {
+func stoppedWithout(status wire.ClusterStatus, zone string, counts func(wire.ReplicaStatus) bool) (shards []wire.Shard) {
 	remains := func(r wire.ReplicaStatus) bool { return counts(r) && status.Table.ZoneOf(r.ID) != zone }
 	for _, shard := range status.Shards {
 		if len(shard.Replicas) > 0 && len(votersOf(shard, remains)) < majority(shard) {

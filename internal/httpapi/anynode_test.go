@@ -15,7 +15,7 @@ import (
 
 func TestAnyNodeAnswersForAnyKey(t *testing.T) {
 	c := sharedCluster(t)
-	for shard := range uint32(3) {
+	for shard := range wire.Shard(3) {
 		leader := c.leader(t, shard).Controller().Node()
 		for i, base := range c.bases() {
 			key := fmt.Sprintf("any/%d/%c", i, 'a'+(shard+2)%3) // 'a' is on shard 1
@@ -117,7 +117,7 @@ func TestSessionReadsItsWritesEverywhere(t *testing.T) {
 	c := sharedCluster(t)
 	session := ""
 	for round := range 20 {
-		for shard := range uint32(3) {
+		for shard := range wire.Shard(3) {
 			key, value := fmt.Sprintf("session/%c", 'a'+(shard+2)%3), fmt.Sprint(round)
 			q := request{method: "PUT", base: c.front(), path: keyPath(key), body: []byte(value)}
 			if session != "" {
@@ -126,7 +126,7 @@ func TestSessionReadsItsWritesEverywhere(t *testing.T) {
 			w := c.do(t, q)
 			session = w.header.Get(wire.HeaderSession)
 			marks, err := kv.ParseSession(unsealed(session))
-			if err != nil || marks.Index(store.Shard(shard)) == 0 || fmt.Sprint(marks.Index(store.Shard(shard))) != w.header.Get(wire.HeaderIndex) {
+			if err != nil || marks.Index(shard) == 0 || fmt.Sprint(marks.Index(shard)) != w.header.Get(wire.HeaderIndex) {
 				t.Fatalf("the session is %q after a write at %s (%v)", session, w.header.Get(wire.HeaderIndex), err)
 			}
 			if round > 0 && len(marks) != 3 {

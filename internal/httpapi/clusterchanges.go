@@ -93,13 +93,13 @@ func (h clusterHandlers) removeNode(w http.ResponseWriter, req *http.Request) er
 	return httpio.WriteJSON(w, node)
 }
 
-func (h clusterHandlers) shardOfPath(req *http.Request) (uint32, error) {
+func (h clusterHandlers) shardOfPath(req *http.Request) (wire.Shard, error) {
 	text := mux.Vars(req)["shard"]
 	shard, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
 		return 0, wire.Invalid("shard %q is not the number of one, such as 0", text)
 	}
-	return uint32(shard), h.manager.Shards.Check(uint32(shard))
+	return wire.Shard(shard), h.manager.Shards.Check(wire.Shard(shard))
 }
 
 func (h clusterHandlers) transfer(w http.ResponseWriter, req *http.Request) error {

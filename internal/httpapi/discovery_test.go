@@ -40,8 +40,8 @@ func startRouter(t *testing.T, cfg shardrouter.Config) (*shardrouter.Router, str
 	return r.Router, server.URL
 }
 
-func fakeTable(version uint64, owner func(slot int) uint32, shards map[uint32][]wire.Member) wire.Table {
-	table := wire.Table{Cluster: "fake", Epoch: 1, Version: version, SlotFunction: "last-byte", ShardCount: 2, Slots: make([]uint32, 256), Shards: shards}
+func fakeTable(version uint64, owner func(slot int) wire.Shard, shards map[wire.Shard][]wire.Member) wire.Table {
+	table := wire.Table{Cluster: "fake", Epoch: 1, Version: version, SlotFunction: "last-byte", ShardCount: 2, Slots: make([]wire.Shard, 256), Shards: shards}
 	for slot := range table.Slots {
 		table.Slots[slot] = owner(slot)
 	}
@@ -50,7 +50,7 @@ func fakeTable(version uint64, owner func(slot int) uint32, shards map[uint32][]
 
 func member(n *fakeNode) wire.Member { return wire.Member{ID: n.id, PeerAddress: n.address} }
 
-func half(slot int) uint32 { return uint32(slot % 2) }
+func half(slot int) wire.Shard { return wire.Shard(slot % 2) }
 
 func writeThrough(t *testing.T, base, path string) (reply, error) {
 	t.Helper()
@@ -88,7 +88,7 @@ func TestWriteFollowsMovedSlot(t *testing.T) { memnet.Test(t, testWriteFollowsMo
 
 func testWriteFollowsMovedSlot(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
-	shards := map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}}
+	shards := map[wire.Shard][]wire.Member{0: {member(zero)}, 1: {member(one)}}
 	for _, n := range []*fakeNode{zero, one} {
 		n.set(func() { n.role, n.key, n.table = "leader", n.accept, fakeTable(1, half, shards) })
 	}
@@ -100,7 +100,7 @@ func testWriteFollowsMovedSlot(t *testing.T) {
 		return nil
 	})
 	one.set(func() { one.key = refuse(wire.CodeMisdirected, "") })
-	moved := fakeTable(2, func(slot int) uint32 { return 0 }, shards)
+	moved := fakeTable(2, func(slot int) wire.Shard { return 0 }, shards)
 	moved.Epoch = 2
 	zero.set(func() { zero.table = moved })
 	one.set(func() { one.table = moved })

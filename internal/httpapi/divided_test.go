@@ -32,7 +32,7 @@ func putProfiles(round int) (batch []wire.BatchOperation) {
 }
 
 // splitBy splits a shard, and waits until that is finished.
-func splitBy(t *testing.T, admin *client.Client, shard uint32, by wire.SplitBy) {
+func splitBy(t *testing.T, admin *client.Client, shard wire.Shard, by wire.SplitBy) {
 	t.Helper()
 	reply, err := admin.SplitShardBy(t.Context(), shard, by)
 	if err != nil {
@@ -84,7 +84,7 @@ func TestKeysThatEndAlikeAreSpreadWhileClientsWrite(t *testing.T) {
 			}
 		})
 		writing.Go(func() { wantEachRoundOnce(changes, rounds) })
-		for _, shard := range []uint32{0, 0, 1} {
+		for _, shard := range []wire.Shard{0, 0, 1} {
 			splitBy(t, admin, shard, wire.BySize)
 		}
 		writing.Wait()

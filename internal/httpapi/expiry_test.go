@@ -24,7 +24,7 @@ func expiresIn(t *testing.T, r reply) time.Duration {
 }
 
 // basesOf are a router, the leader and a follower of a shard, and a node of another shard.
-func (c *cluster) basesOf(t *testing.T, shard uint32) []string {
+func (c *cluster) basesOf(t *testing.T, shard wire.Shard) []string {
 	return []string{c.front(), c.base(c.leader(t, shard)), c.base(c.follower(t, shard)), c.base(c.leader(t, (shard+1)%3))}
 }
 

@@ -25,7 +25,6 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/store"
 	"github.com/kvorum/kvorum/wire"
 )
 
@@ -61,7 +60,7 @@ var realTransport = http.DefaultTransport.(*http.Transport).Clone()
 // nodes are only rarely.
 type fakeNode struct {
 	id      string
-	shard   uint32
+	shard   wire.Shard
 	address string
 	server  *peer.Server
 	http    *http.Server
@@ -78,7 +77,7 @@ type fakeNode struct {
 	writes, reads atomic.Int64 // requests for keys that came
 }
 
-func newFakeNode(t *testing.T, id string, shard uint32) *fakeNode {
+func newFakeNode(t *testing.T, id string, shard wire.Shard) *fakeNode {
 	t.Helper()
 	l, err := fakeNetwork.Listen(context.Background(), fakeHost+":0")
 	if err != nil {
@@ -164,7 +163,7 @@ func (f fakeReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, er
 		return kv.Reply{}, &wire.Error{Code: p.Code, Detail: p.Detail, Leader: answer.Header().Get(wire.HeaderLeader)}
 	}
 	reply := kv.Reply{Outcome: wire.Applied, Revision: 3, Body: io.NopCloser(answer.Body), Size: max(0, answer.Result().ContentLength),
-		Receipt: kv.Receipt{Node: n.id, Shard: store.Shard(n.shard), Epoch: 1, Term: 1, Index: 7, Consistency: "linearizable; leader"}}
+		Receipt: kv.Receipt{Node: n.id, Shard: n.shard, Epoch: 1, Term: 1, Index: 7, Consistency: "linearizable; leader"}}
 	if reply.Size <= int64(answer.Body.Len()) { // else it stands for a value that is cut
 		reply.Value, reply.Body = answer.Body.Bytes()[:reply.Size], nil
 	}

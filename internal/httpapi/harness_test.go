@@ -187,7 +187,7 @@ func (c *cluster) bases() []string {
 }
 
 // shard are the nodes of a shard.
-func (c *cluster) shard(shard uint32) []devNode {
+func (c *cluster) shard(shard wire.Shard) []devNode {
 	var nodes []devNode
 	for _, n := range c.nodes() {
 		if n.Controller().Shard() == shard {
@@ -198,7 +198,7 @@ func (c *cluster) shard(shard uint32) []devNode {
 }
 
 // leader waits until a shard has a leader.
-func (c *cluster) leader(t *testing.T, shard uint32) devNode {
+func (c *cluster) leader(t *testing.T, shard wire.Shard) devNode {
 	t.Helper()
 	var leader devNode
 	eventually(t, fmt.Sprintf("shard %d has a leader", shard), func() error {
@@ -213,7 +213,7 @@ func (c *cluster) leader(t *testing.T, shard uint32) devNode {
 	return leader
 }
 
-func (c *cluster) follower(t *testing.T, shard uint32) devNode {
+func (c *cluster) follower(t *testing.T, shard wire.Shard) devNode {
 	t.Helper()
 	leader := c.leader(t, shard)
 	for _, n := range c.shard(shard) {

@@ -146,7 +146,7 @@ func (l *resultLines) next(i int, req *kv.Request, results kv.Results) (line wir
 // addHeaders adds what the reply to a single request has in its headers.
 func (l *resultLines) addHeaders(line *wire.BatchResult, reply *kv.Reply) {
 	of := &reply.Receipt
-	receipt := wire.Receipt{Node: of.Node, Shard: uint32(of.Shard), Epoch: uint64(of.Epoch), Term: of.Term, Index: of.Index, Consistency: of.Consistency}
+	receipt := wire.Receipt{Node: of.Node, Shard: of.Shard, Epoch: uint64(of.Epoch), Term: of.Term, Index: of.Index, Consistency: of.Consistency}
 	if l.receipt == nil || *l.receipt != receipt {
 		l.receipt = new(receipt)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // leaderNews collects what Leaders.Watch tells.
@@ -26,7 +27,7 @@ func (n *leaderNews) tell(l shardrouter.Leader) {
 }
 
 // last is the latest of a shard.
-func (n *leaderNews) last(shard uint32) (latest shardrouter.Leader, count int) {
+func (n *leaderNews) last(shard wire.Shard) (latest shardrouter.Leader, count int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.list {
@@ -79,7 +80,7 @@ func TestWatchLeadersTellsEachLeaderOnce(t *testing.T) {
 	}
 }
 
-func toldOf(c *cluster, t *testing.T, news *leaderNews, shard uint32) error {
+func toldOf(c *cluster, t *testing.T, news *leaderNews, shard wire.Shard) error {
 	leader := c.leader(t, shard)
 	latest, _ := news.last(shard)
 	if latest.Node != leader.Controller().Node() || latest.Term != leader.Controller().Status().Term {

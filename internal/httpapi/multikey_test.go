@@ -385,7 +385,7 @@ func TestBatchKeepsTheOrderOfWritesWithoutEffect(t *testing.T) {
 
 // logEntries is the number of log entries of all shards together.
 func (c *cluster) logEntries(t *testing.T) (sum uint64) {
-	for shard := range uint32(3) {
+	for shard := range wire.Shard(3) {
 		sum += c.leader(t, shard).Controller().Status().LastLogIndex
 	}
 	return sum

@@ -17,7 +17,7 @@ import (
 // runRefusingShards runs a router of two shards that answer all kinds of writes with a code.
 func runRefusingShards(t *testing.T, code wire.Code) (base string) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
-	table := fakeTable(4, half, map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}})
+	table := fakeTable(4, half, map[wire.Shard][]wire.Member{0: {member(zero)}, 1: {member(one)}})
 	for _, n := range []*fakeNode{zero, one} {
 		n.set(func() {
 			n.role, n.table, n.key = "leader", table, refuse(code, "")

@@ -111,7 +111,7 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 		c.put(t, c.front(), b, "old")
 		txn := store.Transaction{ID: store.TransactionID{1, byte(decision)}}
 		step := func(kind store.CommandKind, at string, txn store.Transaction) {
-			leader := c.leader(t, uint32(at[len(at)-1])%3)
+			leader := c.leader(t, wire.Shard(at[len(at)-1])%3)
 			if _, err := leader.Replicas().All()[0].Propose(t.Context(), store.Command{Kind: kind, Key: []byte(a), Transaction: &txn}, kv.FailAtLocks); err != nil {
 				t.Fatal(err)
 			}

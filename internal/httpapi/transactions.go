@@ -137,6 +137,6 @@ func operationBody(key string, row *kv.OperationRecord) wire.IdempotencyResult {
 	}
 	return wire.IdempotencyResult{
 		Succeeded: succeeded, IdempotencyKey: key, Outcome: outcome, Status: status, Revision: uint64(row.Result.Revision),
-		Shard: uint32(row.Receipt.Shard), Slot: uint8(row.Slot), Number: row.Number, Time: time.UnixMilli(int64(row.Time)).UTC(),
+		Shard: row.Receipt.Shard, Slot: uint8(row.Slot), Number: row.Number, Time: time.UnixMilli(int64(row.Time)).UTC(),
 	}
 }

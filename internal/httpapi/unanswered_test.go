@@ -22,9 +22,9 @@ func TestUnansweredManagementRequestIsUnknown(t *testing.T) {
 
 func testUnansweredManagementRequestIsUnknown(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s0n1", 0)
-	shards := map[uint32][]wire.Member{0: {member(zero), member(one)}}
+	shards := map[wire.Shard][]wire.Member{0: {member(zero), member(one)}}
 	for _, n := range []*fakeNode{zero, one} {
-		n.set(func() { n.table = fakeTable(1, func(int) uint32 { return 0 }, shards) })
+		n.set(func() { n.table = fakeTable(1, func(int) wire.Shard { return 0 }, shards) })
 	}
 	zero.set(func() { zero.role = "leader" })
 	c := &cluster{spec: loadDescription(t)}
@@ -53,13 +53,13 @@ func TestOperationLookUpNeedsAllShards(t *testing.T) {
 
 func testOperationLookUpNeedsAllShards(t *testing.T) {
 	zero, one := newFakeNode(t, "s0n0", 0), newFakeNode(t, "s1n0", 1)
-	shards := map[uint32][]wire.Member{0: {member(zero)}, 1: {member(one)}}
+	shards := map[wire.Shard][]wire.Member{0: {member(zero)}, 1: {member(one)}}
 	for _, n := range []*fakeNode{zero, one} {
 		n.set(func() {
 			n.role, n.table = "leader", fakeTable(1, half, shards)
 			n.other = map[string]http.HandlerFunc{"/v1/shard/operations": func(w http.ResponseWriter, r *http.Request) {
 				row := store.IdempotencyRow{Slot: store.Slot(n.shard), Result: store.Result{Code: store.Created, Revision: 1}}
-				receipt := kv.Receipt{Node: "n", Shard: store.Shard(n.shard), Epoch: 1, Term: 1, Index: 1, Consistency: "linearizable; leader"}
+				receipt := kv.Receipt{Node: "n", Shard: n.shard, Epoch: 1, Term: 1, Index: 1, Consistency: "linearizable; leader"}
 				_ = json.NewEncoder(w).Encode(map[string][]kv.OperationRecord{"Found": {{IdempotencyRow: row, Receipt: receipt}}})
 			}}
 		})

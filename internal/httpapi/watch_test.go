@@ -210,7 +210,7 @@ func TestWatchSurvivesFailoverAndSplit(t *testing.T) {
 // transferAll hands each shard to another leader.
 func (c *cluster) transferAll(t *testing.T) {
 	t.Helper()
-	for shard := range uint32(2) {
+	for shard := range wire.Shard(2) {
 		r := c.do(t, request{method: http.MethodPost, base: c.front(), path: fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard)})
 		if r.status != http.StatusOK && r.status != http.StatusConflict {
 			t.Fatalf("transfer: %d %s", r.status, r.body)

@@ -109,7 +109,7 @@ func routerOfWatches(t *testing.T, replicas int, memory *budget.Budget, answer h
 	for _, n := range f.nodes {
 		n.set(func() { n.other = map[string]http.HandlerFunc{"/v1/shard/watch": answer} })
 	}
-	f.router.Directory().Install(fakeTable(4, func(int) uint32 { return 0 }, map[uint32][]wire.Member{0: f.nodes[0].members}))
+	f.router.Directory().Install(fakeTable(4, func(int) wire.Shard { return 0 }, map[wire.Shard][]wire.Member{0: f.nodes[0].members}))
 	return f.server.URL
 }
 

@@ -57,15 +57,15 @@ type ReplicaAdmin interface {
 // Leadership is the shard's leader as this replica knows it, and the term
 // of the last entry that it has applied.
 type Leadership struct {
-	Node   string `json:"node"` // who says so
-	Shard  uint32 `json:"shard"`
-	Leader string `json:"leader"` // "": nothing new until the wait was over
-	Term   uint64 `json:"term"`
+	Node   string     `json:"node"` // who says so
+	Shard  wire.Shard `json:"shard"`
+	Leader string     `json:"leader"` // "": nothing new until the wait was over
+	Term   uint64     `json:"term"`
 }
 
 // Registration says where the replicas of a shard are.
 type Registration struct {
-	Shard   uint32        `json:"shard"`
+	Shard   wire.Shard    `json:"shard"`
 	Members []wire.Member `json:"members"`
 	// ReadReplicas: Members are not the voters but the read replicas. There may be none.
 	ReadReplicas bool `json:"read_replicas,omitempty"`

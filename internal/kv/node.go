@@ -51,7 +51,7 @@ type Sample struct {
 
 // SlotUsage says how much one replica has of a slot, and how much it was used.
 type SlotUsage struct {
-	Shard uint32     `json:"shard"`
+	Shard wire.Shard `json:"shard"`
 	Index uint64     `json:"index"` // of the last entry that the replica has applied
 	Slot  store.Slot `json:"slot"`
 	Keys  uint64     `json:"keys"`

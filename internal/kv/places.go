@@ -9,8 +9,8 @@ import (
 )
 
 // PlacesIn returns the places of each shard that has some in a table.
-func PlacesIn(table *wire.Table) map[uint32]store.PlaceSet {
-	builders := map[uint32]*store.PlaceSetBuilder{}
+func PlacesIn(table *wire.Table) map[wire.Shard]store.PlaceSet {
+	builders := map[wire.Shard]*store.PlaceSetBuilder{}
 	for s, owner := range table.Slots {
 		slot, parts := store.Slot(s), []wire.Part{{Shard: owner}}
 		if d := table.DivisionOf(uint8(s)); d != nil {
@@ -27,7 +27,7 @@ func PlacesIn(table *wire.Table) map[uint32]store.PlaceSet {
 			builders[part.Shard].Add(slot.Place(part.FirstBucket), slot.Place(last))
 		}
 	}
-	places := make(map[uint32]store.PlaceSet, len(builders))
+	places := make(map[wire.Shard]store.PlaceSet, len(builders))
 	for shard, builder := range builders {
 		places[shard] = builder.Set()
 	}
@@ -36,15 +36,15 @@ func PlacesIn(table *wire.Table) map[uint32]store.PlaceSet {
 
 // SetPlaces is the reverse of PlacesIn. places are by shard, and have each place once.
 func SetPlaces(table *wire.Table, places []store.PlaceSet) {
-	table.Slots, table.Divisions = make([]uint32, store.SlotCount), nil
+	table.Slots, table.Divisions = make([]wire.Shard, store.SlotCount), nil
 	var parts [store.SlotCount][]wire.Part
 	for shard, owned := range places {
 		for first, last := range owned.Ranges {
 			if first.Bucket() == 0 {
-				table.Slots[first.Slot()] = uint32(shard)
+				table.Slots[first.Slot()] = wire.Shard(shard)
 			}
 			if last-first < store.BucketCount-1 {
-				parts[first.Slot()] = append(parts[first.Slot()], wire.Part{FirstBucket: first.Bucket(), Shard: uint32(shard)})
+				parts[first.Slot()] = append(parts[first.Slot()], wire.Part{FirstBucket: first.Bucket(), Shard: wire.Shard(shard)})
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func TestLaterMoveCounts(t *testing.T) {
 	slot, bucket := store.WholeSlots('a'), store.PlaceRange(store.PlaceOf(key), store.PlaceOf(key))
 	routing := Routing{Table: table, Moved: []Move{{slot, 1}, {bucket, 2}}}
 	shard, _ := routing.ShardOf(key)
-	if got := routing.PlacesByShard(slot); shard != 2 || !maps.Equal(got, map[uint32]store.PlaceSet{1: slot.Without(bucket), 2: bucket}) {
+	if got := routing.PlacesByShard(slot); shard != 2 || !maps.Equal(got, map[wire.Shard]store.PlaceSet{1: slot.Without(bucket), 2: bucket}) {
 		t.Errorf("the key is in shard %d, and its slot in %v", shard, got)
 	}
 }

@@ -66,7 +66,7 @@ type Connection interface {
 // headers Kvorum-Node to Kvorum-Consistency.
 type Receipt struct {
 	Node        string
-	Shard       store.Shard
+	Shard       wire.Shard
 	Epoch       store.Epoch
 	Term, Index uint64
 	Consistency string

@@ -12,10 +12,10 @@ import (
 // It is immutable, and replaced as a whole. It may be out of date: what a shard owns, its own
 // state machine knows.
 type Routing struct {
-	Table       wire.Table               // as shard 0 published it; Version 0: derived from the flags
-	Members     map[uint32][]wire.Member // where to reach each shard
-	Moved       []Move                   // since the table was made, in the order in which they became known
-	Fingerprint wire.ClusterFingerprint  // of the sessions that are handed out
+	Table       wire.Table                   // as shard 0 published it; Version 0: derived from the flags
+	Members     map[wire.Shard][]wire.Member // where to reach each shard
+	Moved       []Move                       // since the table was made, in the order in which they became known
+	Fingerprint wire.ClusterFingerprint      // of the sessions that are handed out
 }
 
 // NewRouting returns a Routing without members.
@@ -26,11 +26,11 @@ func NewRouting(table wire.Table) *Routing {
 // Move says that a split has handed places to a shard.
 type Move struct {
 	Places store.PlaceSet
-	To     uint32
+	To     wire.Shard
 }
 
 // ShardOf is the shard that owns the key according to this table.
-func (t *Routing) ShardOf(key []byte) (uint32, error) {
+func (t *Routing) ShardOf(key []byte) (wire.Shard, error) {
 	if len(t.Table.Slots) != store.SlotCount {
 		return 0, ErrNoTable
 	}
@@ -44,7 +44,7 @@ func (t *Routing) ShardOf(key []byte) (uint32, error) {
 }
 
 // PlacesByShard groups places by the shards that own them according to this table.
-func (t *Routing) PlacesByShard(places store.PlaceSet) map[uint32]store.PlaceSet {
+func (t *Routing) PlacesByShard(places store.PlaceSet) map[wire.Shard]store.PlaceSet {
 	groups := PlacesIn(&t.Table)
 	for _, move := range t.Moved {
 		for shard, owned := range groups {
@@ -61,8 +61,8 @@ func (t *Routing) PlacesByShard(places store.PlaceSet) map[uint32]store.PlaceSet
 }
 
 // Shards lists those that own keys or have registered, ascending.
-func (t *Routing) Shards() []uint32 {
-	seen := map[uint32]struct{}{}
+func (t *Routing) Shards() []wire.Shard {
+	seen := map[wire.Shard]struct{}{}
 	for _, shard := range t.Table.Slots {
 		seen[shard] = struct{}{}
 	}
@@ -78,7 +78,7 @@ func (t *Routing) Shards() []uint32 {
 }
 
 // Has reports whether a shard owns keys or has registered.
-func (t *Routing) Has(shard uint32) bool {
+func (t *Routing) Has(shard wire.Shard) bool {
 	_, registered := t.Table.Shards[shard]
 	return registered || t.Table.HasKeys(shard)
 }

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // maxSessionBytes is the longest token that is read. The longest one that is given has marks of 256
@@ -17,7 +17,7 @@ var errSession = errors.New("Kvorum-Session is not a token of this server: send 
 
 // SessionMark says that the client has seen the state of Shard at Index of its log.
 type SessionMark struct {
-	Shard store.Shard
+	Shard wire.Shard
 	Index uint64
 }
 
@@ -45,13 +45,13 @@ func ParseSession(text string) (Session, error) {
 		if err != nil {
 			return nil, errSession
 		}
-		s = s.With(store.Shard(shard), index)
+		s = s.With(wire.Shard(shard), index)
 	}
 	return s, nil
 }
 
 // Index is the mark of shard, 0 if there is none.
-func (s Session) Index(shard store.Shard) uint64 {
+func (s Session) Index(shard wire.Shard) uint64 {
 	if at, found := s.find(shard); found {
 		return s[at].Index
 	}
@@ -59,7 +59,7 @@ func (s Session) Index(shard store.Shard) uint64 {
 }
 
 // With returns the session with a mark of shard at index or later.
-func (s Session) With(shard store.Shard, index uint64) Session {
+func (s Session) With(shard wire.Shard, index uint64) Session {
 	at, found := s.find(shard)
 	if found && s[at].Index >= index {
 		return s
@@ -83,7 +83,7 @@ func (s Session) Merge(other Session) Session {
 
 // AppendWith is s.With(shard, index).Append(dst). It allocates nothing if s is empty, as it mostly
 // is.
-func (s Session) AppendWith(dst []byte, shard store.Shard, index uint64) []byte {
+func (s Session) AppendWith(dst []byte, shard wire.Shard, index uint64) []byte {
 	if len(s) == 0 {
 		return SessionMark{shard, index}.append(dst)
 	}
@@ -109,6 +109,6 @@ func (m SessionMark) append(dst []byte) []byte {
 // String is the token's text.
 func (s Session) String() string { return string(s.Append(nil)) }
 
-func (s Session) find(shard store.Shard) (int, bool) {
-	return slices.BinarySearchFunc(s, shard, func(m SessionMark, want store.Shard) int { return int(int64(m.Shard) - int64(want)) })
+func (s Session) find(shard wire.Shard) (int, bool) {
+	return slices.BinarySearchFunc(s, shard, func(m SessionMark, want wire.Shard) int { return int(int64(m.Shard) - int64(want)) })
 }

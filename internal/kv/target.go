@@ -10,7 +10,7 @@ import (
 
 // Target is a replica to send calls to. Targets can be compared.
 type Target struct {
-	Shard   uint32
+	Shard   wire.Shard
 	Node    string
 	Address string // of the node's peer port; may be "" for a local replica
 	Replica Replica
@@ -35,14 +35,14 @@ type Attempt = func(ctx context.Context, to Target) error
 
 // LocalReplicas are the replicas in this process. They may come and go.
 type LocalReplicas interface {
-	Target(shard uint32) (Target, bool)
+	Target(shard wire.Shard) (Target, bool)
 	// Targets returns all of them, by shard.
 	Targets() []Target
 }
 
 // Peers reaches the other nodes of one cluster. No method blocks: calls open the connections.
 type Peers interface {
-	Replica(shard uint32, node, address string) Target
+	Replica(shard wire.Shard, node, address string) Target
 	// Node returns the node at a peer address. With the name "" it is whichever node is there.
 	Node(name, address string) Node
 	// ClusterID is "" while the cluster is not known.

@@ -41,7 +41,7 @@ type autoSplitter struct {
 type splitAttempt struct {
 	placement.Split
 	at       time.Time
-	newShard uint32
+	newShard wire.Shard
 	refusal  string
 }
 
@@ -49,7 +49,7 @@ type splitAttempt struct {
 func (a *autoSplitter) noteLoads(o *observation, loads *loads, now time.Time) {
 	for i := range o.cluster.Shards {
 		s := &o.cluster.Shards[i]
-		isCalm := loads.of(uint32(s.Number)) < a.limits.Load || isSplitting(o.table, uint32(s.Number))
+		isCalm := loads.of(s.Number) < a.limits.Load || isSplitting(o.table, s.Number)
 		s.BusyFor = a.busy.note(fmt.Sprint(s.Number), isCalm, now)
 		for _, earlier := range a.recent(now) {
 			if earlier.Shard == s.Number && earlier.refusal != "" && now.Sub(earlier.at) < a.limits.After {
@@ -85,13 +85,13 @@ func (a *autoSplitter) splitIfNeeded(ctx context.Context, o observation) {
 		return
 	}
 	a.log.Info("splitting a shard automatically", "shard", wanted.Shard, "new_shard", split.NewShard, "reason", wanted.Reason)
-	a.remember(splitAttempt{Split: wanted, at: time.Now(), newShard: uint32(split.NewShard)})
+	a.remember(splitAttempt{Split: wanted, at: time.Now(), newShard: split.NewShard})
 	a.busy.note(fmt.Sprint(wanted.Shard), true, time.Now()) // the split may end between two passes
 }
 
 // allReplicasServe reports whether each shard has a leader, and each voter is ready.
 func (o *observation) allReplicasServe() bool {
-	return !slices.ContainsFunc(o.shards, func(shard uint32) bool {
+	return !slices.ContainsFunc(o.shards, func(shard wire.Shard) bool {
 		leader, isLed := o.leaders[shard]
 		return !isLed || slices.ContainsFunc(leader.Configuration.Voters, func(id string) bool { return !o.isReady(shard, id) })
 	})
@@ -122,7 +122,7 @@ func (a *autoSplitter) recent(now time.Time) []splitAttempt {
 // describe lists the recent attempts for the plan.
 func (a *autoSplitter) describe(now time.Time) (all []wire.AutomaticSplit) {
 	for _, s := range a.recent(now) {
-		all = append(all, wire.AutomaticSplit{Shard: uint32(s.Shard), NewShard: s.newShard, Reason: s.Reason, Refusal: s.refusal, Seconds: now.Sub(s.at).Seconds()})
+		all = append(all, wire.AutomaticSplit{Shard: s.Shard, NewShard: s.newShard, Reason: s.Reason, Refusal: s.refusal, Seconds: now.Sub(s.at).Seconds()})
 	}
 	return all
 }

@@ -66,7 +66,7 @@ func TestNoAutomaticSplit(t *testing.T) {
 		"it is turned off":      func(c *busyCluster) { c.routing.Table.Settings.AutoSplit = false },
 		"another split goes on": func(c *busyCluster) { c.routing.Table.Splits = []wire.Split{{Shard: 5, NewShard: 6}} },
 		"a replica catches up":  func(c *busyCluster) { c.nodes["c"].status.Ready = false },
-		"a shard has no leader": func(c *busyCluster) { c.routing.Table.Slots = []uint32{0, 1} },
+		"a shard has no leader": func(c *busyCluster) { c.routing.Table.Slots = []wire.Shard{0, 1} },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newBusyCluster()

@@ -74,7 +74,7 @@ func (b *balancer) invite(ctx context.Context, wiped []wire.Node) {
 // leaderMoves remembers since when each shard's leader should be on another node. A leader moves
 // only after leaderMoveDelay: after a failure, or a person's command, nobody gains by a quick
 // return.
-type leaderMoves map[uint32]leaderMove
+type leaderMoves map[wire.Shard]leaderMove
 
 type leaderMove struct {
 	node  string
@@ -85,7 +85,7 @@ const leaderMoveDelay = 10 * time.Second
 
 // isDue notes that a shard's leader should be on a node, and reports whether it has been so for
 // long.
-func (w leaderMoves) isDue(shard uint32, node string) bool {
+func (w leaderMoves) isDue(shard wire.Shard, node string) bool {
 	if move := w[shard]; move.node != node {
 		w[shard] = leaderMove{node, time.Now()}
 	}
@@ -93,8 +93,8 @@ func (w leaderMoves) isDue(shard uint32, node string) bool {
 }
 
 func (w leaderMoves) forgetUnplanned(plan placement.Plan) {
-	maps.DeleteFunc(w, func(shard uint32, _ leaderMove) bool {
-		return !slices.ContainsFunc(plan.Steps, func(s placement.Step) bool { return s.Kind == placement.MoveLeader && uint32(s.Shard) == shard })
+	maps.DeleteFunc(w, func(shard wire.Shard, _ leaderMove) bool {
+		return !slices.ContainsFunc(plan.Steps, func(s placement.Step) bool { return s.Kind == placement.MoveLeader && s.Shard == shard })
 	})
 }
 
@@ -104,9 +104,9 @@ func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	b.registerReadReplicas(ctx, o) // first: no router shall need one that is removed below
-	busy := map[uint32]bool{}
+	busy := map[wire.Shard]bool{}
 	for _, shard := range o.cluster.Shards {
-		leader := o.leaders[uint32(shard.Number)]
+		leader := o.leaders[shard.Number]
 		for _, id := range slices.Concat(leader.Configuration.Voters, leader.Configuration.Learners) {
 			if busy[leader.Shard] || !o.isLost(leader.Shard, id) {
 				continue
@@ -119,7 +119,7 @@ func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 	plan := placement.Rebalance(o.cluster)
 	b.limit.update(&o, time.Now())
 	for _, step := range plan.Steps {
-		shard := uint32(step.Shard)
+		shard := step.Shard
 		if busy[shard] || isSplitting(b.dir.Routing().Table, shard) && !o.isReplacingNode() || step.Kind == placement.MoveLeader && !b.moves.isDue(shard, step.Node) {
 			continue
 		}
@@ -141,7 +141,7 @@ func (b *balancer) reconcile(ctx context.Context, o observation) (moving bool) {
 // isSplitting reports whether a shard takes part in a split that is not finished. Its replicas stay
 // beside each other until then, unless a node leaves: a node that restarts makes its replica of
 // the new shard again from the one of the old shard.
-func isSplitting(table wire.Table, shard uint32) bool {
+func isSplitting(table wire.Table, shard wire.Shard) bool {
 	return slices.ContainsFunc(table.Splits, func(s wire.Split) bool { return s.Shard == shard || s.NewShard == shard })
 }
 
@@ -152,7 +152,7 @@ func (b *balancer) noteStep(err error) {
 }
 
 func (b *balancer) takeStep(ctx context.Context, o observation, step placement.Step) error {
-	leader := o.leaders[uint32(step.Shard)]
+	leader := o.leaders[step.Shard]
 	switch step.Kind {
 	case placement.AddReplica:
 		if id := memberOn(leader, step.Node); o.isReady(leader.Shard, id) {
@@ -210,7 +210,7 @@ func (b *balancer) changeMember(ctx context.Context, leader wire.NodeStatus, cha
 	})
 }
 
-func (b *balancer) transferLeader(ctx context.Context, shard uint32, node string) error {
+func (b *balancer) transferLeader(ctx context.Context, shard wire.Shard, node string) error {
 	return b.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) error {
 		_, err := to.Admin.Transfer(ctx, node)
 		return err

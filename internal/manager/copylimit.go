@@ -46,7 +46,7 @@ func (l *copyLimit) update(o *observation, now time.Time) {
 // mustWait reports whether a step would begin a copy to a node that receives too much already, or
 // has no room for it yet.
 func (l *copyLimit) mustWait(o *observation, step placement.Step) bool {
-	leader, incoming := o.leaders[uint32(step.Shard)], l.incoming[step.Node]
+	leader, incoming := o.leaders[step.Shard], l.incoming[step.Node]
 	beginsCopy := (step.Kind == placement.AddReplica || step.Kind == placement.AddReadReplica) && memberOn(leader, step.Node) == ""
 	isEarly := step.Waits || incoming > 0 && incoming+step.Bytes > maxIncomingBytes
 	return beginsCopy && isEarly && (step.Kind == placement.AddReadReplica || !o.isUrgent(leader))

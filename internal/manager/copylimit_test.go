@@ -28,8 +28,8 @@ func TestLargeCopiesToOneNodeWait(t *testing.T) {
 		"a voter is unreachable":     {large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].UnreachableFor = 1 }, true},
 		"the disk of a voter fails":  {large, func(o *observation, _ *placement.Step) { o.cluster.Nodes[2].DiskFails = true }, true},
 		"a voter is lost":            {large, func(o *observation, _ *placement.Step) { o.reports["n3"].Has = nil }, true},
-		"the shard is being split":   {large, func(o *observation, _ *placement.Step) { o.parents = map[uint32]uint32{3: 2} }, true},
-		"the shard is split off":     {large, func(o *observation, _ *placement.Step) { o.parents = map[uint32]uint32{2: 0} }, true},
+		"the shard is being split":   {large, func(o *observation, _ *placement.Step) { o.parents = map[wire.Shard]wire.Shard{3: 2} }, true},
+		"the shard is split off":     {large, func(o *observation, _ *placement.Step) { o.parents = map[wire.Shard]wire.Shard{2: 0} }, true},
 	} {
 		o, step := copyingToN4(test.bytes), placement.Step{Kind: placement.AddReplica, Shard: 2, Node: "n4", Bytes: test.bytes}
 		test.change(&o, &step)
@@ -67,15 +67,15 @@ func TestCopyThatDoesNotEndLetsOthersBegin(t *testing.T) {
 func copyingToN4(bytes int64) observation {
 	voters := []string{"n1", "n2", "n3"}
 	o := observation{
-		leaders: map[uint32]wire.NodeStatus{
+		leaders: map[wire.Shard]wire.NodeStatus{
 			1: {Shard: 1, Bytes: uint64(bytes), Configuration: wire.ShardMembers{Voters: voters, Learners: []string{"n4~a"}}},
 			2: {Shard: 2, Bytes: uint64(bytes), Configuration: wire.ShardMembers{Voters: voters}},
 		},
-		reports: map[string]*wire.NodeReport{"n4": {Joined: true, Has: map[uint32]string{1: "n4~a"}, Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a"}}}},
+		reports: map[string]*wire.NodeReport{"n4": {Joined: true, Has: map[wire.Shard]string{1: "n4~a"}, Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: "n4~a"}}}},
 	}
 	for _, node := range voters {
 		o.cluster.Nodes = append(o.cluster.Nodes, placement.Node{Name: node})
-		o.reports[node] = &wire.NodeReport{Joined: true, Has: map[uint32]string{1: node, 2: node}}
+		o.reports[node] = &wire.NodeReport{Joined: true, Has: map[wire.Shard]string{1: node, 2: node}}
 	}
 	return o
 }

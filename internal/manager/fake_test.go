@@ -22,7 +22,7 @@ type fakeCluster struct {
 // newFakeCluster returns a cluster whose first node leads. All nodes vote.
 func newFakeCluster(names ...string) *fakeCluster {
 	c := &fakeCluster{nodes: map[string]*fakeNode{}}
-	c.routing.Table.Slots = []uint32{0}
+	c.routing.Table.Slots = []wire.Shard{0}
 	for _, name := range names {
 		c.routing.Table.Nodes = append(c.routing.Table.Nodes, wire.Node{Name: name})
 		c.nodes[name] = &fakeNode{status: wire.NodeStatus{Node: name, ReplicaID: name, Ready: true}}
@@ -48,14 +48,14 @@ func (c *fakeCluster) Node(n wire.Node) kv.Node                           { retu
 func (c *fakeCluster) Member(name string) (wire.Member, bool)             { return wire.Member{ID: name}, true }
 
 func (c *fakeCluster) LearnMembers(s wire.NodeStatus) {
-	c.routing.Members = map[uint32][]wire.Member{0: s.Members}
+	c.routing.Members = map[wire.Shard][]wire.Member{0: s.Members}
 }
 
-func (c *fakeCluster) TargetFor(_ uint32, m wire.Member) kv.Target {
+func (c *fakeCluster) TargetFor(_ wire.Shard, m wire.Member) kv.Target {
 	return kv.Target{Node: m.ID, Admin: fakeReplica{node: c.nodes[m.ID]}}
 }
 
-func (c *fakeCluster) Write(ctx context.Context, _ uint32, try kv.Attempt) error {
+func (c *fakeCluster) Write(ctx context.Context, _ wire.Shard, try kv.Attempt) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -79,7 +79,7 @@ func (n *fakeNode) call(ctx context.Context) error {
 }
 
 func (n *fakeNode) Report(ctx context.Context) (wire.NodeReport, error) {
-	return wire.NodeReport{Joined: true, DiskState: "ok", Has: map[uint32]string{0: n.status.ReplicaID}, Replicas: []wire.NodeStatus{n.status}}, n.call(ctx)
+	return wire.NodeReport{Joined: true, DiskState: "ok", Has: map[wire.Shard]string{0: n.status.ReplicaID}, Replicas: []wire.NodeStatus{n.status}}, n.call(ctx)
 }
 
 func (n *fakeNode) AddReplica(ctx context.Context, _ wire.NewReplica) (string, error) {

@@ -17,7 +17,7 @@ import (
 // halfOfPlaces is for a split that looks at no data. As long as the cluster follows linear hashing
 // it keeps to that: after each of N shards has split once, in their order, the shard of a slot is
 // slot % 2N. Otherwise half of the buckets of each slot leave, and so half of any keys.
-func halfOfPlaces(table *wire.Table, shard uint32) store.PlaceSet {
+func halfOfPlaces(table *wire.Table, shard wire.Shard) store.PlaceSet {
 	all, isLinear := kv.PlacesIn(table), table.SlotFunction == store.LastByte.String()
 	for _, places := range all {
 		isLinear = isLinear && modulusOf(places, table.ShardCount) > 0

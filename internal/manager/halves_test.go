@@ -26,7 +26,7 @@ func (p *shardPlaces) splitAll(function store.SlotFunction) {
 	for shard := range len(*p) {
 		table := wire.Table{ShardCount: 3, SlotFunction: function.String()}
 		kv.SetPlaces(&table, *p)
-		p.split(shard, halfOfPlaces(&table, uint32(shard)))
+		p.split(shard, halfOfPlaces(&table, wire.Shard(shard)))
 	}
 }
 

@@ -20,7 +20,7 @@ type loads struct {
 	time time.Duration // 0: loadTime
 
 	mu      sync.Mutex
-	byShard map[uint32]*load
+	byShard map[wire.Shard]*load
 }
 
 type load struct {
@@ -36,7 +36,7 @@ func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byShard == nil {
-		l.byShard = map[uint32]*load{}
+		l.byShard = map[wire.Shard]*load{}
 	}
 	s := l.byShard[leader.Shard]
 	if s == nil {
@@ -56,7 +56,7 @@ func (l *loads) note(leader wire.NodeStatus, now time.Time) int64 {
 }
 
 // of returns the load of a shard; 0 if it is not known.
-func (l *loads) of(shard uint32) int64 {
+func (l *loads) of(shard wire.Shard) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s := l.byShard[shard]; s != nil {
@@ -79,7 +79,7 @@ func (l *loads) settled(now time.Time) bool {
 
 // slotLoad is the size and load of what one shard has of a slot.
 type slotLoad struct {
-	Shard uint32     `json:"shard"`
+	Shard wire.Shard `json:"shard"`
 	Slot  store.Slot `json:"slot"`
 	Keys  uint64     `json:"keys"`
 	Bytes uint64     `json:"bytes"`
@@ -94,7 +94,7 @@ type slotLoads struct {
 
 type slotOfShard struct {
 	slot  store.Slot
-	shard uint32
+	shard wire.Shard
 }
 
 type slotOnNode struct {
@@ -111,7 +111,7 @@ func (l *slotLoads) note(nodes []kv.NodeDetails, now time.Time) (loads []slotLoa
 	before := *l
 	*l = slotLoads{at: now, counters: map[slotOnNode]uint64{}}
 	passed := now.Sub(before.at)
-	newest, operations := map[uint32]uint64{}, map[slotOfShard]uint64{}
+	newest, operations := map[wire.Shard]uint64{}, map[slotOfShard]uint64{}
 	for _, node := range nodes {
 		for _, usage := range node.Slots {
 			at := slotOnNode{slotOfShard{usage.Slot, usage.Shard}, node.Name}

@@ -40,23 +40,23 @@ type Directory interface {
 	Self() *wire.Node
 	SetSelf(wire.Node)
 
-	Targets(shard uint32) []kv.Target
-	TargetFor(shard uint32, member wire.Member) kv.Target
-	Local(shard uint32) (kv.Target, bool)
+	Targets(shard wire.Shard) []kv.Target
+	TargetFor(shard wire.Shard, member wire.Member) kv.Target
+	Local(shard wire.Shard) (kv.Target, bool)
 	Locals() []kv.Target
 	LearnMembers(wire.NodeStatus)
 }
 
 // Shards sends a call to a shard's leader, or to one replica: see shardrouter.Shards.
 type Shards interface {
-	Write(ctx context.Context, shard uint32, try kv.Attempt) error
+	Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error
 	Attempt(ctx context.Context, to kv.Target, try kv.Attempt) error
 }
 
 // Leaders knows which node leads a shard: see shardrouter.Leaders.
 type Leaders interface {
-	Find(ctx context.Context, shard uint32) string
-	Learn(shard uint32, node string)
+	Find(ctx context.Context, shard wire.Shard) string
+	Learn(shard wire.Shard, node string)
 }
 
 // Host is the node in this process.

@@ -155,7 +155,7 @@ func (o *observation) planDrain(node string) (steps []wire.PlacementStep, stayin
 func (a *NodeAdmin) observeAllShards(ctx context.Context, node string) (observation, error) {
 	for end := time.Now().Add(a.leaderWait / 2); ; await.Sleep(ctx, movingInterval) {
 		o := a.observer.observe(ctx)
-		if !slices.ContainsFunc(a.dir.Routing().Shards(), func(shard uint32) bool { return o.leaders[shard].Node == "" }) {
+		if !slices.ContainsFunc(a.dir.Routing().Shards(), func(shard wire.Shard) bool { return o.leaders[shard].Node == "" }) {
 			return o, nil
 		}
 		if ctx.Err() != nil || time.Now().After(end) {

@@ -12,14 +12,14 @@ import (
 
 // observation is the cluster as one pass sees it.
 type observation struct {
-	reports map[string]*wire.NodeReport // by node; nil: it did not answer
-	leaders map[uint32]wire.NodeStatus  // by shard: what its leader says
+	reports map[string]*wire.NodeReport    // by node; nil: it did not answer
+	leaders map[wire.Shard]wire.NodeStatus // by shard: what its leader says
 	cluster placement.Cluster
-	parents map[uint32]uint32 // of shards whose split is not finished
-	wiped   []wire.Node       // nodes that have lost their data, and belong to no cluster now
+	parents map[wire.Shard]wire.Shard // of shards whose split is not finished
+	wiped   []wire.Node               // nodes that have lost their data, and belong to no cluster now
 
-	table  wire.Table // older than the reports
-	shards []uint32   // in the table, also those without a leader
+	table  wire.Table   // older than the reports
+	shards []wire.Shard // in the table, also those without a leader
 }
 
 func (o *observation) addNode(n wire.Node, report *wire.NodeReport, unreachable time.Duration) {
@@ -38,7 +38,7 @@ func (o *observation) addNode(n wire.Node, report *wire.NodeReport, unreachable 
 }
 
 func (o *observation) shard(leader wire.NodeStatus) placement.Shard {
-	s := placement.Shard{Number: int(leader.Shard), Bytes: int64(leader.Bytes), Leader: leader.Node}
+	s := placement.Shard{Number: leader.Shard, Bytes: int64(leader.Bytes), Leader: leader.Node}
 	for _, id := range leader.Configuration.Voters {
 		if !o.isLost(leader.Shard, id) {
 			s.Voters = append(s.Voters, kv.NodeOf(id))
@@ -62,13 +62,13 @@ func (o *observation) shard(leader wire.NodeStatus) placement.Shard {
 func (o *observation) reserveForLearners(s placement.Shard) {
 	for i := range o.cluster.Nodes {
 		if n := &o.cluster.Nodes[i]; slices.Contains(s.Learners, n.Name) || slices.Contains(s.NewReadReplicas, n.Name) {
-			n.FreeBytes -= max(0, s.Bytes-int64(o.replicaOn(n.Name, uint32(s.Number)).Bytes))
+			n.FreeBytes -= max(0, s.Bytes-int64(o.replicaOn(n.Name, s.Number).Bytes))
 		}
 	}
 }
 
 // replicaOn is what a node says of its replica of a shard; the zero value if it says nothing.
-func (o *observation) replicaOn(node string, shard uint32) wire.NodeStatus {
+func (o *observation) replicaOn(node string, shard wire.Shard) wire.NodeStatus {
 	if report := o.reports[node]; report != nil {
 		for _, s := range report.Replicas {
 			if s.Shard == shard {
@@ -82,7 +82,7 @@ func (o *observation) replicaOn(node string, shard uint32) wire.NodeStatus {
 // isLost reports whether a member of a shard is gone for good: its node answers, and does not have
 // it. So its disk was lost, or it was never made. A node that was down while the shard was split
 // off makes its replica when it has applied the split.
-func (o *observation) isLost(shard uint32, id string) bool {
+func (o *observation) isLost(shard wire.Shard, id string) bool {
 	report := o.reports[kv.NodeOf(id)]
 	if report == nil || !report.Joined || report.Has[shard] == id {
 		return false
@@ -92,7 +92,7 @@ func (o *observation) isLost(shard uint32, id string) bool {
 }
 
 // isReady reports whether a member of a shard has caught up and can serve.
-func (o *observation) isReady(shard uint32, id string) bool {
+func (o *observation) isReady(shard wire.Shard, id string) bool {
 	report := o.reports[kv.NodeOf(id)]
 	return report != nil && slices.ContainsFunc(report.Replicas, func(s wire.NodeStatus) bool { return s.Shard == shard && s.ReplicaID == id && s.Ready })
 }
@@ -131,7 +131,7 @@ func (o *observation) isReplacingNode() bool {
 }
 
 // mayStop returns an error if a shard would have no majority while a node is stopped.
-func (o *observation) mayStop(node string, shards []uint32) error {
+func (o *observation) mayStop(node string, shards []wire.Shard) error {
 	for _, shard := range shards {
 		if _, led := o.leaders[shard]; !led {
 			return fmt.Errorf("shard %d has no leader at the moment: wait until it has one", shard)
@@ -149,7 +149,7 @@ func (o *observation) mayStop(node string, shards []uint32) error {
 		for _, other := range s.Voters {
 			switch {
 			case other == node:
-			case o.isUpToDate(o.leaders[uint32(s.Number)], other):
+			case o.isUpToDate(o.leaders[s.Number], other):
 				ready++
 			default:
 				behind = other
@@ -175,7 +175,7 @@ func (o *observation) isUpToDate(leader wire.NodeStatus, node string) bool {
 // copies says how far each new replica has come, in the order of the shards.
 func (o *observation) copies() (all []wire.ReplicaCopy) {
 	for _, s := range o.cluster.Shards {
-		leader := o.leaders[uint32(s.Number)]
+		leader := o.leaders[s.Number]
 		for _, id := range leader.Configuration.Learners {
 			if !o.isLost(leader.Shard, id) && !slices.Contains(s.ReadReplicas, kv.NodeOf(id)) {
 				all = append(all, o.copyTo(leader, id))

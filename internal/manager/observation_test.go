@@ -13,18 +13,18 @@ import (
 // still make it from the split.
 func TestLostMembers(t *testing.T) {
 	for name, test := range map[string]struct {
-		has  map[uint32]string // of node n3; nil: it does not answer
+		has  map[wire.Shard]string // of node n3; nil: it does not answer
 		want bool
 	}{
-		"has it":                       {map[uint32]string{0: "n3", 1: "n3"}, false},
+		"has it":                       {map[wire.Shard]string{0: "n3", 1: "n3"}, false},
 		"does not answer":              {nil, false},
-		"lost its disk":                {map[uint32]string{}, true},
-		"has got other replicas since": {map[uint32]string{0: "n3~a", 1: "n3~b"}, true},
-		"has not applied the split":    {map[uint32]string{0: "n3"}, false},
-		"has only a new parent":        {map[uint32]string{0: "n3~a"}, true},
+		"lost its disk":                {map[wire.Shard]string{}, true},
+		"has got other replicas since": {map[wire.Shard]string{0: "n3~a", 1: "n3~b"}, true},
+		"has not applied the split":    {map[wire.Shard]string{0: "n3"}, false},
+		"has only a new parent":        {map[wire.Shard]string{0: "n3~a"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := observation{reports: map[string]*wire.NodeReport{}, parents: map[uint32]uint32{1: 0}}
+			o := observation{reports: map[string]*wire.NodeReport{}, parents: map[wire.Shard]wire.Shard{1: 0}}
 			if test.has != nil {
 				o.reports["n3"] = &wire.NodeReport{Joined: true, Has: test.has}
 			}
@@ -108,7 +108,7 @@ func TestNewNodeHasCapacityForItsQuotaOnly(t *testing.T) {
 // TestSplitDoesNotPreventADrain: but a node that leaves is no reason for moves once it has no
 // replicas.
 func TestSplitDoesNotPreventADrain(t *testing.T) {
-	leaders := map[uint32]wire.NodeStatus{
+	leaders := map[wire.Shard]wire.NodeStatus{
 		0: {Configuration: wire.ShardMembers{Voters: []string{"other"}}},
 		1: {Configuration: wire.ShardMembers{Voters: []string{"voter~a"}, Learners: []string{"learner~a"}}},
 	}
@@ -131,7 +131,7 @@ func TestSplitDoesNotPreventADrain(t *testing.T) {
 
 func TestProgressOfCopies(t *testing.T) {
 	learner := func(id string, applied uint64) *wire.NodeReport {
-		return &wire.NodeReport{Joined: true, Has: map[uint32]string{1: id}, Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: id, AppliedIndex: applied}}}
+		return &wire.NodeReport{Joined: true, Has: map[wire.Shard]string{1: id}, Replicas: []wire.NodeStatus{{Shard: 1, ReplicaID: id, AppliedIndex: applied}}}
 	}
 	toLearner, toVoter := wire.SnapshotTransfer{To: "n4~a", SentBytes: 30, Bytes: 80}, wire.SnapshotTransfer{To: "n2", SentBytes: 1, Bytes: 80}
 	for name, test := range map[string]struct {
@@ -147,7 +147,7 @@ func TestProgressOfCopies(t *testing.T) {
 	} {
 		leader := wire.NodeStatus{Shard: 1, CommitIndex: 900, SnapshotTransfers: test.transfers, Configuration: wire.ShardMembers{Learners: []string{"n4~a"}}}
 		o := observation{
-			leaders: map[uint32]wire.NodeStatus{1: leader}, reports: map[string]*wire.NodeReport{"n4": test.report},
+			leaders: map[wire.Shard]wire.NodeStatus{1: leader}, reports: map[string]*wire.NodeReport{"n4": test.report},
 			cluster: placement.Cluster{Shards: []placement.Shard{{Number: 1}}},
 		}
 		if got, err := json.Marshal(o.copies()); err != nil || string(got) != test.want {

@@ -38,7 +38,7 @@ func (ob *observer) observe(ctx context.Context) observation {
 		calls.Go(func() { reports[i], errs[i] = reportOf(ctx, ob.dir, n) })
 	}
 	calls.Wait()
-	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[uint32]wire.NodeStatus{}, parents: map[uint32]uint32{}}
+	o := observation{reports: map[string]*wire.NodeReport{}, leaders: map[wire.Shard]wire.NodeStatus{}, parents: map[wire.Shard]wire.Shard{}}
 	o.cluster.ReplaceAfter = ob.replaceAfter
 	o.cluster.Factor, o.cluster.LeaderZone = int(routing.Table.Settings.Replicas), routing.Table.Settings.LeaderZone
 	o.table, o.shards = routing.Table, routing.Shards()

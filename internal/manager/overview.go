@@ -34,8 +34,8 @@ type Overview struct {
 }
 
 type shardOverview struct {
-	Shard  uint32 `json:"shard"`
-	Leader string `json:"leader"`
+	Shard  wire.Shard `json:"shard"`
+	Leader string     `json:"leader"`
 	// Replicas are leader, follower, read-replica, not-ready or down, by the name of the node.
 	Replicas map[string]string `json:"replicas"`
 }

@@ -45,7 +45,7 @@ func (p *Planner) localPlan(ctx context.Context) wire.PlacementPlan {
 	plan := wire.PlacementPlan{Nodes: []wire.PlacementNode{}, Shards: []wire.PlacementShard{}, Steps: stepsOf(next), Blocked: next.Blocked, Bytes: next.Bytes(), Copies: o.copies()}
 	plan.AutomaticSplits = p.splits.describe(time.Now())
 	for _, s := range o.cluster.Shards {
-		plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: uint32(s.Number), Bytes: s.Bytes, OperationsPerSecond: p.observer.loads.of(uint32(s.Number))})
+		plan.Shards = append(plan.Shards, wire.PlacementShard{Shard: s.Number, Bytes: s.Bytes, OperationsPerSecond: p.observer.loads.of(s.Number)})
 	}
 	for _, shard := range p.dir.Routing().Shards() {
 		if _, led := o.leaders[shard]; !led {
@@ -87,7 +87,7 @@ func (o *observation) describeNode(n placement.Node, routing *kv.Routing) wire.P
 func stepsOf(plan placement.Plan) []wire.PlacementStep {
 	steps := []wire.PlacementStep{}
 	for _, s := range plan.Steps {
-		steps = append(steps, wire.PlacementStep{Step: strings.TrimSpace(s.String()), Shard: uint32(s.Shard), Node: s.Node, Bytes: s.Bytes, Reason: s.Reason})
+		steps = append(steps, wire.PlacementStep{Step: strings.TrimSpace(s.String()), Shard: s.Shard, Node: s.Node, Bytes: s.Bytes, Reason: s.Reason})
 	}
 	return steps
 }

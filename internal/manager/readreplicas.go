@@ -17,7 +17,7 @@ func (o *observation) isNonVoting(node string) bool {
 
 // servesReads reports whether a learner is a read replica that has caught up once. One that is down
 // for a moment stays in the slot table, as a voter does.
-func (o *observation) servesReads(shard uint32, id string) bool {
+func (o *observation) servesReads(shard wire.Shard, id string) bool {
 	node := kv.NodeOf(id)
 	isListed := slices.ContainsFunc(o.table.ReadReplicas[shard], func(m wire.Member) bool { return m.ID == node })
 	return o.isNonVoting(node) && (isListed || o.isReady(shard, id))
@@ -26,7 +26,7 @@ func (o *observation) servesReads(shard uint32, id string) bool {
 // registerReadReplicas corrects the read replicas in the slot table.
 func (b *balancer) registerReadReplicas(ctx context.Context, o observation) {
 	for _, s := range o.cluster.Shards {
-		registration := kv.Registration{Shard: uint32(s.Number), ReadReplicas: true}
+		registration := kv.Registration{Shard: s.Number, ReadReplicas: true}
 		for _, n := range o.table.Nodes {
 			if slices.Contains(s.ReadReplicas, n.Name) {
 				registration.Members = append(registration.Members, kv.MemberOf(n))

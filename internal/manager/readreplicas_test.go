@@ -29,7 +29,7 @@ func TestReadReplicaIsListedAndNeverPromoted(t *testing.T) {
 	pass() // it is catching up
 	reader.Ready = true
 	pass(1)
-	c.routing.Table.ReadReplicas = map[uint32][]wire.Member{0: {{ID: "r"}}}
+	c.routing.Table.ReadReplicas = map[wire.Shard][]wire.Member{0: {{ID: "r"}}}
 	pass()
 	reader.Ready = false // it restarts
 	pass()

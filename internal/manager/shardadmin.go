@@ -24,7 +24,7 @@ type ShardAdmin struct {
 }
 
 // Check fails with CodeNoSuchShard unless the shard exists. The other methods assume that it does.
-func (a *ShardAdmin) Check(shard uint32) error {
+func (a *ShardAdmin) Check(shard wire.Shard) error {
 	if routing := a.dir.Routing(); !routing.Has(shard) {
 		return wire.Errorf(wire.CodeNoSuchShard, "there is no shard %d: the shards are %s", shard, joinNumbers(routing.Shards()))
 	}
@@ -32,7 +32,7 @@ func (a *ShardAdmin) Check(shard uint32) error {
 }
 
 // joinNumbers lists the shards' numbers, shortened if there are many.
-func joinNumbers(shards []uint32) string {
+func joinNumbers(shards []wire.Shard) string {
 	const most = 10
 	text := strings.Trim(strings.ReplaceAll(fmt.Sprint(shards[:min(most, len(shards))]), " ", ", "), "[]")
 	if n := len(shards); n > most {
@@ -42,7 +42,7 @@ func joinNumbers(shards []uint32) string {
 }
 
 // TransferLeader hands a shard's leadership to a node; with "", the leader chooses one.
-func (a *ShardAdmin) TransferLeader(ctx context.Context, shard uint32, node string) (reply wire.TransferReply, err error) {
+func (a *ShardAdmin) TransferLeader(ctx context.Context, shard wire.Shard, node string) (reply wire.TransferReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	err = a.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
@@ -58,7 +58,7 @@ func (a *ShardAdmin) TransferLeader(ctx context.Context, shard uint32, node stri
 }
 
 // Snapshot makes every replica of a shard take a snapshot. It succeeds if any did.
-func (a *ShardAdmin) Snapshot(ctx context.Context, shard uint32) (wire.SnapshotReply, error) {
+func (a *ShardAdmin) Snapshot(ctx context.Context, shard wire.Shard) (wire.SnapshotReply, error) {
 	targets := a.dir.Targets(shard)
 	if len(targets) == 0 {
 		return wire.SnapshotReply{}, wire.Errorf(wire.CodeNotReady, "the replicas of shard %d are not known yet: try again", shard)
@@ -92,7 +92,7 @@ func (a *ShardAdmin) Snapshot(ctx context.Context, shard uint32) (wire.SnapshotR
 
 // noSnapshot is the error when no replica reported a snapshot. It is not applied only if each of
 // them refused or was not sent the request.
-func noSnapshot(shard uint32, errs []error) error {
+func noSnapshot(shard wire.Shard, errs []error) error {
 	for _, err := range errs {
 		if wire.AsError(kv.FinalError(err)).Outcome() == wire.Unknown {
 			return wire.Errorf(wire.CodeUnknownOutcome, "no replica of shard %d is known to have taken a snapshot, but some may yet (%v): GET /v1/cluster shows their snapshot_index", shard, err)
@@ -103,11 +103,11 @@ func noSnapshot(shard uint32, errs []error) error {
 
 // StartSplit records a split in the slot table, with the places from PlanSplit. It does not wait
 // for the split to be carried out.
-func (a *ShardAdmin) StartSplit(ctx context.Context, shard uint32, leaving store.PlaceSet) (wire.SplitReply, error) {
+func (a *ShardAdmin) StartSplit(ctx context.Context, shard wire.Shard, leaving store.PlaceSet) (wire.SplitReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: store.Shard(shard), Places: leaving})
-	return wire.SplitReply{Shard: shard, NewShard: uint32(split.NewShard), Slots: kv.SlotsIn(leaving)}, err
+	split, err := changeSplit(ctx, a.shards, 0, store.CommandPlanSplit, store.Split{Parent: shard, Places: leaving})
+	return wire.SplitReply{Shard: shard, NewShard: split.NewShard, Slots: kv.SlotsIn(leaving)}, err
 }
 
 // divideFor says what would leave a shard in an automatic split. It fails like PlanSplit.
@@ -116,13 +116,13 @@ func (a *ShardAdmin) divideFor(ctx context.Context, wanted placement.Split) (sto
 	if wanted.ByLoad {
 		by = wire.ByLoad
 	}
-	leaving, err := a.PlanSplit(ctx, uint32(wanted.Shard), by)
-	return store.Split{Parent: store.Shard(wanted.Shard), Places: leaving}, err
+	leaving, err := a.PlanSplit(ctx, wanted.Shard, by)
+	return store.Split{Parent: wanted.Shard, Places: leaving}, err
 }
 
 // PlanSplit returns the places that would leave a shard. It fails with CodeConflict if the shard
 // cannot split now, or if a split by size or load would not help. It changes nothing.
-func (a *ShardAdmin) PlanSplit(ctx context.Context, shard uint32, by wire.SplitBy) (store.PlaceSet, error) {
+func (a *ShardAdmin) PlanSplit(ctx context.Context, shard wire.Shard, by wire.SplitBy) (store.PlaceSet, error) {
 	table := a.dir.Routing().Table
 	all := kv.PlacesIn(&table)
 	switch {
@@ -150,7 +150,7 @@ func (a *ShardAdmin) PlanSplit(ctx context.Context, shard uint32, by wire.SplitB
 const loadSampleTime = time.Second
 
 // weigh finds out where the data or the load of a shard is.
-func (a *ShardAdmin) weigh(ctx context.Context, shard uint32, by wire.SplitBy) (sizes kv.Weights, err error) {
+func (a *ShardAdmin) weigh(ctx context.Context, shard wire.Shard, by wire.SplitBy) (sizes kv.Weights, err error) {
 	if by == wire.ByLoad {
 		return a.loads(ctx, shard)
 	}
@@ -164,7 +164,7 @@ func (a *ShardAdmin) weigh(ctx context.Context, shard uint32, by wire.SplitBy) (
 }
 
 // loads adds up the counts of all replicas that answer, since each of them serves reads.
-func (a *ShardAdmin) loads(ctx context.Context, shard uint32) (kv.Weights, error) {
+func (a *ShardAdmin) loads(ctx context.Context, shard wire.Shard) (kv.Weights, error) {
 	during := min(loadSampleTime, a.timeout/4)
 	ctx, cancel := context.WithTimeout(ctx, 2*during)
 	defer cancel()

@@ -112,14 +112,14 @@ func (sp *splitter) haveSettled(ctx context.Context, table store.Table) bool {
 }
 
 // replicasOf fetches the status of each replica of a shard. Those that do not answer are left out.
-func (sp *splitter) replicasOf(ctx context.Context, table store.Table, shard store.Shard) []*wire.NodeStatus {
+func (sp *splitter) replicasOf(ctx context.Context, table store.Table, shard wire.Shard) []*wire.NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	replicas := make([]*wire.NodeStatus, len(table.Shards[shard]))
 	var calls sync.WaitGroup
 	for i, member := range table.Shards[shard] {
 		calls.Go(func() {
-			if status, err := sp.dir.TargetFor(uint32(shard), wire.Member(member)).Admin.Status(ctx); err == nil {
+			if status, err := sp.dir.TargetFor(shard, wire.Member(member)).Admin.Status(ctx); err == nil {
 				replicas[i] = &status
 			}
 		})
@@ -171,7 +171,7 @@ func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, sp
 	defer cancel()
 	for range 2 {
 		if err := await.All(ready, func(_ int, m store.Member) error {
-			return sp.dir.TargetFor(uint32(split.Parent), wire.Member(m)).Admin.PrepareSplit(ctx, split.Places)
+			return sp.dir.TargetFor(split.Parent, wire.Member(m)).Admin.PrepareSplit(ctx, split.Places)
 		}); err != nil {
 			return err
 		}
@@ -184,8 +184,8 @@ func (sp *splitter) prepareSplit(ctx context.Context, members []store.Member, sp
 func (sp *splitter) prepareReadReplicas(ctx context.Context, split store.Split) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var calls sync.WaitGroup
-	for _, m := range sp.dir.Routing().Table.ReadReplicas[uint32(split.Parent)] {
-		calls.Go(func() { _ = sp.dir.TargetFor(uint32(split.Parent), m).Admin.PrepareSplit(ctx, split.Places) })
+	for _, m := range sp.dir.Routing().Table.ReadReplicas[split.Parent] {
+		calls.Go(func() { _ = sp.dir.TargetFor(split.Parent, m).Admin.PrepareSplit(ctx, split.Places) })
 	}
 	return func() { cancel(); calls.Wait() }
 }
@@ -195,8 +195,8 @@ func (sp *splitter) prepareReplicas(ctx context.Context, members []store.Member,
 	// An unreachable node must leave time for the split itself.
 	ctx, cancel := context.WithTimeout(ctx, min(prepareTimeout, sp.timeout/3))
 	defer cancel()
-	parent := uint32(split.Parent)
-	request := wire.NewReplica{Shard: uint32(split.NewShard), Parent: &parent}
+	parent := split.Parent
+	request := wire.NewReplica{Shard: split.NewShard, Parent: &parent}
 	errs := await.Each(members, func(_ int, m store.Member) error {
 		_, err := sp.dir.Node(wire.Node{Name: m.ID, PeerAddress: m.PeerAddress}).AddReplica(ctx, request)
 		return err
@@ -224,7 +224,7 @@ func (sp *splitter) hasSplit(ctx context.Context, table store.Table, split store
 func (sp *splitter) advanceSplit(ctx context.Context, table store.Table, split store.Split) error {
 	ctx, cancel := context.WithTimeout(ctx, sp.timeout)
 	defer cancel()
-	parent, next := uint32(split.Parent), split
+	parent, next := split.Parent, split
 	switch split.State {
 	case store.SplitPlanned:
 		if err := sp.prepareSplit(ctx, table.Shards[split.Parent], split); err != nil && !sp.hasSplit(ctx, table, split) {
@@ -251,7 +251,7 @@ func (sp *splitter) advanceSplit(ctx context.Context, table store.Table, split s
 }
 
 // changeSplit has a shard's leader carry out a command of a split.
-func changeSplit(ctx context.Context, shards Shards, shard uint32, kind store.CommandKind, split store.Split) (changed store.Split, err error) {
+func changeSplit(ctx context.Context, shards Shards, shard wire.Shard, kind store.CommandKind, split store.Split) (changed store.Split, err error) {
 	err = shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 		changed, err = to.Admin.ChangeSplit(ctx, kind, split)
 		return err

@@ -73,7 +73,7 @@ func TestSplitGoesOnWithoutAllPreparations(t *testing.T) {
 			c := newFakeCluster("a", "b", "c")
 			c.leader.status.Epoch, c.nodes["b"].onCall, c.nodes["c"].onCall = test.epoch, test.second, hang
 			sp := splitter{dir: c, shards: c, timeout: time.Second, log: discardLog()}
-			table := store.Table{Shards: map[store.Shard][]store.Member{0: {{ID: "a"}, {ID: "b"}, {ID: "c"}}}}
+			table := store.Table{Shards: map[wire.Shard][]store.Member{0: {{ID: "a"}, {ID: "b"}, {ID: "c"}}}}
 			err := sp.advanceSplit(t.Context(), table, store.Split{NewShard: 2, Epoch: 2, State: store.SplitPlanned})
 			if slices.Contains(c.leader.changes, any(store.CommandAdvanceSplit)) != test.goesOn {
 				t.Errorf("%s: commands %v (%v)", name, c.leader.changes, err)
@@ -86,7 +86,7 @@ func TestSplitGoesOnWithoutAllPreparations(t *testing.T) {
 func TestSplitWaitsForAReplicaThatStillPrepares(t *testing.T) {
 	c := newFakeCluster("a", "b", "c")
 	sp := splitter{dir: c, shards: c, timeout: time.Second, log: discardLog()}
-	table := store.Table{Shards: map[store.Shard][]store.Member{0: {{ID: "a"}, {ID: "b"}, {ID: "c"}}}}
+	table := store.Table{Shards: map[wire.Shard][]store.Member{0: {{ID: "a"}, {ID: "b"}, {ID: "c"}}}}
 	for _, refusal := range []error{wire.Errorf(wire.CodeNotReady, "still preparing"), nil} {
 		c.leader.stillPreparing = refusal
 		err := sp.advanceSplit(t.Context(), table, store.Split{NewShard: 2, Epoch: 2, State: store.SplitPlanned})
@@ -103,7 +103,7 @@ type hangingReader struct {
 	wasAsked bool
 }
 
-func (h *hangingReader) TargetFor(shard uint32, m wire.Member) kv.Target {
+func (h *hangingReader) TargetFor(shard wire.Shard, m wire.Member) kv.Target {
 	if m.ID == "r" {
 		return kv.Target{Admin: h}
 	}
@@ -119,7 +119,7 @@ func (h *hangingReader) PrepareSplit(ctx context.Context, _ store.PlaceSet) erro
 func TestReadReplicaPreparesASplitWithoutDelayingIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := &hangingReader{fakeCluster: newFakeCluster("a")}, time.Now()
-		c.routing.Table.ReadReplicas = map[uint32][]wire.Member{0: {{ID: "r"}}}
+		c.routing.Table.ReadReplicas = map[wire.Shard][]wire.Member{0: {{ID: "r"}}}
 		sp := splitter{dir: c, timeout: time.Second}
 		err := sp.prepareSplit(t.Context(), []store.Member{{ID: "a"}}, store.Split{NewShard: 2})
 		if err != nil || !c.wasAsked || time.Since(began) > 0 {

@@ -63,7 +63,7 @@ func (s *Status) nodeState(ctx context.Context, n wire.Node) wire.NodeState {
 
 // Shard calls all replicas of a shard. If its leader names others than this router knew, it
 // calls those: the router may have heard of them from a replica that was out of date.
-func (s *Status) Shard(ctx context.Context, shard uint32) wire.ShardStatus {
+func (s *Status) Shard(ctx context.Context, shard wire.Shard) wire.ShardStatus {
 	status := s.statusOfKnownReplicas(ctx, shard)
 	for _, replica := range status.Replicas {
 		if leader := replica.Status; leader != nil && leader.Node == status.Leader && !hasMembers(status, leader.Members) {
@@ -82,7 +82,7 @@ func hasMembers(status wire.ShardStatus, members []wire.Member) bool {
 }
 
 // statusOfKnownReplicas calls them at once. The leader is the one with the highest term.
-func (s *Status) statusOfKnownReplicas(ctx context.Context, shard uint32) wire.ShardStatus {
+func (s *Status) statusOfKnownReplicas(ctx context.Context, shard wire.Shard) wire.ShardStatus {
 	routing := s.dir.Routing()
 	voters, readers := routing.Members[shard], routing.Table.ReadReplicas[shard]
 	members := slices.Concat(voters, readers)

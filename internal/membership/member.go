@@ -135,7 +135,7 @@ func (m *Member) FirstReplicas() []Replica {
 		return nil
 	}
 	var own []Replica
-	for shard := range r.Plan.ShardCount {
+	for shard := range wire.Shard(r.Plan.ShardCount) {
 		members := r.Plan.Members()[shard]
 		if slices.ContainsFunc(members, func(other wire.Member) bool { return other.ID == r.Name }) {
 			own = append(own, Replica{Shard: shard, ID: r.Name, Members: members})
@@ -148,7 +148,7 @@ func (m *Member) FirstReplicas() []Replica {
 func (m *Member) Replicas() []Replica { return m.record().Replicas }
 
 // Replica returns the replica of a shard that the node has; removed ones do not count.
-func (m *Member) Replica(shard uint32) (Replica, bool) {
+func (m *Member) Replica(shard wire.Shard) (Replica, bool) {
 	for _, r := range m.Replicas() {
 		if r.Shard == shard && !r.Removed {
 			return r, true
@@ -158,7 +158,7 @@ func (m *Member) Replica(shard uint32) (Replica, bool) {
 }
 
 // HasMade reports whether the node has ever made the replica of a shard with this id.
-func (m *Member) HasMade(shard uint32, id string) bool {
+func (m *Member) HasMade(shard wire.Shard, id string) bool {
 	return slices.ContainsFunc(m.Replicas(), func(r Replica) bool { return r.Shard == shard && r.ID == id })
 }
 
@@ -184,16 +184,16 @@ func (m *Member) Rewrite() error {
 }
 
 // SetRemoved records durably that a replica is removed, before its directory is deleted.
-func (m *Member) SetRemoved(shard uint32, id string) error {
+func (m *Member) SetRemoved(shard wire.Shard, id string) error {
 	return m.changeReplica(shard, id, func(r *Replica) { r.Removed = true })
 }
 
 // SetIndependent records durably that a replica no longer needs its parent: see Replica.
-func (m *Member) SetIndependent(shard uint32, id string) error {
+func (m *Member) SetIndependent(shard wire.Shard, id string) error {
 	return m.changeReplica(shard, id, func(r *Replica) { r.Independent = true })
 }
 
-func (m *Member) changeReplica(shard uint32, id string, change func(*Replica)) error {
+func (m *Member) changeReplica(shard wire.Shard, id string, change func(*Replica)) error {
 	_, err := m.change(func(r *record) bool {
 		r.Replicas = slices.Clone(r.Replicas)
 		for i := range r.Replicas {

@@ -85,12 +85,12 @@ func (p *Plan) hasDisk(disk string) bool {
 }
 
 // Members are the first replicas of each shard.
-func (p *Plan) Members() map[uint32][]wire.Member {
-	members := map[uint32][]wire.Member{}
+func (p *Plan) Members() map[wire.Shard][]wire.Member {
+	members := map[wire.Shard][]wire.Member{}
 	for shard, names := range p.Shards {
 		for _, name := range names {
 			n, _ := p.node(name)
-			members[uint32(shard)] = append(members[uint32(shard)], wire.Member{ID: n.Name, PeerAddress: n.PeerAddress, APIAddress: n.APIAddress})
+			members[wire.Shard(shard)] = append(members[wire.Shard(shard)], wire.Member{ID: n.Name, PeerAddress: n.PeerAddress, APIAddress: n.APIAddress})
 		}
 	}
 	return members

@@ -42,7 +42,7 @@ type record struct {
 // Replica is a replica that the node has made. Until it is removed its data directory must exist:
 // it may have voted.
 type Replica struct {
-	Shard   uint32        `json:"shard"`
+	Shard   wire.Shard    `json:"shard"`
 	ID      string        `json:"id"`      // in Raft; never used again in this shard
 	Members []wire.Member `json:"members"` // of the shard, when the replica was made
 	// Joined: the replica was made for a shard that existed, whose configuration was that of the
@@ -53,7 +53,7 @@ type Replica struct {
 	// whatever an old log says.
 	Removed bool `json:"removed,omitempty"`
 	// Parent is the shard whose split made this one; nil: it was made with the cluster.
-	Parent *uint32 `json:"parent,omitempty"`
+	Parent *wire.Shard `json:"parent,omitempty"`
 	// Independent: a replica with a Parent has had a snapshot of its own. Before that its directory
 	// may be empty, since it can be made again from its parent.
 	Independent bool `json:"independent,omitempty"`

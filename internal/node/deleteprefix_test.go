@@ -36,7 +36,7 @@ func TestPrefixIsDeletedWhileShardsSplit(t *testing.T) {
 		_, err := kv.DeletePrefix(ctx, "none/", nil)
 		return err
 	})
-	for shard := range uint32(4) {
+	for shard := range wire.Shard(4) {
 		c.split(shard)
 	}
 	cancel()

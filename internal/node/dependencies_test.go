@@ -58,7 +58,7 @@ func (c *virtualCluster) runRouter(security Security, seed int) *Stack {
 }
 
 // holders lists the nodes that have a replica of the shard.
-func (c *virtualCluster) holders(shard uint32) (nodes []int) {
+func (c *virtualCluster) holders(shard wire.Shard) (nodes []int) {
 	for i, n := range c.nodes {
 		if n.replicas.Get(shard) != nil {
 			nodes = append(nodes, i)

@@ -173,7 +173,7 @@ func copies(plan wire.PlacementPlan) bool {
 }
 
 // split splits a shard and waits until that is finished.
-func (c *growingCluster) split(shard uint32) {
+func (c *growingCluster) split(shard wire.Shard) {
 	c.t.Helper()
 	reply, err := c.client.SplitShard(c.t.Context(), shard)
 	if err != nil {

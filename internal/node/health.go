@@ -35,7 +35,7 @@ type health struct {
 	node        string
 	dir         *shardrouter.Directory
 	auth        *auth.Authorizer
-	shardStatus func(context.Context, uint32) wire.ShardStatus
+	shardStatus func(context.Context, wire.Shard) wire.ShardStatus
 	started     time.Time
 	contact     await.Shared[bool] // see reachesAnyShard
 }
@@ -69,7 +69,7 @@ func (h *health) NotReady(ctx context.Context) []string {
 	isStarting := time.Since(h.started) < startupPeriod
 	reasons := reasonsOfEach(h.locals(), func(local *replica.Replica) []string { return h.ofReplica(ctx, local, isStarting) })
 	if h.replicas == nil && (isStarting || h.needsAll) {
-		reasons = reasonsOfEach(h.dir.Routing().Shards(), func(shard uint32) []string { return h.ofShard(ctx, shard) })
+		reasons = reasonsOfEach(h.dir.Routing().Shards(), func(shard wire.Shard) []string { return h.ofShard(ctx, shard) })
 	}
 	if reasons = append(reasons, h.ofServer()...); len(reasons) == 0 && !h.reachesAnyShard(ctx) {
 		return []string{"it reaches no shard with a majority of ready replicas: start the other nodes, or repair the network"}
@@ -88,7 +88,7 @@ func (h *health) ofServer() (reasons []string) {
 func (h *health) ofReplica(ctx context.Context, local *replica.Replica, isStarting bool) []string {
 	reasons, shard := local.NotReady(), local.Controller().Shard()
 	if !isStarting && slices.Equal(reasons, []string{controller.NotCaughtUp}) &&
-		!h.anyMajority(ctx, []uint32{shard}, func(*wire.NodeStatus) bool { return true }) {
+		!h.anyMajority(ctx, []wire.Shard{shard}, func(*wire.NodeStatus) bool { return true }) {
 		return nil // it cannot catch up, and no other node serves this shard either
 	}
 	if len(h.locals()) > 1 {
@@ -100,7 +100,7 @@ func (h *health) ofReplica(ctx context.Context, local *replica.Replica, isStarti
 }
 
 // ofShard gives no reason if the shard has a leader and a majority of ready replicas.
-func (h *health) ofShard(ctx context.Context, shard uint32) []string {
+func (h *health) ofShard(ctx context.Context, shard wire.Shard) []string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	status := h.shardStatus(ctx, shard)
@@ -136,9 +136,9 @@ func (h *health) reachesAnyShard(ctx context.Context) bool {
 // anyMajority reports whether most replicas of one of the shards answer with a status that counts.
 // It returns as soon as they have. The other calls end by themselves within probeTimeout:
 // cancelling them would close their connections.
-func (h *health) anyMajority(ctx context.Context, shards []uint32, counts func(*wire.NodeStatus) bool) bool {
+func (h *health) anyMajority(ctx context.Context, shards []wire.Shard, counts func(*wire.NodeStatus) bool) bool {
 	var targets []kv.Target
-	missing := map[uint32]int{}
+	missing := map[wire.Shard]int{}
 	for _, shard := range shards {
 		replicas := h.dir.Targets(shard)
 		targets, missing[shard] = append(targets, replicas...), len(replicas)/2+1

@@ -107,7 +107,7 @@ func TestNoReplicaIsPreparedWithoutMembers(t *testing.T) {
 	for !n.host.hasJoined.Load() {
 		runtime.Gosched()
 	}
-	parent := uint32(1)
+	parent := wire.Shard(1)
 	if id, err := n.host.addReplica(wire.NewReplica{Shard: 2, Parent: &parent}); err == nil || !strings.Contains(err.Error(), "not caught up") {
 		t.Errorf("prepared replica %q, %v", id, err)
 	}
@@ -236,7 +236,7 @@ func TestPlanCountsShardsWithoutLeader(t *testing.T) {
 // TestReplicaThatAnEarlierParentPreparedIsReplaced: the node left the old shard, and came back to
 // it, between the plan of a split and the split.
 func TestReplicaThatAnEarlierParentPreparedIsReplaced(t *testing.T) {
-	n, parent := openAlone(t), uint32(0)
+	n, parent := openAlone(t), wire.Shard(0)
 	if err := n.member.SetMade(membership.Replica{Shard: 7, ID: "a~earlier", Parent: &parent}); err != nil {
 		t.Fatal(err)
 	}

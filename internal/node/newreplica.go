@@ -39,8 +39,8 @@ func (h *replicaHost) addReplica(wanted wire.NewReplica) (id string, err error) 
 }
 
 // has are the Raft ids of the node's replicas, by shard.
-func (h *replicaHost) has() map[uint32]string {
-	has := map[uint32]string{}
+func (h *replicaHost) has() map[wire.Shard]string {
+	has := map[wire.Shard]string{}
 	for _, made := range h.member.Replicas() {
 		if !made.Removed {
 			has[made.Shard] = made.ID

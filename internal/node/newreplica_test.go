@@ -79,18 +79,18 @@ func TestDirectoryOfUnknownReplicaIsReplaced(t *testing.T) {
 func TestDirectoryOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
 	n := openAlone(t)
 	const unknown, withData, recorded = 7, 8, 9
-	for _, shard := range []uint32{unknown, withData, recorded} {
+	for _, shard := range []wire.Shard{unknown, withData, recorded} {
 		cfg, err := n.host.replicaConfig(membership.Replica{Shard: shard, ID: "a", Joined: true})
 		if err := errors.Join(err, controller.MakeDirectory(cfg)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	waitsForPart := membership.Replica{Shard: recorded, ID: "a", Parent: new(uint32)}
+	waitsForPart := membership.Replica{Shard: recorded, ID: "a", Parent: new(wire.Shard)}
 	err := os.WriteFile(filepath.Join(n.host.dirs.path(withData), "raft.db"), nil, 0o600)
 	if err := errors.Join(err, n.member.SetMade(waitsForPart), n.host.reopenReplicas()); err != nil {
 		t.Fatal(err)
 	}
-	for shard, stays := range map[uint32]bool{unknown: false, withData: true, recorded: true} {
+	for shard, stays := range map[wire.Shard]bool{unknown: false, withData: true, recorded: true} {
 		if _, err := os.Stat(n.host.dirs.path(shard)); (err == nil) != stays {
 			t.Errorf("the directory of shard %d must stay: %t; got %v", shard, stays, err)
 		}
@@ -123,7 +123,7 @@ func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
 
 // An error of the disk can leave such a directory too, and the node need not start again.
 func TestDirectoryIsDeletedAfterItsRecordHasFailed(t *testing.T) {
-	parent := uint32(0)
+	parent := wire.Shard(0)
 	for name, wanted := range map[string]wire.NewReplica{
 		"move":  {Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}},
 		"split": {Shard: 7, Parent: &parent},
@@ -151,7 +151,7 @@ func TestDirectoryIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 
 // A split begins only when a majority has all its files, so a repeated request must complete them.
 func TestPreparationThatFailedIsRepeated(t *testing.T) {
-	n, parent := openAlone(t), uint32(0)
+	n, parent := openAlone(t), wire.Shard(0)
 	made := splitReplica(n.replicas.Get(parent).Controller(), 7, []string{"a"})
 	cfg, err := n.host.replicaConfig(made)
 	if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 )
 
 // committedMembers asks a shard for its committed configuration.
-type committedMembers func(ctx context.Context, shard uint32) (store.Configuration, error)
+type committedMembers func(ctx context.Context, shard wire.Shard) (store.Configuration, error)
 
 // removalLoop deletes replicas that were removed from their shards, until ctx ends.
 func (h *replicaHost) removalLoop(ctx context.Context, members committedMembers) {

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // replicaDirs creates and deletes the directories of replicas, in step with the node's record.
@@ -22,7 +23,7 @@ type replicaDirs struct {
 }
 
 // path is the data directory of the replica of a shard.
-func (d *replicaDirs) path(shard uint32) string {
+func (d *replicaDirs) path(shard wire.Shard) string {
 	return filepath.Join(d.root, fmt.Sprintf("%s%d", membership.ReplicaDirectoryPrefix, shard))
 }
 
@@ -37,10 +38,10 @@ func (d *replicaDirs) recorded() (paths []string) {
 }
 
 // shardOfDirectory returns the shard that the name of a replica's directory stands for.
-func shardOfDirectory(name string) (shard uint32, ok bool) {
+func shardOfDirectory(name string) (shard wire.Shard, ok bool) {
 	number, ok := strings.CutPrefix(name, membership.ReplicaDirectoryPrefix)
 	parsed, err := strconv.ParseUint(number, 10, 32)
-	return uint32(parsed), ok && err == nil
+	return wire.Shard(parsed), ok && err == nil
 }
 
 // create makes the directory of a replica, with only its identity, and records the replica. The
@@ -58,7 +59,7 @@ func (d *replicaDirs) create(cfg controller.Config, made membership.Replica) err
 
 // deleteRemains deletes what is left of a shard's replica that was removed: a crash or an error of
 // the disk may have come before the end. The caller holds making, or nothing else runs yet.
-func (d *replicaDirs) deleteRemains(shard uint32) error {
+func (d *replicaDirs) deleteRemains(shard wire.Shard) error {
 	if _, has := d.member.Replica(shard); has {
 		return nil // the directory is that of a newer replica
 	}

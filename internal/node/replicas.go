@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // replicaHost creates, opens, closes and deletes the replicas of a node.
@@ -146,7 +147,7 @@ func (h *replicaHost) makeReplica(made membership.Replica, first *firstState) er
 	return h.openReplica(cfg)
 }
 
-func (h *replicaHost) checkDirectory(shard uint32) error {
+func (h *replicaHost) checkDirectory(shard wire.Shard) error {
 	if path := h.dirs.path(shard); !raftstore.HasIdentity(path) {
 		return fmt.Errorf("this node has a replica of shard %d, but %s is gone: put the original back (never an older copy), or %s", shard, path, raftstore.DamageAdvice)
 	}
@@ -154,7 +155,7 @@ func (h *replicaHost) checkDirectory(shard uint32) error {
 }
 
 // leadFirst has this node's replica call the first election of a new shard.
-func (h *replicaHost) leadFirst(shard uint32) {
+func (h *replicaHost) leadFirst(shard wire.Shard) {
 	if r := h.replicas.Get(shard); r != nil { // else the node is stopping
 		h.tasks.running.Go(r.Controller().LeadFirst)
 	}
@@ -199,7 +200,7 @@ func (h *replicaHost) openReplica(config controller.Config) error {
 }
 
 // memoryUsed is what the replicas use of the memory quota, without that of one shard.
-func (h *replicaHost) memoryUsed(except uint32) (bytes uint64) {
+func (h *replicaHost) memoryUsed(except wire.Shard) (bytes uint64) {
 	for _, r := range h.replicas.All() {
 		if r.Controller().Shard() != except {
 			bytes += r.Controller().MemoryUsed()

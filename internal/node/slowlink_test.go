@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // shapedCluster has three nodes with default timeouts, each of which should lead one shard.
@@ -45,12 +46,12 @@ func shaped(shaper *memnet.Shaper, from string, dial peer.DialFunc) peer.DialFun
 	}
 }
 
-func (c *shapedCluster) replica(node int, shard uint32) *controller.Controller {
+func (c *shapedCluster) replica(node int, shard wire.Shard) *controller.Controller {
 	return c.nodes[node].replicas.Get(shard).Controller()
 }
 
 // leader returns the node that leads a shard in the latest term, and that term; -1 if none does.
-func (c *shapedCluster) leader(shard uint32) (node int, term uint64) {
+func (c *shapedCluster) leader(shard wire.Shard) (node int, term uint64) {
 	node = -1
 	for i := range c.nodes {
 		if r := c.replica(i, shard); r.Leading() && r.Status().Term > term {
@@ -63,7 +64,7 @@ func (c *shapedCluster) leader(shard uint32) (node int, term uint64) {
 func (c *shapedCluster) leadersAreSpread() bool {
 	leaders := make([]int, 3)
 	for shard := range leaders {
-		leaders[shard], _ = c.leader(uint32(shard))
+		leaders[shard], _ = c.leader(wire.Shard(shard))
 	}
 	slices.Sort(leaders)
 	return slices.Equal(leaders, []int{0, 1, 2})
@@ -71,7 +72,7 @@ func (c *shapedCluster) leadersAreSpread() bool {
 
 // terms is the sum over all shards.
 func (c *shapedCluster) terms() (sum uint64) {
-	for shard := range uint32(3) {
+	for shard := range wire.Shard(3) {
 		_, term := c.leader(shard)
 		sum += term
 	}
@@ -154,7 +155,7 @@ func TestSlowNodeIsAvoidedLongerEachTime(t *testing.T) {
 	})
 }
 
-func (c *shapedCluster) transfer(shard uint32, to int) error {
+func (c *shapedCluster) transfer(shard wire.Shard, to int) error {
 	leader, _ := c.leader(shard)
 	err := c.replica(leader, shard).TransferLeadership(c.t.Context(), c.nodes[to].Name())
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // A shard that splits hands some of its slots to a new shard. Each node with a replica of the old
@@ -60,7 +61,7 @@ func (h *replicaHost) makeSplitReplica(parent *controller.Controller, snapshot *
 	since := time.Now()
 	h.making.Lock()
 	defer h.making.Unlock()
-	shard, id := uint32(snapshot.NewShard), parent.ID()
+	shard, id := snapshot.NewShard, parent.ID()
 	_, has := h.member.Replica(shard)
 	switch {
 	case h.replicas.Get(shard) != nil || !slices.Contains(snapshot.Members, id):
@@ -86,7 +87,7 @@ func (h *replicaHost) makeSplitReplica(parent *controller.Controller, snapshot *
 
 // removeOtherPrepared removes a replica of a new shard that was prepared by an earlier replica of
 // its parent on this node. That one had left before the split, so it was never a member.
-func (h *replicaHost) removeOtherPrepared(shard uint32, id string) error {
+func (h *replicaHost) removeOtherPrepared(shard wire.Shard, id string) error {
 	if other, has := h.member.Replica(shard); has && other.Parent != nil && !h.member.HasMade(shard, id) {
 		return h.member.SetRemoved(shard, other.ID)
 	}
@@ -95,7 +96,7 @@ func (h *replicaHost) removeOtherPrepared(shard uint32, id string) error {
 
 // splitReplica describes this node's replica of a shard that is split off. Its members have the ids
 // of the parent's.
-func splitReplica(parent *controller.Controller, shard uint32, members []string) membership.Replica {
+func splitReplica(parent *controller.Controller, shard wire.Shard, members []string) membership.Replica {
 	parentShard := parent.Shard()
 	made := membership.Replica{Shard: shard, ID: parent.ID(), Parent: &parentShard}
 	for _, member := range members {
@@ -108,7 +109,7 @@ func splitReplica(parent *controller.Controller, shard uint32, members []string)
 
 // prepareSplit makes the files of the node's replica of a shard that is about to be split off. The
 // caller holds making.
-func (h *replicaHost) prepareSplit(shard, parentShard uint32) (id string, err error) {
+func (h *replicaHost) prepareSplit(shard, parentShard wire.Shard) (id string, err error) {
 	r := h.replicas.Get(parentShard)
 	if r == nil {
 		return "", fmt.Errorf("this node has no replica of shard %d", parentShard)

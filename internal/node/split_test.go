@@ -14,7 +14,7 @@ import (
 )
 
 // partOf is what a shard whose only voter is this replica hands to a new shard.
-func partOf(t *testing.T, replica string, newShard store.Shard) *store.SplitSnapshot {
+func partOf(t *testing.T, replica string, newShard wire.Shard) *store.SplitSnapshot {
 	t.Helper()
 	m := store.New()
 	m.Configure(1, 1, []string{replica}, nil)
@@ -72,7 +72,7 @@ func TestReplicaThatWaitsForASplitIsCheckedAtTheStart(t *testing.T) {
 	for _, file := range []string{raftstore.IdentityFile, "raft.db"} {
 		n := openAlone(t)
 		waitUntil(t, "the preparation", func() bool {
-			_, err := n.host.addReplica(wire.NewReplica{Shard: 7, Parent: new(uint32)})
+			_, err := n.host.addReplica(wire.NewReplica{Shard: 7, Parent: new(wire.Shard)})
 			return err == nil
 		})
 		if err := errors.Join(n.host.openAll(), os.Truncate(filepath.Join(n.host.dirs.path(7), file), 100)); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // A node without a replica of a shard forwards writes to the old leader until one is refused. The
@@ -29,7 +30,7 @@ func TestGracefulStopFailsNoForwardedWrite(t *testing.T) {
 }
 
 // awaitLeader returns the number of the node that leads a shard.
-func (c *virtualCluster) awaitLeader(shard uint32) (leader int) {
+func (c *virtualCluster) awaitLeader(shard wire.Shard) (leader int) {
 	c.t.Helper()
 	c.waitUntil(0, "seen a leader", func() bool {
 		leader = slices.IndexFunc(c.nodes, func(n *Node) bool {

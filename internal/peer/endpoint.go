@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Endpoint receives the connections for one replica of this node, or those for the node itself.
@@ -26,7 +28,7 @@ func newEndpoint(s *Server, self func() Identity, admit func(Kind, Identity) err
 // the replica's identity at the time of each handshake. admit decides about a node that passed all
 // other checks; it should return a *Refusal, and other errors become NotMember. Both are called
 // from many goroutines and must not block. Open fails if the shard has an endpoint already.
-func (s *Server) Open(shard uint32, self func() Identity, admit func(kind Kind, from Identity) error) (*Endpoint, error) {
+func (s *Server) Open(shard wire.Shard, self func() Identity, admit func(kind Kind, from Identity) error) (*Endpoint, error) {
 	e := newEndpoint(s, self, admit, Raft, Control)
 	s.mu.Lock()
 	defer s.mu.Unlock()

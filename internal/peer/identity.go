@@ -3,6 +3,8 @@ package peer
 import (
 	"fmt"
 	"net"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Kind is the protocol that a connection carries after the handshake. Numbers are format: never
@@ -31,7 +33,7 @@ func (k Kind) String() string {
 // bytes.
 type Identity struct {
 	Cluster string
-	Shard   uint32 // of a replica; without meaning on connections of kind API
+	Shard   wire.Shard // of a replica; without meaning on connections of kind API
 	// of a replica its id, of a node its name; a standalone router is "router-..."
 	Node string
 	Disk string // random id of the data directory, made once; "" for a router, which has none
@@ -80,8 +82,8 @@ func (c *uncheckedConn) Read(b []byte) (int, error) {
 // Target is the node that a dialer wants to reach. If Node is "", any node of the cluster will do:
 // this is how a seed address is asked who is there.
 type Target struct {
-	Address string // host:port; the host is resolved at each dial
-	Shard   uint32 // whose replica there is meant; without meaning on connections of kind API
+	Address string     // host:port; the host is resolved at each dial
+	Shard   wire.Shard // whose replica there is meant; without meaning on connections of kind API
 	Node    string
 	Dial    DialFunc // opens the connection to Address
 }

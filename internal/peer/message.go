@@ -3,26 +3,28 @@ package peer
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // hello is the dialer's message.
 type hello struct {
 	kind        Kind
 	from        Identity
-	targetShard uint32
+	targetShard wire.Shard
 	targetNode  string
 }
 
 func (h hello) append(dst []byte) []byte {
 	dst = append(dst, byte(h.kind))
 	dst = appendIdentity(dst, h.from)
-	dst = binary.BigEndian.AppendUint32(dst, h.targetShard)
+	dst = binary.BigEndian.AppendUint32(dst, uint32(h.targetShard))
 	return appendText(dst, h.targetNode)
 }
 
 func decodeHello(b []byte) (hello, error) {
 	d := decoder{rest: b}
-	h := hello{kind: Kind(d.byte()), from: d.identity(), targetShard: d.uint32(), targetNode: d.text()}
+	h := hello{kind: Kind(d.byte()), from: d.identity(), targetShard: wire.Shard(d.uint32()), targetNode: d.text()}
 	return h, d.end()
 }
 
@@ -72,7 +74,7 @@ func checkLengths(texts ...string) error {
 
 func appendIdentity(dst []byte, id Identity) []byte {
 	dst = appendText(dst, id.Cluster)
-	dst = binary.BigEndian.AppendUint32(dst, id.Shard)
+	dst = binary.BigEndian.AppendUint32(dst, uint32(id.Shard))
 	dst = appendText(dst, id.Node)
 	dst = appendText(dst, id.Disk)
 	return appendText(dst, id.ClusterID)
@@ -121,7 +123,7 @@ func (d *decoder) uint32() uint32 {
 func (d *decoder) text() string { return string(d.take(int(d.byte()))) }
 
 func (d *decoder) identity() Identity {
-	return Identity{Cluster: d.text(), Shard: d.uint32(), Node: d.text(), Disk: d.text(), ClusterID: d.text()}
+	return Identity{Cluster: d.text(), Shard: wire.Shard(d.uint32()), Node: d.text(), Disk: d.text(), ClusterID: d.text()}
 }
 
 // end returns an error unless the payload had all fields and nothing after them.

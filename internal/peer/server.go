@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // maxHandshakes bounds how many connections may be in the handshake at once. If there are more, the
@@ -40,8 +41,8 @@ type Server struct {
 	mu       struct {
 		sync.Mutex
 		closed      bool
-		replicas    map[uint32]*Endpoint // by shard
-		handshaking []*pending           // the oldest first; once closed none is added
+		replicas    map[wire.Shard]*Endpoint // by shard
+		handshaking []*pending               // the oldest first; once closed none is added
 		failures    map[Reason]failures
 	}
 }
@@ -54,7 +55,7 @@ func Serve(l net.Listener, self func() Identity, security *Security, log *slog.L
 	}
 	s := &Server{port: l, security: security, log: log, done: make(chan struct{}), handshakeLimit: handshakeLimit(network.OpenFiles())}
 	s.api = newEndpoint(s, self, nil, API)
-	s.mu.replicas, s.mu.failures = map[uint32]*Endpoint{}, map[Reason]failures{}
+	s.mu.replicas, s.mu.failures = map[wire.Shard]*Endpoint{}, map[Reason]failures{}
 	s.running.Add(1)
 	go s.accept()
 	return s

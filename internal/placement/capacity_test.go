@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // sized names nodes n1, n2, ... with these capacities, in GB.
@@ -114,7 +116,7 @@ func TestAddingANodeCostsNoRoom(t *testing.T) {
 func checkPlansEnd(t rapid.TB, c Cluster, shards int) {
 	c = c.normal()
 	for range 100 {
-		plan, isBusy := Rebalance(c), map[int]bool{}
+		plan, isBusy := Rebalance(c), map[wire.Shard]bool{}
 		if len(plan.Steps) == 0 {
 			return
 		}

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // DefaultFactor is how many replicas a shard has if the cluster does not say otherwise.
@@ -34,7 +36,7 @@ type Node struct {
 
 // Shard says where a shard is now.
 type Shard struct {
-	Number   int // unique
+	Number   wire.Shard // unique
 	Bytes    int64
 	Load     int64    // operations per second
 	Voters   []string // names of nodes
@@ -84,7 +86,7 @@ func (c *Cluster) node(name string) *Node {
 }
 
 // shard finds a shard by its number, nil if there is none.
-func (c *Cluster) shard(number int) *Shard {
+func (c *Cluster) shard(number wire.Shard) *Shard {
 	for i := range c.Shards {
 		if c.Shards[i].Number == number {
 			return &c.Shards[i]

@@ -5,13 +5,15 @@ import (
 	"slices"
 
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // model is a cluster that carries out steps and checks each.
 type model struct {
 	start  Cluster
 	nodes  map[string]Node
-	shards map[int]*modelShard
+	shards map[wire.Shard]*modelShard
 	// A node that is full, or that other steps would fill, may give a replica to another zone.
 	hadFullNode bool
 }
@@ -23,7 +25,7 @@ type modelShard struct {
 }
 
 func newModel(c Cluster) *model {
-	m := &model{start: c, nodes: map[string]Node{}, shards: map[int]*modelShard{}}
+	m := &model{start: c, nodes: map[string]Node{}, shards: map[wire.Shard]*modelShard{}}
 	if c.Factor == 0 {
 		m.start.Factor = 3
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 const gigabyte = 1 << 30
@@ -47,7 +49,7 @@ func parse(t testing.TB, nodes, shards []string) Cluster {
 		c.Nodes = append(c.Nodes, n)
 	}
 	for i, text := range shards {
-		s := Shard{Number: i, Bytes: gigabyte}
+		s := Shard{Number: wire.Shard(i), Bytes: gigabyte}
 		for _, word := range strings.Fields(text) {
 			name, value, _ := strings.Cut(word, "=")
 			switch {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // sets is a placement: for each shard, the set of its nodes as bits.
@@ -106,7 +108,7 @@ func TestFewestBytes(t *testing.T) {
 			c.Nodes[len(names)-1].UnreachableFor = time.Minute
 		}
 		for i := range rapid.IntRange(1, 3).Draw(t, "shards") {
-			s := Shard{Number: i, Bytes: rapid.Int64Range(1, 6<<20).Draw(t, "size")}
+			s := Shard{Number: wire.Shard(i), Bytes: rapid.Int64Range(1, 6<<20).Draw(t, "size")}
 			s.Voters = rapid.Permutation(names).Draw(t, "order")[:rapid.IntRange(1, 3).Draw(t, "voters")]
 			if reachable := c.reachableVoters(&s); 2*len(reachable) > len(s.Voters) {
 				s.Leader = reachable[0]

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Kind is what a step does.
@@ -20,7 +22,7 @@ const (
 // Step is one change. It can be carried out, repeated and checked alone.
 type Step struct {
 	Kind   Kind
-	Shard  int
+	Shard  wire.Shard
 	Node   string
 	Bytes  int64  // how much is copied to the node
 	Reason string // for people
@@ -61,7 +63,7 @@ func (p Plan) Bytes() (sum int64) {
 func Create(nodes []Node, shards, factor int) []Shard {
 	c := Cluster{Nodes: nodes, Factor: factor}
 	for number := range shards {
-		c.Shards = append(c.Shards, Shard{Number: number})
+		c.Shards = append(c.Shards, Shard{Number: wire.Shard(number)})
 	}
 	c = c.normal()
 	voters, leaders := c.target()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // drawCluster draws any cluster: nodes that are unreachable, drained or nearly full, replicas
@@ -35,7 +37,7 @@ func drawCluster(t *rapid.T) Cluster {
 		voters := rapid.IntRange(1, min(5, len(order))).Draw(t, "voters")
 		learners := rapid.IntRange(0, min(1, len(order)-voters)).Draw(t, "learners")
 		s := Shard{
-			Number:   i,
+			Number:   wire.Shard(i),
 			Bytes:    rapid.Int64Range(0, 12).Draw(t, "size") * gigabyte,
 			Load:     rapid.Int64Range(0, 5000).Draw(t, "load"),
 			Voters:   order[:voters],

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -30,7 +32,7 @@ type SplitLimits struct {
 
 // Split is a shard that shall be divided.
 type Split struct {
-	Shard  int
+	Shard  wire.Shard
 	ByLoad bool   // its load shall be halved, not its bytes
 	Reason string // for people
 }
@@ -110,7 +112,7 @@ func (c *Cluster) splitByLoad(usable []Node, limits SplitLimits) (Split, bool) {
 }
 
 // withSplit is the cluster after a shard was halved. The new shard is the last one.
-func (c *Cluster) withSplit(shard int) Cluster {
+func (c *Cluster) withSplit(shard wire.Shard) Cluster {
 	after := c.normal()
 	old := after.shard(shard)
 	half := *old

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // outage has the lengths of the outages that one nemesis caused, for each way to the cluster.
@@ -50,7 +51,7 @@ func wantCounts(t *testing.T, l line, out string) {
 	}
 	type series struct {
 		letter byte
-		shard  uint32
+		shard  wire.Shard
 	}
 	outcomes, beats, reads, writes := map[string]int{}, map[series]int{}, 0, 0
 	for i := range operations {
@@ -61,7 +62,7 @@ func wantCounts(t *testing.T, l line, out string) {
 		case o.Kind == lin.Get || o.Kind == lin.List:
 			reads++
 		case o.Key[0] == 'n' || o.Key[0] == 'h':
-			beats[series{o.Key[0], o.Receipt.Shard}]++
+			beats[series{o.Key[0], wire.Shard(o.Receipt.Shard)}]++
 		default:
 			writes++
 		}
@@ -75,7 +76,7 @@ func wantCounts(t *testing.T, l line, out string) {
 		t.Errorf("%d writes acknowledged, the history has %d that are no probes, and %d reads", l.Writes, writes, reads)
 	}
 	for way, letter := range l.ways() {
-		for shard := range uint32(shards) {
+		for shard := range wire.Shard(shards) {
 			if n := beats[series{letter, shard}]; float64(n) < leastBeats*l.Seconds {
 				t.Errorf("%d probes of shard %d were acknowledged through %s in %.1f s", n, shard, way, l.Seconds)
 			}

@@ -23,7 +23,7 @@ import (
 type Config struct {
 	Cluster   string
 	ClusterID string // see peer.Identity
-	Shard     uint32
+	Shard     wire.Shard
 	Node      string
 	// ID is the replica's id in Raft, see NewReplicaID; default: Node.
 	ID           string

@@ -154,7 +154,7 @@ func (f *fsm) checkIdentity(v *store.View) {
 }
 
 func (f *fsm) isOwn(id store.Identity) bool {
-	return id.Cluster == f.cfg.Cluster && uint32(id.Shard) == f.cfg.Shard && id.ShardCount == f.cfg.ShardCount && id.SlotFunction == f.cfg.SlotFunction
+	return id.Cluster == f.cfg.Cluster && id.Shard == f.cfg.Shard && id.ShardCount == f.cfg.ShardCount && id.SlotFunction == f.cfg.SlotFunction
 }
 
 func (f *fsm) view() *store.View { return f.machine.View() }

@@ -64,7 +64,7 @@ func (l *leadership) startTerm(r *raft.Raft) {
 	var commands []store.Command
 	if _, ok := l.fsm.view().Identity(); !ok {
 		commands = append(commands, store.Command{Kind: store.CommandInit, Identity: &store.Identity{
-			Cluster: l.cfg.Cluster, Shard: store.Shard(l.cfg.Shard), ShardCount: l.cfg.ShardCount, SlotFunction: l.cfg.SlotFunction, IdempotencyBytes: l.cfg.IdempotencyBytes,
+			Cluster: l.cfg.Cluster, Shard: l.cfg.Shard, ShardCount: l.cfg.ShardCount, SlotFunction: l.cfg.SlotFunction, IdempotencyBytes: l.cfg.IdempotencyBytes,
 		}})
 		if l.cfg.Shard == 0 && l.cfg.FirstSettings != nil { // in one entry: no table is ever without them
 			commands = append(commands, store.Command{Kind: store.CommandInitSettings, Settings: l.cfg.FirstSettings})

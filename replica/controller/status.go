@@ -21,7 +21,7 @@ func (c *Controller) ID() string { return c.cfg.ID }
 func (c *Controller) Node() string { return c.cfg.Node }
 
 // Shard is the number of the shard that this node is a replica of.
-func (c *Controller) Shard() uint32 { return c.cfg.Shard }
+func (c *Controller) Shard() wire.Shard { return c.cfg.Shard }
 
 // HasSnapshot reports whether this replica has a snapshot on its disk. Until then a shard that was
 // made by a split depends on the split snapshot that its parent keeps.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // IdentityFile is the first file in a new directory. Later it only gains fields.
@@ -16,12 +18,12 @@ const IdentityFile = "identity.json"
 // Identity says which node a data directory belongs to. A node whose flags disagree does not start:
 // its log is that of another shard or node.
 type Identity struct {
-	Version      int    `json:"version"`
-	Cluster      string `json:"cluster"`
-	Shard        uint32 `json:"shard"`
-	Node         string `json:"node"`
-	ShardCount   uint32 `json:"shard_count"`
-	SlotFunction string `json:"slot_function"`
+	Version      int        `json:"version"`
+	Cluster      string     `json:"cluster"`
+	Shard        wire.Shard `json:"shard"`
+	Node         string     `json:"node"`
+	ShardCount   uint32     `json:"shard_count"`
+	SlotFunction string     `json:"slot_function"`
 	// random, made with the directory: a wiped disk gets another one (guard G11, wiped disk)
 	Disk string `json:"disk"`
 	// disk ids of the shard's other members, by their ids in Raft

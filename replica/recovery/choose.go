@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // sources has the copy from which each place is taken; nil: the place is missing.
@@ -56,7 +57,7 @@ type chooser struct {
 	nodes    []*stoppedNode
 	observer Observer
 	sources  sources
-	splits   map[uint32]*split // by new shard, until that is read
+	splits   map[wire.Shard]*split // by new shard, until that is read
 }
 
 // split is what the replicas of a parent know about a new shard.
@@ -69,7 +70,7 @@ type split struct {
 
 // readAll reads the shards in ascending order, so a parent comes before its new shards.
 func (ch *chooser) readAll(ctx context.Context) error {
-	left := map[uint32]bool{}
+	left := map[wire.Shard]bool{}
 	for _, node := range ch.nodes {
 		for _, made := range node.Replicas {
 			left[made.Shard] = true
@@ -87,7 +88,7 @@ func (ch *chooser) readAll(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (ch *chooser) readShard(ctx context.Context, shard uint32) {
+func (ch *chooser) readShard(ctx context.Context, shard wire.Shard) {
 	origin := ch.splitOf(shard)
 	var best *shardCopy
 	offer := func(c *shardCopy) {
@@ -122,7 +123,7 @@ func (ch *chooser) readShard(ctx context.Context, shard uint32) {
 }
 
 // readReplica returns the Raft id and the state of a node's replica; nil if it has no intact one.
-func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard uint32, initial *store.SplitSnapshot) (string, *shardCopy) {
+func (ch *chooser) readReplica(ctx context.Context, node *stoppedNode, shard wire.Shard, initial *store.SplitSnapshot) (string, *shardCopy) {
 	for _, made := range node.Replicas {
 		if made.Shard != shard || made.Removed {
 			continue
@@ -154,7 +155,7 @@ func (ch *chooser) noteSplits(node *stoppedNode, parent *shardCopy) {
 	}
 }
 
-func (ch *chooser) splitOf(shard uint32) *split {
+func (ch *chooser) splitOf(shard wire.Shard) *split {
 	if ch.splits[shard] == nil {
 		ch.splits[shard] = &split{byNode: map[*stoppedNode]*store.SplitSnapshot{}}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/raftstore"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // stoppedNode is a data directory. It is locked, so its node cannot start while it is read.
@@ -16,7 +17,7 @@ type stoppedNode struct {
 	unlock    func() error
 }
 
-func (n *stoppedNode) replicaDirectory(shard uint32) string {
+func (n *stoppedNode) replicaDirectory(shard wire.Shard) string {
 	return filepath.Join(n.directory, fmt.Sprint(membership.ReplicaDirectoryPrefix, shard))
 }
 

@@ -45,7 +45,7 @@ func Read(ctx context.Context, directories []string, observer Observer) (*Backup
 }
 
 func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ *Backup, err error) {
-	ch := &chooser{nodes: nodes, observer: observer, splits: map[uint32]*split{}}
+	ch := &chooser{nodes: nodes, observer: observer, splits: map[wire.Shard]*split{}}
 	if err := ch.readAll(ctx); err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (b *Backup) describeMissing(table wire.Table, firstShardCount uint32, copie
 		for place := range places.Intersection(missing).All {
 			owner := shard
 			for _, c := range copies {
-				owner = max(owner, uint32(c.machine.View().Ownership().MovedTo(place)))
+				owner = max(owner, c.machine.View().Ownership().MovedTo(place))
 			}
 			b.Header.Loss.AddMissing(int(place.Slot()), owner)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // The tests have two shards on the nodes n1 to n3. The keys b and d begin in shard 0, a and c in
@@ -28,7 +29,7 @@ import (
 // testLog is the log of a replica. Each entry says that the one before it is committed.
 type testLog []*raft.Log
 
-func newLog(shard store.Shard) testLog {
+func newLog(shard wire.Shard) testLog {
 	identity := &store.Identity{Cluster: "test", Shard: shard, ShardCount: 2, SlotFunction: store.LastByte}
 	return testLog{}.withVoters("n1", "n2", "n3").with(2, store.Command{Kind: store.CommandInit, Identity: identity})
 }
@@ -57,7 +58,7 @@ func put(key, value string) store.Command {
 
 type testReplica struct {
 	node     string
-	shard    uint32
+	shard    wire.Shard
 	log      testLog
 	snapshot testLog // the entries in it
 	damage   string  // pattern of a file that is cut short
@@ -79,7 +80,7 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 	})
 	node.journal = raftstore.NewJournal(node.directory, 0, nil, nil)
 	if r.shard == 2 {
-		made.Parent, options.First = new(uint32(1)), &raftstore.FirstState{Index: 1, Term: 1}
+		made.Parent, options.First = new(wire.Shard(1)), &raftstore.FirstState{Index: 1, Term: 1}
 	}
 	node.Replicas = append(node.Replicas, made)
 	directory, err := raftstore.OpenDirectory(path, raftstore.Identity{Cluster: "test", Shard: r.shard, Node: r.node, Disk: node.Disk})
@@ -91,7 +92,7 @@ func (r testReplica) write(t *testing.T, node *stoppedNode, hasCrashed bool) {
 		must(t, files.Log.StoreLogs(r.log))
 	}
 	if r.snapshot != nil {
-		state := &shardCopy{machine: store.New(), splitSnapshots: map[uint32]*store.SplitSnapshot{}}
+		state := &shardCopy{machine: store.New(), splitSnapshots: map[wire.Shard]*store.SplitSnapshot{}}
 		for _, entry := range r.snapshot {
 			must(t, state.apply(entry))
 		}
@@ -185,7 +186,7 @@ func runCases(t *testing.T, cases map[string]recoveryCase) {
 }
 
 // on returns the same replica on several nodes.
-func on(shard uint32, log testLog, nodes ...string) (replicas []testReplica) {
+func on(shard wire.Shard, log testLog, nodes ...string) (replicas []testReplica) {
 	for _, node := range nodes {
 		replicas = append(replicas, testReplica{node: node, shard: shard, log: log})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // position is the end of a log.
@@ -23,7 +24,7 @@ func (p position) compare(other position) int {
 
 // shardCopy is the state of a shard at the end of one log.
 type shardCopy struct {
-	shard   uint32
+	shard   wire.Shard
 	machine *store.StateMachine
 	end     position
 	written time.Time // of the last entry or the snapshot
@@ -31,14 +32,14 @@ type shardCopy struct {
 	// be committed, it is a state of the parent, and commitIndex is 0.
 	committed      *store.View
 	commitIndex    uint64
-	splitSnapshots map[uint32]*store.SplitSnapshot // all that the replay has seen, by new shard
-	isCurrent      bool                            // rule 3
+	splitSnapshots map[wire.Shard]*store.SplitSnapshot // all that the replay has seen, by new shard
+	isCurrent      bool                                // rule 3
 }
 
 // copyOfSplit returns the first state of a shard that was split off from c.
 func (c *shardCopy) copyOfSplit(initial *store.SplitSnapshot) *shardCopy {
 	machine := store.NewFromSplitSnapshot(initial)
-	child := &shardCopy{shard: uint32(initial.NewShard), machine: machine, end: position{1, 1}, written: c.written, committed: c.committed}
+	child := &shardCopy{shard: initial.NewShard, machine: machine, end: position{1, 1}, written: c.written, committed: c.committed}
 	if c.isCurrent || initial.Index <= c.commitIndex {
 		child.committed, child.commitIndex = machine.View(), 1
 	}
@@ -72,7 +73,7 @@ func replayReplica(ctx context.Context, node *stoppedNode, made membership.Repli
 	if err != nil {
 		return nil, err
 	}
-	c := &shardCopy{shard: made.Shard, machine: store.New(), splitSnapshots: map[uint32]*store.SplitSnapshot{}}
+	c := &shardCopy{shard: made.Shard, machine: store.New(), splitSnapshots: map[wire.Shard]*store.SplitSnapshot{}}
 	if files.SnapshotIndex > 0 {
 		if err := c.loadSnapshot(path, files); err != nil {
 			return nil, err
@@ -161,7 +162,7 @@ func (c *shardCopy) publish() {
 		c.committed = view
 	}
 	for _, initial := range view.SplitSnapshots() {
-		c.splitSnapshots[uint32(initial.NewShard)] = initial
+		c.splitSnapshots[initial.NewShard] = initial
 	}
 }
 

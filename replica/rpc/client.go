@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // ClientConfig describes who calls other nodes, and how.
@@ -63,7 +64,7 @@ func (c *Client) ClusterID() string { return c.dialer.clusterID() }
 func (c *Client) AdoptCluster(id string) bool { return c.dialer.adopt(id) }
 
 // Replica returns the replica of a shard at another node.
-func (c *Client) Replica(shard uint32, node, address string) kv.Target {
+func (c *Client) Replica(shard wire.Shard, node, address string) kv.Target {
 	e := endpoint{client: c, shard: shard, node: node, address: address}
 	return kv.Target{Shard: shard, Node: node, Address: address, Replica: replicaClient{e}, Admin: adminClient{e}}
 }
@@ -85,7 +86,7 @@ type endpoint struct {
 	client  *Client
 	node    string
 	address string
-	shard   uint32
+	shard   wire.Shard
 	isNode  bool // the node itself is meant, not its replica of the shard
 }
 

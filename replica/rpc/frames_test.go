@@ -23,7 +23,7 @@ func fill(t *rapid.T, v reflect.Value, except ...string) {
 	case v.Type() == reflect.TypeFor[time.Time]():
 		v.Set(reflect.ValueOf(wire.DeadlineAt(rapid.Uint64Max(1<<47).Draw(t, "time"))))
 	case v.Type() == reflect.TypeFor[kv.Session]():
-		v.Set(reflect.ValueOf(kv.Session{}.With(7, 1).With(rapid.Make[store.Shard]().Draw(t, "shard"), 9)))
+		v.Set(reflect.ValueOf(kv.Session{}.With(7, 1).With(rapid.Make[wire.Shard]().Draw(t, "shard"), 9)))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
 			if !slices.Contains(except, v.Type().Field(i).Name) {

@@ -37,12 +37,12 @@ type Server struct {
 
 	mu       sync.RWMutex
 	cfg      ServerConfig
-	replicas map[uint32]*replicaServer
+	replicas map[wire.Shard]*replicaServer
 }
 
 // NewServer returns a server without replicas.
 func NewServer(cfg ServerConfig) *Server {
-	return &Server{cfg: cfg, node: nodeRoutes(cfg), replicas: map[uint32]*replicaServer{}}
+	return &Server{cfg: cfg, node: nodeRoutes(cfg), replicas: map[wire.Shard]*replicaServer{}}
 }
 
 // Add serves a replica. The server must have none of its shard.
@@ -54,7 +54,7 @@ func (s *Server) Add(local kv.Target) {
 
 // Remove stops serving the replica of a shard, and removes its metrics. Calls in flight go on, but
 // key streams take no more requests.
-func (s *Server) Remove(shard uint32) {
+func (s *Server) Remove(shard wire.Shard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if served := s.replicas[shard]; served != nil {
@@ -86,7 +86,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	s.mu.RLock()
-	served := s.replicas[uint32(shard)]
+	served := s.replicas[wire.Shard(shard)]
 	s.mu.RUnlock()
 	if served == nil {
 		httpio.Fail(w, wire.Errorf(wire.CodeMisdirected, "this node has no replica of shard %d", shard))
@@ -111,7 +111,7 @@ func newMux() *mux.Router {
 type replicaServer struct {
 	replica kv.Replica
 	admin   kv.ReplicaAdmin
-	shard   uint32
+	shard   wire.Shard
 	cfg     ServerConfig
 	limiter *httpio.Limiter
 	metrics *metrics

@@ -18,7 +18,7 @@ import (
 // "s1/0 server1" and so on: those in the zone, or else all voters. Nodes without a server are left
 // out: others forward to them. The last row, "cluster ID", makes nodes of other clusters
 // refuse HAProxy's requests and checks.
-func rows(table wire.Table, zone string, leaders map[uint32]string, serverOf map[string]string) []string {
+func rows(table wire.Table, zone string, leaders map[wire.Shard]string, serverOf map[string]string) []string {
 	lines := make([]string, len(table.Slots))
 	for slot, shard := range table.Slots {
 		lines[slot] = fmt.Sprintf("%d s%d:%d", slot, shard, table.Epoch)
@@ -72,7 +72,7 @@ func appendDivision(lines []string, name string, division *wire.Division) []stri
 	return lines
 }
 
-func leaderKey(shard uint32) string { return fmt.Sprintf("s%d/leader", shard) }
+func leaderKey(shard wire.Shard) string { return fmt.Sprintf("s%d/leader", shard) }
 
 // maxPayload stays below the 16 kB that HAProxy takes in one command.
 const maxPayload = 8 << 10

@@ -9,7 +9,7 @@ import (
 
 func TestReadsGoToTheReplicasInTheZone(t *testing.T) {
 	table := wire.Table{
-		Shards: map[uint32][]wire.Member{0: {{ID: "n1"}, {ID: "n2"}}}, ReadReplicas: map[uint32][]wire.Member{0: {{ID: "r1"}}},
+		Shards: map[wire.Shard][]wire.Member{0: {{ID: "n1"}, {ID: "n2"}}}, ReadReplicas: map[wire.Shard][]wire.Member{0: {{ID: "r1"}}},
 		Nodes: []wire.Node{{Name: "n1", Zone: "a"}, {Name: "n2", Zone: "b"}, {Name: "r1", Zone: "b"}},
 	}
 	const voters = "s0/0 one, s0/1 two, s0/replicas 2"

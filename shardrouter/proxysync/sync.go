@@ -46,7 +46,7 @@ type Sync struct {
 	metrics   *metrics
 
 	mu        sync.Mutex // held while talking to HAProxy; guards the fields below
-	leaders   map[uint32]string
+	leaders   map[wire.Shard]string
 	addresses map[string]netip.AddrPort // of the nodes' APIs, by names of nodes
 	mapName   string                    // as HAProxy knew it when last looked at
 	serverOf  map[string]string         // HAProxy's servers at that time, by the same names
@@ -61,7 +61,7 @@ func New(cfg Config, dir Directory, elections Leaders) *Sync {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Sync{cfg: cfg, dir: dir, elections: elections, metrics: newMetrics(cfg.Registerer), leaders: map[uint32]string{}}
+	return &Sync{cfg: cfg, dir: dir, elections: elections, metrics: newMetrics(cfg.Registerer), leaders: map[wire.Shard]string{}}
 }
 
 // Run follows the cluster until ctx ends, and then waits for its goroutines. HAProxy may be

@@ -214,11 +214,11 @@ func (c *fakeCluster) Watch(ctx context.Context, tell func(shardrouter.Leader)) 
 
 // tableAt is a table of two shards, with replicas at the given nodes: "n1" is 10.0.0.1:8080.
 func tableAt(epoch uint64, nodes ...string) wire.Table {
-	table := wire.Table{Epoch: epoch, Version: epoch, Slots: make([]uint32, 256), Shards: map[uint32][]wire.Member{}}
+	table := wire.Table{Epoch: epoch, Version: epoch, Slots: make([]wire.Shard, 256), Shards: map[wire.Shard][]wire.Member{}}
 	for slot := range table.Slots {
-		table.Slots[slot] = uint32(slot) % 2
+		table.Slots[slot] = wire.Shard(slot) % 2
 	}
-	for shard := range uint32(2) {
+	for shard := range wire.Shard(2) {
 		for _, node := range nodes {
 			table.Shards[shard] = append(table.Shards[shard], wire.Member{ID: node, APIAddress: "10.0.0." + node[1:] + ":8080"})
 		}

@@ -40,12 +40,12 @@ func run(t *testing.T, name string, test func(*testing.T, *cluster)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &cluster{routing: &kv.Routing{}, hook: func(step) error { return nil }}
-			for slot := range uint32(store.SlotCount) {
+			for slot := range wire.Shard(store.SlotCount) {
 				c.routing.Table.Slots = append(c.routing.Table.Slots, slot%3)
 			}
 			for i := range c.shards {
 				c.shards[i] = &shard{number: i, hook: &c.hook, machine: store.New(), started: time.Now().Add(-time.Second)}
-				c.shards[i].apply(store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", Shard: store.Shard(i), ShardCount: 3, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}})
+				c.shards[i].apply(store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", Shard: wire.Shard(i), ShardCount: 3, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}})
 			}
 			c.coordinator = New(c, c, 10*time.Second)
 			test(t, c)
@@ -58,11 +58,11 @@ func (c *cluster) Locals() []kv.Target  { return c.locals }
 
 func (c *cluster) FollowMoves(_ context.Context, try func() error) error { return try() }
 
-func (c *cluster) AtKey(_ context.Context, key []byte, try func(uint32) error) error {
-	return try(uint32(key[len(key)-1] % 3))
+func (c *cluster) AtKey(_ context.Context, key []byte, try func(wire.Shard) error) error {
+	return try(wire.Shard(key[len(key)-1] % 3))
 }
 
-func (c *cluster) Write(ctx context.Context, shard uint32, try kv.Attempt) error {
+func (c *cluster) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return try(ctx, kv.Target{Replica: c.shards[shard]})
 }
 
@@ -162,7 +162,7 @@ func (s *shard) Propose(_ context.Context, c store.Command, _ kv.LockPolicy) (kv
 		return kv.Applied{}, err
 	}
 	applied := kv.Applied{Result: s.apply(c), CommitDeadline: s.View().CommitDeadline()}
-	applied.Receipt = kv.Receipt{Shard: store.Shard(s.number), Index: s.View().Index()}
+	applied.Receipt = kv.Receipt{Shard: wire.Shard(s.number), Index: s.View().Index()}
 	return applied, (*s.hook)(step{c, s.number, false})
 }
 

@@ -14,11 +14,11 @@ import (
 // Shards sends commands to the leaders of shards; see shardrouter.Shards.
 type Shards interface {
 	// Write calls try at the leader. It never repeats an attempt that may have been applied.
-	Write(ctx context.Context, shard uint32, try kv.Attempt) error
+	Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error
 	// FollowMoves calls try again, with a newer slot table, while it finds that a slot has moved.
 	FollowMoves(ctx context.Context, try func() error) error
 	// AtKey is FollowMoves for the shard of one key.
-	AtKey(ctx context.Context, key []byte, try func(shard uint32) error) error
+	AtKey(ctx context.Context, key []byte, try func(shard wire.Shard) error) error
 }
 
 // Directory has the slot table and the replicas in this process.

@@ -109,7 +109,7 @@ func TestCommitWithoutReplyIsUnknown(t *testing.T) {
 				c.learnDeadlines()
 				c.once(store.CommandCommit, 0, isRequestLost, lose)
 				equal(t, c.transact(idempotencyKey, all(kv.Increment, "k0", "k1", "k2")), wire.CodeUnknownOutcome)
-				for _, leader := range []uint32{1, 2, 0} {
+				for _, leader := range []wire.Shard{1, 2, 0} {
 					c.locals = []kv.Target{{Shard: leader, Local: c.shards[leader]}}
 					c.runFor(2 * abandonedAge)
 				}

@@ -78,7 +78,7 @@ type commitDeadline struct {
 const deadlineUse = 5 * time.Minute
 
 // get returns 0 if no recent deadline is known.
-func (d *commitDeadlines) get(shard uint32) uint64 {
+func (d *commitDeadlines) get(shard wire.Shard) uint64 {
 	stored, _ := d.byShard.Load(shard)
 	if deadline, is := stored.(commitDeadline); is && time.Since(deadline.learned) < deadlineUse {
 		return deadline.at
@@ -86,6 +86,6 @@ func (d *commitDeadlines) get(shard uint32) uint64 {
 	return 0
 }
 
-func (d *commitDeadlines) set(shard uint32, at uint64) {
+func (d *commitDeadlines) set(shard wire.Shard, at uint64) {
 	d.byShard.Store(shard, commitDeadline{at, time.Now()})
 }

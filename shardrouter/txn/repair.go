@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -26,9 +27,9 @@ const (
 // repairGroup is a group of old transactions that need the same shards. A shard that does not
 // answer delays no other groups.
 type repairGroup struct {
-	holder    uint32 // has the locks or decisions; this node leads it
-	primary   uint32 // decides
-	isDecided bool   // holder has the decisions, and the keys may be anywhere
+	holder    wire.Shard // has the locks or decisions; this node leads it
+	primary   wire.Shard // decides
+	isDecided bool       // holder has the decisions, and the keys may be anywhere
 }
 
 // repair tries to end one transaction. If it fails, the transaction is found again.

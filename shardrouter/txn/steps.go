@@ -6,6 +6,7 @@ import (
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // steps sends the commands of transactions to shards, for the coordinator and for repairs.
@@ -16,7 +17,7 @@ type steps struct {
 }
 
 // propose has the leader of a shard apply one command.
-func (s *steps) propose(ctx context.Context, shard uint32, c store.Command, locks kv.LockPolicy) (applied kv.Applied, err error) {
+func (s *steps) propose(ctx context.Context, shard wire.Shard, c store.Command, locks kv.LockPolicy) (applied kv.Applied, err error) {
 	err = s.shards.Write(ctx, shard, func(ctx context.Context, to kv.Target) (err error) {
 		applied, err = to.Replica.Propose(ctx, c, locks)
 		return err
@@ -32,7 +33,7 @@ func (s *steps) propose(ctx context.Context, shard uint32, c store.Command, lock
 
 // proposeAtPrimary proposes at the shard that has the primary key now, also after a split.
 func (s *steps) proposeAtPrimary(ctx context.Context, c store.Command) (applied kv.Applied, err error) {
-	err = s.shards.AtKey(ctx, c.Key, func(shard uint32) (err error) {
+	err = s.shards.AtKey(ctx, c.Key, func(shard wire.Shard) (err error) {
 		applied, err = s.propose(ctx, shard, c, kv.FailAtLocks)
 		return err
 	})
@@ -72,7 +73,7 @@ func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Deci
 			return err
 		}
 		applied := make([]kv.Applied, len(shards))
-		err = await.All(shards, func(i int, shard uint32) (err error) {
+		err = await.All(shards, func(i int, shard wire.Shard) (err error) {
 			c := store.Command{Kind: store.CommandFinish, Key: keys[0], Transaction: &store.Transaction{ID: id, Decision: d, Keys: byShard[shard]}}
 			applied[i], err = s.propose(ctx, shard, c, kv.FailAtLocks)
 			return err
@@ -88,8 +89,8 @@ func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Deci
 }
 
 // left groups the keys that are not finished by their shards.
-func (f *finishedKeys) left(routing *kv.Routing, keys [][]byte) (shards []uint32, byShard map[uint32][][]byte, err error) {
-	byShard = map[uint32][][]byte{}
+func (f *finishedKeys) left(routing *kv.Routing, keys [][]byte) (shards []wire.Shard, byShard map[wire.Shard][][]byte, err error) {
+	byShard = map[wire.Shard][][]byte{}
 	for _, key := range keys {
 		if _, isFinished := f.results[string(key)]; isFinished {
 			continue

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // transaction is one request, with what its attempts have in common.
@@ -42,7 +43,7 @@ func (t *transaction) attempt(ctx context.Context) (kv.TransactionReply, error) 
 
 // participant is a shard that has keys of a transaction, with their comparisons and operations.
 type participant struct {
-	shard uint32
+	shard wire.Shard
 	store.Transaction
 	all [][]byte // keys of the transaction in this shard
 	// positions of the operations in the lists of the whole transaction
@@ -54,7 +55,7 @@ type participant struct {
 
 // participants divides the transaction by shards; the first one has the primary key.
 func (t *transaction) participants() (participants []*participant) {
-	routing, at := t.steps.dir.Routing(), map[uint32]*participant{}
+	routing, at := t.steps.dir.Routing(), map[wire.Shard]*participant{}
 	of := func(key []byte) *participant {
 		shard, _ := routing.ShardOf(key) // the table is known
 		if at[shard] == nil {

@@ -166,7 +166,7 @@ func errConflict() error {
 
 // storeDecision has the shard of the primary key decide. A nil error means that this decision
 // counts.
-func (t *transaction) storeDecision(ctx context.Context, primary uint32, id store.TransactionID, d store.Decision) error {
+func (t *transaction) storeDecision(ctx context.Context, primary wire.Shard, id store.TransactionID, d store.Decision) error {
 	applied, err := t.steps.propose(ctx, primary, t.command(store.CommandDecide, store.Transaction{ID: id, Decision: d}), kv.FailAtLocks)
 	if err != nil {
 		if wire.AsError(err).Outcome() == wire.NotApplied {

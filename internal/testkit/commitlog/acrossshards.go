@@ -8,14 +8,15 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/model"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // CheckSplits checks the logs of all shards, in the order of their numbers. Each split that was
 // executed must be one that shard 0 has planned, so no shard is made twice. The slot table may name
 // a new owner only if the split was executed.
 func CheckSplits(shards []*Replay) error {
-	var planned map[store.Shard]store.Split
-	executed := map[store.Shard]bool{}
+	var planned map[wire.Shard]store.Split
+	executed := map[wire.Shard]bool{}
 	for _, r := range shards {
 		if r.Final.Table != nil {
 			planned = r.Final.Table.Splits
@@ -23,7 +24,7 @@ func CheckSplits(shards []*Replay) error {
 		for _, part := range sortedValues(r.SplitSnapshots) {
 			shard := part.First.Identity.Shard
 			executed[shard] = true
-			if plan := planned[shard]; uint32(plan.Parent) != r.Shard || plan.Places != part.Places || plan.Epoch != part.First.Epoch {
+			if plan := planned[shard]; plan.Parent != r.Shard || plan.Places != part.Places || plan.Epoch != part.First.Epoch {
 				return fmt.Errorf("shard %d, entry %d: slots %s go to shard %d in epoch %d; shard 0 has planned %+v", r.Shard, part.Index, part.Places, shard, part.First.Epoch, plan)
 			}
 		}
@@ -143,7 +144,7 @@ func (t *transaction) checkWrites() error {
 // CheckForgetting checks that a decision stays until all its writes are in the logs. Otherwise a
 // write is lost if its shard asks for the decision. The shards are in the order of their numbers.
 // proposed tells when an entry was first sent, on a clock that all shards share.
-func CheckForgetting(shards []*Replay, proposed func(shard uint32, index uint64) int64) error {
+func CheckForgetting(shards []*Replay, proposed func(shard wire.Shard, index uint64) int64) error {
 	decided, forgotten := map[store.TransactionID]bool{}, map[store.TransactionID]int64{}
 	for _, r := range shards {
 		for _, step := range r.Steps {

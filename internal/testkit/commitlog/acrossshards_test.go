@@ -7,14 +7,15 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // twoShards replays the commands of shard 0, which owns the key "b", and of shard 1 with "a".
 func twoShards(t *testing.T, commands ...[]store.Command) (replays []*Replay) {
 	for shard, list := range commands {
-		init := store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", Shard: store.Shard(shard), ShardCount: 2, SlotFunction: store.LastByte}}
+		init := store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "c", Shard: wire.Shard(shard), ShardCount: 2, SlotFunction: store.LastByte}}
 		data := store.AppendEntry(nil, store.Entry{Commands: append([]store.Command{init}, list...)})
-		r, err := New(uint32(shard), nil, []Entry{{Index: 2, Term: 1, Data: data}})
+		r, err := New(wire.Shard(shard), nil, []Entry{{Index: 2, Term: 1, Data: data}})
 		if err := errors.Join(err, r.Difference); err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +57,7 @@ func TestTransactionsMustFollowOneDecision(t *testing.T) {
 	shards := twoShards(t, []store.Command{commit}, []store.Command{prepare, finish})
 	wantError(t, shards[0].Append([]Entry{{Index: 3, Term: 1, Data: store.AppendEntry(nil, store.Entry{Commands: []store.Command{forget}})}}), "")
 	for want, times := range map[string][]int64{"": {2, 1}, "removed before shard 1": {1, 2}} {
-		wantError(t, CheckForgetting(shards, func(shard uint32, _ uint64) int64 { return times[shard] }), want)
+		wantError(t, CheckForgetting(shards, func(shard wire.Shard, _ uint64) int64 { return times[shard] }), want)
 	}
 }
 

@@ -18,7 +18,7 @@ func (r *Replay) addCommits(step *Step) error {
 			continue
 		}
 		commit := lin.Commit{
-			Shard: r.Shard, Index: step.Index, Position: i, Epoch: uint64(result.Epoch), Kind: kind(&c), Key: string(c.Key),
+			Shard: uint32(r.Shard), Index: step.Index, Position: i, Epoch: uint64(result.Epoch), Kind: kind(&c), Key: string(c.Key),
 			Input:  lin.Input{Value: string(c.Value), Revision: uint64(c.Revision), IdempotencyKey: c.IdempotencyKey},
 			Output: output(&c, result), Replayed: result.Replayed,
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/model"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Entry is a committed entry of a shard's log.
@@ -30,12 +31,12 @@ type Step struct {
 
 // Replay is a shard's log as the model executes it. It is not safe for concurrent use.
 type Replay struct {
-	Shard   uint32
+	Shard   wire.Shard
 	Steps   []Step
 	Commits []lin.Commit
 	Final   *model.Shard // after the last step
 	// SplitSnapshots are what the shard handed to new shards, by the number of the new one.
-	SplitSnapshots map[uint32]*SplitSnapshot
+	SplitSnapshots map[wire.Shard]*SplitSnapshot
 	// Difference is the first one between store and the model, at DifferenceIndex; nil: none.
 	Difference      error
 	DifferenceIndex uint64
@@ -58,8 +59,8 @@ const keptChangeBytes = 16 << 20
 // commands may be missing. part is from Replay.SplitSnapshots of the parent, or nil if no split has
 // made the shard. An error says that an entry can't be applied: then no node may have applied it
 // either. What was applied before is returned with it.
-func New(shard uint32, part *SplitSnapshot, entries []Entry) (*Replay, error) {
-	r := &Replay{Shard: shard, SplitSnapshots: map[uint32]*SplitSnapshot{}, first: model.New()}
+func New(shard wire.Shard, part *SplitSnapshot, entries []Entry) (*Replay, error) {
+	r := &Replay{Shard: shard, SplitSnapshots: map[wire.Shard]*SplitSnapshot{}, first: model.New()}
 	if part == nil {
 		r.use(store.New())
 	} else if r.first = part.First; part.actual != nil {
@@ -104,7 +105,7 @@ func (r *Replay) apply(e Entry) error {
 	step := Step{e.Index, e.Term, decoded, r.Final.Apply(e.Index, e.Term, decoded)}
 	r.Steps = append(r.Steps, step)
 	for _, part := range step.SplitSnapshots {
-		r.SplitSnapshots[uint32(part.First.Identity.Shard)] = &SplitSnapshot{SplitSnapshot: part}
+		r.SplitSnapshots[part.First.Identity.Shard] = &SplitSnapshot{SplitSnapshot: part}
 	}
 	return r.addCommits(&step)
 }
@@ -125,7 +126,7 @@ func (r *Replay) compare(e Entry, isLast bool) error {
 		return err
 	}
 	for _, part := range view.SplitSnapshots() {
-		if p := r.SplitSnapshots[uint32(part.NewShard)]; p.actual == nil {
+		if p := r.SplitSnapshots[part.NewShard]; p.actual == nil {
 			p.actual = part
 		}
 	}
@@ -165,7 +166,7 @@ func (r *Replay) continueFromSnapshot() error {
 
 // SplitThatMoved returns nil if the shard has not handed the key to another one.
 func (r *Replay) SplitThatMoved(key string) *SplitSnapshot {
-	return r.SplitSnapshots[uint32(r.Final.MovedTo(model.PlaceOf(key)))]
+	return r.SplitSnapshots[r.Final.MovedTo(model.PlaceOf(key))]
 }
 
 // StateAt returns a copy of the model after the entry at the index. It is fastest for ascending

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Shard is the state of one shard. Its fields are read only. It is not safe for concurrent use.
@@ -17,13 +18,13 @@ type Shard struct {
 	SlotRevisions  [slotCount]store.Revision // of the last change in each
 	Owned          *Places                   // replaced as a whole
 	OwnerSince     store.Epoch
-	Handovers      map[store.Shard]*Places // by new shard
-	Rows           map[string]store.Row    // also hidden ones; see Get
+	Handovers      map[wire.Shard]*Places // by new shard
+	Rows           map[string]store.Row   // also hidden ones; see Get
 	Requests       map[RequestID]*Request
 	Locks          map[string]Lock
 	Decisions      map[DecisionID]Decision
-	SplitSnapshots map[store.Shard]SplitSnapshot // by new shard, until they are released
-	Table          *Table                        // nil except at shard 0
+	SplitSnapshots map[wire.Shard]SplitSnapshot // by new shard, until they are released
+	Table          *Table                       // nil except at shard 0
 
 	wallClock uint64          // of the last entry, ms since 1970
 	stopwatch store.Reading   // the last one that was counted
@@ -55,9 +56,9 @@ type Change struct {
 // New returns a shard before its first entry.
 func New() *Shard {
 	return &Shard{
-		Owned: new(Places), Handovers: map[store.Shard]*Places{},
+		Owned: new(Places), Handovers: map[wire.Shard]*Places{},
 		Rows: map[string]store.Row{}, Requests: map[RequestID]*Request{}, Locks: map[string]Lock{},
-		Decisions: map[DecisionID]Decision{}, SplitSnapshots: map[store.Shard]SplitSnapshot{}, expiring: map[string]bool{},
+		Decisions: map[DecisionID]Decision{}, SplitSnapshots: map[wire.Shard]SplitSnapshot{}, expiring: map[string]bool{},
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // SplitSnapshot is what a split hands to a new shard.
@@ -15,7 +16,7 @@ type SplitSnapshot struct {
 }
 
 // MovedTo returns the shard that got a place from this one; 0 if there is none.
-func (s *Shard) MovedTo(place int) store.Shard {
+func (s *Shard) MovedTo(place int) wire.Shard {
 	for shard, places := range s.Handovers {
 		if places[place] {
 			return shard
@@ -83,7 +84,7 @@ func (s *Shard) dropForeign() {
 	}
 }
 
-func (s *Shard) releasePart(shard store.Shard) store.Code {
+func (s *Shard) releasePart(shard wire.Shard) store.Code {
 	if s.Handovers[shard] == nil {
 		return store.SplitRefused
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -19,23 +20,23 @@ type Table struct {
 	Epoch   store.Epoch
 	Version uint64  // counts the commands that changed the table
 	Owners  []uint8 // shards by place; replaced as a whole
-	Members map[store.Shard][]store.Member
-	Splits  map[store.Shard]store.Split // by new shard; also finished ones
-	Nodes   map[string]store.Node       // by name
-	Removed []string                    // disks of removed nodes
-	Tokens  map[string]store.Token      // by name
+	Members map[wire.Shard][]store.Member
+	Splits  map[wire.Shard]store.Split // by new shard; also finished ones
+	Nodes   map[string]store.Node      // by name
+	Removed []string                   // disks of removed nodes
+	Tokens  map[string]store.Token     // by name
 
 	Settings     store.Settings
-	ReadReplicas map[store.Shard][]store.Member // of shards that have any
+	ReadReplicas map[wire.Shard][]store.Member // of shards that have any
 
-	shardCount store.Shard // with planned ones
+	shardCount wire.Shard // with planned ones
 }
 
 func newTable(id *store.Identity) *Table {
 	t := &Table{
-		Epoch: 1, Version: 1, shardCount: store.Shard(id.ShardCount), Owners: make([]uint8, placeCount), Members: map[store.Shard][]store.Member{},
-		Splits: map[store.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
-		Settings: store.Settings{Replicas: 3, AutoSplit: true}, ReadReplicas: map[store.Shard][]store.Member{},
+		Epoch: 1, Version: 1, shardCount: wire.Shard(id.ShardCount), Owners: make([]uint8, placeCount), Members: map[wire.Shard][]store.Member{},
+		Splits: map[wire.Shard]store.Split{}, Nodes: map[string]store.Node{}, Tokens: map[string]store.Token{},
+		Settings: store.Settings{Replicas: 3, AutoSplit: true}, ReadReplicas: map[wire.Shard][]store.Member{},
 	}
 	for place := range t.Owners {
 		t.Owners[place] = uint8(firstOwner(id, place))
@@ -101,7 +102,7 @@ func (t *Table) changeSettings(change *store.SettingsChange) {
 	}
 }
 
-func (t *Table) registerShard(shard store.Shard, members []store.Member) store.Code {
+func (t *Table) registerShard(shard wire.Shard, members []store.Member) store.Code {
 	if shard >= t.shardCount {
 		return store.IdentityMismatch
 	}
@@ -109,7 +110,7 @@ func (t *Table) registerShard(shard store.Shard, members []store.Member) store.C
 	return store.OK
 }
 
-func (t *Table) registerReadReplicas(shard store.Shard, members []store.Member) store.Code {
+func (t *Table) registerReadReplicas(shard wire.Shard, members []store.Member) store.Code {
 	if shard >= t.shardCount {
 		return store.IdentityMismatch
 	}
@@ -122,7 +123,7 @@ func (t *Table) registerReadReplicas(shard store.Shard, members []store.Member) 
 // planSplit gives out the next shard number and epoch. The parent must own the places, keep at
 // least one, and take part in no unfinished split.
 func (t *Table) planSplit(split store.Split) store.Result {
-	owned := placesWhere(func(place int) bool { return store.Shard(t.Owners[place]) == split.Parent })
+	owned := placesWhere(func(place int) bool { return wire.Shard(t.Owners[place]) == split.Parent })
 	isRefused := t.shardCount == maxShards || !PlacesIn(split.Places).mayLeave(owned)
 	for _, other := range t.Splits {
 		isRefused = isRefused || other.State != store.SplitDone && (other.Parent == split.Parent || other.NewShard == split.Parent)
@@ -148,7 +149,7 @@ func (t *Table) planAutomaticSplit(split store.Split) store.Result {
 }
 
 // advanceSplit goes at most one step forward, and never back.
-func (t *Table) advanceSplit(shard store.Shard, state store.SplitState) store.Code {
+func (t *Table) advanceSplit(shard wire.Shard, state store.SplitState) store.Code {
 	split, isPlanned := t.Splits[shard]
 	if !isPlanned || state > split.State+1 {
 		return store.SplitRefused

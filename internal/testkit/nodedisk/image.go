@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Names of a node's files, in its data directory.
@@ -35,7 +37,7 @@ type Image struct {
 // Identity is identity.json.
 type Identity struct {
 	Cluster string            `json:"cluster"`
-	Shard   uint32            `json:"shard"`
+	Shard   wire.Shard        `json:"shard"`
 	Node    string            `json:"node"`
 	Disk    string            `json:"disk"`
 	Peers   map[string]string `json:"peers"`

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // recordName is the file with a node's record, in its data directory. The replicas are in
@@ -24,14 +26,14 @@ type Node struct {
 
 // Replica is one that a node has made. Removed: it has been deleted since, and is never made again.
 type Replica struct {
-	Shard   uint32 `json:"shard"`
-	ID      string `json:"id"`
-	Removed bool   `json:"removed"`
+	Shard   wire.Shard `json:"shard"`
+	ID      string     `json:"id"`
+	Removed bool       `json:"removed"`
 }
 
 // IsRemoved reports whether all replicas of a shard that the node has made are removed. Its
 // directory may still have some of their files.
-func (n *Node) IsRemoved(shard uint32) bool {
+func (n *Node) IsRemoved(shard wire.Shard) bool {
 	if n == nil {
 		return false
 	}
@@ -50,7 +52,7 @@ func (n *Node) IsRemoved(shard uint32) bool {
 
 // ReplicaDirectory is the name of the directory of a shard's replica in the data directory of its
 // node.
-func ReplicaDirectory(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
+func ReplicaDirectory(shard wire.Shard) string { return fmt.Sprintf("shard-%d", shard) }
 
 // ReadNode decodes the record in the data directory of a node. It returns nil if there is none yet,
 // and a *Corrupt if it cannot be read.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // A story has only a few circumstances. The time axis has all others.
@@ -94,7 +95,7 @@ func (r *Run) downAt(node string, at int64) *Period {
 }
 
 // leadersSoFar returns the leaders that a shard has had, by term.
-func (r *Run) leadersSoFar(shard uint32, at int64) (list []Period) {
+func (r *Run) leadersSoFar(shard wire.Shard, at int64) (list []Period) {
 	for _, p := range r.Periods {
 		if p.State == Leader && p.Shard == shard && p.From <= at {
 			list = append(list, p)

@@ -1,6 +1,10 @@
 package traceviewer
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/wire"
+)
 
 // Kind says what a request asks for. A reply has the kind of its request.
 type Kind uint8
@@ -22,7 +26,7 @@ const (
 type Message struct {
 	Kind        Kind
 	Reply, Yes  bool
-	Shard       uint32
+	Shard       wire.Shard
 	From, To    string
 	Term        uint64
 	First, Last uint64 // log entries

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // quote shortens keys and values, which may have megabytes.
@@ -77,7 +78,7 @@ func (r *Run) aboutReply(e Evidence) string {
 		return ""
 	}
 	var facts []string
-	leaders := r.leadersSoFar(o.Receipt.Shard, o.Call)
+	leaders := r.leadersSoFar(wire.Shard(o.Receipt.Shard), o.Call)
 	if i := slices.IndexFunc(leaders, func(p Period) bool { return p.Node == o.Node && p.Term > 0 && p.covers(o.Call) }); i >= 0 {
 		if newest := leaders[len(leaders)-1]; newest.Term > leaders[i].Term {
 			facts = append(facts, fmt.Sprintf("When the request began, %s still acted as leader of term %d, but %s had been elected in term %d.", o.Node, leaders[i].Term, newest.Node, newest.Term))
@@ -97,6 +98,6 @@ func (r *Run) aboutReply(e Evidence) string {
 func (r *Run) answeredAlone(o *lin.Operation) bool {
 	return len(r.Messages) > 0 && !slices.ContainsFunc(r.Messages, func(m *Message) bool {
 		confirms := m.Kind == Confirm || m.Kind == ReadIndex || m.Kind == Entries && isWrite(o)
-		return confirms && m.Yes && m.To == o.Node && m.Shard == o.Receipt.Shard && o.Call <= m.Arrived && m.Arrived <= o.Return
+		return confirms && m.Yes && m.To == o.Node && m.Shard == wire.Shard(o.Receipt.Shard) && o.Call <= m.Arrived && m.Arrived <= o.Return
 	})
 }

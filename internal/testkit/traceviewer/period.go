@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // State says what is the case during a period.
@@ -20,10 +22,10 @@ const (
 
 // Subject is what a period is about.
 type Subject struct {
-	State State  `json:"state"`
-	Node  string `json:"node"`  // of a Fault: the names of all its nodes, or ""
-	Peer  string `json:"peer"`  // of a Cut
-	Shard uint32 `json:"shard"` // of a Leader
+	State State      `json:"state"`
+	Node  string     `json:"node"`  // of a Fault: the names of all its nodes, or ""
+	Peer  string     `json:"peer"`  // of a Cut
+	Shard wire.Shard `json:"shard"` // of a Leader
 }
 
 // Period is a state that lasts for some time.

@@ -8,17 +8,18 @@ import (
 	"unicode"
 
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // story is a failure with the few events that lead up to it.
 type story struct {
-	Check    string  `json:"check"`
-	Headline string  `json:"headline"`
-	Rule     string  `json:"rule"`
-	Detail   string  `json:"detail"`
-	At       int64   `json:"at"`
-	Shard    *uint32 `json:"shard"`
-	Steps    []step  `json:"steps"` // by time; the last one is the failure
+	Check    string      `json:"check"`
+	Headline string      `json:"headline"`
+	Rule     string      `json:"rule"`
+	Detail   string      `json:"detail"`
+	At       int64       `json:"at"`
+	Shard    *wire.Shard `json:"shard"`
+	Steps    []step      `json:"steps"` // by time; the last one is the failure
 }
 
 // step is a marked event.
@@ -80,7 +81,7 @@ func (r *Run) story(f Failure) story {
 	}
 	if o := f.Reply; o != nil {
 		if o.Receipt != nil {
-			s.Shard = &o.Receipt.Shard
+			s.Shard = new(wire.Shard(o.Receipt.Shard))
 		}
 		s.Steps = append(s.Steps, r.stepsBeforeReply(f.Evidence)...)
 		last = replyStep(o, violation)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // File is the name of the trace viewer in the directory of a run.
@@ -51,7 +52,7 @@ type Failure struct {
 // Evidence is what a check knows about a failure. Each field may be empty.
 type Evidence struct {
 	Summary  string // one plain sentence
-	Shard    *uint32
+	Shard    *wire.Shard
 	Messages []*Message
 	Reply    *lin.Operation  // the reply that is wrong
 	Earlier  []lin.Operation // what it contradicts

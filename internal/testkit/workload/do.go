@@ -174,7 +174,7 @@ func recordOutcome(o *lin.Operation, receipt client.Receipt, err error) {
 	}
 	o.Node = receipt.Node
 	if receipt.Node != "" {
-		o.Receipt = &lin.Receipt{Shard: receipt.Shard, Epoch: receipt.Epoch, Term: receipt.Term, Index: receipt.Index, Consistency: receipt.Consistency}
+		o.Receipt = &lin.Receipt{Shard: uint32(receipt.Shard), Epoch: receipt.Epoch, Term: receipt.Term, Index: receipt.Index, Consistency: receipt.Consistency}
 	}
 }
 

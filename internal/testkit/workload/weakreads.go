@@ -23,7 +23,7 @@ type keyLog struct {
 // position is a log entry. Shards that hold a key one after the other have ascending numbers: a
 // split gives the new shard the next number. So positions of one key can be compared.
 type position struct {
-	shard uint32
+	shard wire.Shard
 	index uint64
 }
 
@@ -86,7 +86,7 @@ func keyLogs(all []lin.Commit) map[string]*keyLog {
 			l.writes[c.Input.IdempotencyKey] = len(l.states)
 		}
 		l.place[state] = append(l.place[state], len(l.states))
-		l.states, l.at = append(l.states, state), append(l.at, position{c.Shard, c.Index})
+		l.states, l.at = append(l.states, state), append(l.at, position{wire.Shard(c.Shard), c.Index})
 	}
 	return logs
 }
@@ -109,25 +109,25 @@ func weakReads(logs map[string]*keyLog, ops []lin.Operation) (failures []Violati
 
 // sessionFloors returns, for each read in a session, the highest log index of each shard in earlier
 // replies to the same client. The read must not show anything older.
-func sessionFloors(ops []lin.Operation) map[*lin.Operation]map[uint32]uint64 {
+func sessionFloors(ops []lin.Operation) map[*lin.Operation]map[wire.Shard]uint64 {
 	byClient := map[int][]*lin.Operation{}
 	for i := range ops {
 		if o := &ops[i]; HasSession(o.Client) {
 			byClient[o.Client] = append(byClient[o.Client], o)
 		}
 	}
-	floors := map[*lin.Operation]map[uint32]uint64{}
+	floors := map[*lin.Operation]map[wire.Shard]uint64{}
 	for _, list := range byClient {
 		slices.SortStableFunc(list, func(a, b *lin.Operation) int { return cmp.Compare(a.Call, b.Call) })
-		told := map[uint32]uint64{} // a client has only one operation at a time, so all earlier ones have returned
+		told := map[wire.Shard]uint64{} // a client has only one operation at a time, so all earlier ones have returned
 		for _, o := range list {
 			if o.Receipt == nil {
 				continue // no reply, so it shows no index
 			}
 			floors[o] = told
-			if o.Receipt.Index > told[o.Receipt.Shard] {
+			if o.Receipt.Index > told[wire.Shard(o.Receipt.Shard)] {
 				told = maps.Clone(told)
-				told[o.Receipt.Shard] = o.Receipt.Index
+				told[wire.Shard(o.Receipt.Shard)] = o.Receipt.Index
 			}
 		}
 	}
@@ -138,7 +138,7 @@ func sessionFloors(ops []lin.Operation) map[*lin.Operation]map[uint32]uint64 {
 // request on the network.
 const Slack = MaxStale / 8
 
-func (l *keyLog) check(ops []*lin.Operation, floors map[*lin.Operation]map[uint32]uint64) (failures []Violation) {
+func (l *keyLog) check(ops []*lin.Operation, floors map[*lin.Operation]map[wire.Shard]uint64) (failures []Violation) {
 	for _, o := range ops {
 		if !canCheck(o) {
 			continue
@@ -152,12 +152,12 @@ func (l *keyLog) check(ops []*lin.Operation, floors map[*lin.Operation]map[uint3
 			failures = append(failures, Violation{"stale reads", fmt.Sprintf("%s: it never was so, or not with revision %d", o, o.Output.Revision), o.Return})
 			continue
 		}
-		if r := o.Receipt; r != nil && r.Index > 0 && !slices.Contains(places, l.stateAt(position{r.Shard, r.Index})) {
+		if r := o.Receipt; r != nil && r.Index > 0 && !slices.Contains(places, l.stateAt(position{wire.Shard(r.Shard), r.Index})) {
 			failures = append(failures, Violation{"stale reads", fmt.Sprintf("%s: it was so at another time, not at index %d, at which %s says it was", o, r.Index, o.Node), o.Return})
 			continue
 		}
 		newest := places[len(places)-1]
-		if floor := l.floor(o, floors[o]); newest < l.stateAt(floor) || o.Receipt != nil && (position{o.Receipt.Shard, o.Receipt.Index}).compare(floor) < 0 {
+		if floor := l.floor(o, floors[o]); newest < l.stateAt(floor) || o.Receipt != nil && (position{wire.Shard(o.Receipt.Shard), o.Receipt.Index}).compare(floor) < 0 {
 			failures = append(failures, Violation{"session reads", fmt.Sprintf("%s: of a time before index %d of shard %d, which this client had been told of", o, floor.index, floor.shard), o.Return})
 		}
 		// The read must show at least the state when its bound began, which includes all writes
@@ -171,9 +171,9 @@ func (l *keyLog) check(ops []*lin.Operation, floors map[*lin.Operation]map[uint3
 
 // floor returns the newest position in the history of this key that a client was told of before a
 // read. Other shards than that of the reply count if they have ever changed the key.
-func (l *keyLog) floor(read *lin.Operation, told map[uint32]uint64) (newest position) {
+func (l *keyLog) floor(read *lin.Operation, told map[wire.Shard]uint64) (newest position) {
 	for shard, index := range told {
-		holds := read.Receipt != nil && read.Receipt.Shard == shard || slices.ContainsFunc(l.at[1:], func(p position) bool { return p.shard == shard })
+		holds := read.Receipt != nil && read.Receipt.Shard == uint32(shard) || slices.ContainsFunc(l.at[1:], func(p position) bool { return p.shard == shard })
 		if p := (position{shard, index}); holds && p.compare(newest) > 0 {
 			newest = p
 		}

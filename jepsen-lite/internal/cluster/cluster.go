@@ -187,10 +187,10 @@ func (c *Cluster) Peers() string {
 func (c *Cluster) Token() string { return c.token }
 
 // Shards returns the number of shards.
-func (c *Cluster) Shards() uint32 { return uint32(c.opt.Shards) }
+func (c *Cluster) Shards() wire.Shard { return wire.Shard(c.opt.Shards) }
 
 // Replicas returns the nodes that have a replica of the shard. It asks the nodes that run.
-func (c *Cluster) Replicas(ctx context.Context, shard uint32) ([]*Node, error) {
+func (c *Cluster) Replicas(ctx context.Context, shard wire.Shard) ([]*Node, error) {
 	var errs []error
 	for _, n := range c.Nodes {
 		if !n.Answers() {
@@ -298,12 +298,12 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 }
 
 // Leader waits until exactly one of the running, unpaused nodes reports that it leads the shard.
-func (c *Cluster) Leader(ctx context.Context, shard uint32) (*Node, error) {
+func (c *Cluster) Leader(ctx context.Context, shard wire.Shard) (*Node, error) {
 	return c.LeaderAmong(ctx, shard, c.Nodes)
 }
 
 // LeaderAmong is like Leader, but asks only the given nodes. The others may believe anything.
-func (c *Cluster) LeaderAmong(ctx context.Context, shard uint32, nodes []*Node) (*Node, error) {
+func (c *Cluster) LeaderAmong(ctx context.Context, shard wire.Shard, nodes []*Node) (*Node, error) {
 	var leader *Node
 	err := WaitFor(ctx, fmt.Sprintf("a leader of shard %d", shard), func(ctx context.Context) error {
 		leader = nil

@@ -22,7 +22,7 @@ func (c *Cluster) Add() (*Node, error) {
 }
 
 // Split starts the split of a shard. by may be "".
-func (n *Node) Split(ctx context.Context, shard uint32, by wire.SplitBy) (split wire.SplitReply, err error) {
+func (n *Node) Split(ctx context.Context, shard wire.Shard, by wire.SplitBy) (split wire.SplitReply, err error) {
 	path := fmt.Sprintf("/v1/cluster/shards/%d/split", shard)
 	if by != "" {
 		path += "?by=" + string(by)
@@ -47,7 +47,7 @@ func (n *Node) Remove(ctx context.Context, other string) error {
 }
 
 // TransferLeader asks the cluster to make this node the leader of a shard.
-func (n *Node) TransferLeader(ctx context.Context, shard uint32) error {
+func (n *Node) TransferLeader(ctx context.Context, shard wire.Shard) error {
 	body, err := json.Marshal(wire.TransferRequest{To: n.Name})
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func wholeShard(s wire.ShardStatus, replicas int) error {
 
 // SnapshotsRestored returns how many snapshots the node's replica of a shard has loaded since it
 // was opened.
-func (n *Node) SnapshotsRestored(ctx context.Context, shard uint32) (int, error) {
+func (n *Node) SnapshotsRestored(ctx context.Context, shard wire.Shard) (int, error) {
 	reply, err := n.Do(ctx, http.MethodGet, "/metrics", nil)
 	if err != nil {
 		return 0, err

@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // HAProxy is a real HAProxy with the project's configuration, in front of a cluster.
@@ -165,7 +166,7 @@ func (h *HAProxy) WaitUp(ctx context.Context, shards uint32, n int) error {
 			}
 		}
 		for shard := range shards {
-			if leader, err := h.Leader(ctx, shard); err != nil || leader == "" {
+			if leader, err := h.Leader(ctx, wire.Shard(shard)); err != nil || leader == "" {
 				return errors.Join(err, fmt.Errorf("no leader of shard %d", shard))
 			}
 		}
@@ -175,7 +176,7 @@ func (h *HAProxy) WaitUp(ctx context.Context, shards uint32, n int) error {
 
 // Leader returns the node to which HAProxy sends a shard's writes, or "" if it knows no leader that
 // is up.
-func (h *HAProxy) Leader(ctx context.Context, shard uint32) (string, error) {
+func (h *HAProxy) Leader(ctx context.Context, shard wire.Shard) (string, error) {
 	reply, err := h.Command(ctx, fmt.Sprintf("get map %s s%d/leader", SlotMap, shard), "")
 	if err != nil {
 		return "", err

@@ -121,7 +121,7 @@ func (n *Node) Get(ctx context.Context, key string) (*Reply, error) {
 }
 
 // Leads returns nil if the node says that it leads the shard, else the reason.
-func (n *Node) Leads(ctx context.Context, shard uint32) error {
+func (n *Node) Leads(ctx context.Context, shard wire.Shard) error {
 	return n.Health(ctx, fmt.Sprintf("leader?shard=%d", shard))
 }
 
@@ -167,7 +167,7 @@ func (n *Node) ClusterStatus(ctx context.Context) (status wire.ClusterStatus, er
 }
 
 // Status returns what the node reports of its replica of the shard.
-func (n *Node) Status(ctx context.Context, shard uint32) (wire.NodeStatus, error) {
+func (n *Node) Status(ctx context.Context, shard wire.Shard) (wire.NodeStatus, error) {
 	status, err := n.ClusterStatus(ctx)
 	if err != nil {
 		return wire.NodeStatus{}, err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // at is a number of milliseconds on the clock of a history.
@@ -40,9 +41,9 @@ func TestLongestPauseIsOfOneSlot(t *testing.T) {
 }
 
 func TestHandoverEndsWithTheFirstWriteOfANewShard(t *testing.T) {
-	in := func(shard uint32, key string, back int64) lin.Operation {
+	in := func(shard wire.Shard, key string, back int64) lin.Operation {
 		o := write(key, 0, back)
-		o.Receipt = &lin.Receipt{Shard: shard}
+		o.Receipt = &lin.Receipt{Shard: uint32(shard)}
 		return o
 	}
 	history := []lin.Operation{

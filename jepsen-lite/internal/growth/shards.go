@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/trial"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 const manyShards = 12
@@ -166,7 +167,7 @@ func splitShards(ctx context.Context, r *run) error {
 // splitAll splits each shard, and waits until all new ones are complete.
 func splitAll(ctx context.Context, n *cluster.Node, shards int) error {
 	for shard := range shards {
-		if _, err := n.Split(ctx, uint32(shard), ""); err != nil {
+		if _, err := n.Split(ctx, wire.Shard(shard), ""); err != nil {
 			return err
 		}
 	}

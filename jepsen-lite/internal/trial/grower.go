@@ -29,7 +29,7 @@ const replicasOfShard = 3
 func (g grower) Split(ctx context.Context, shard int) (proof string, err error) {
 	by := []wire.SplitBy{wire.BySize, wire.ByLoad, ""}[shard%3]
 	return proof, g.atAny(ctx, fmt.Sprintf("shard %d to be split", shard), func(ctx context.Context, n *cluster.Node) error {
-		split, err := n.Split(ctx, uint32(shard), by)
+		split, err := n.Split(ctx, wire.Shard(shard), by)
 		by = ""
 		proof = fmt.Sprintf("shard %d hands %v to the new shard %d", shard, split.Slots, split.NewShard)
 		return err
@@ -219,7 +219,7 @@ func (g containerGrower) probeShards(ctx context.Context, status wire.ClusterSta
 }
 
 // keyOfShard tries keys until one belongs to the shard, which may have few buckets of one slot.
-func keyOfShard(table *wire.Table, shard uint32) (key string, found bool) {
+func keyOfShard(table *wire.Table, shard wire.Shard) (key string, found bool) {
 	for n := 0; table.HasKeys(shard); n++ {
 		key = fmt.Sprint("route", n/256) + string([]byte{byte(n)})
 		if owner, _ := wire.ShardOf(table, key); owner == shard {

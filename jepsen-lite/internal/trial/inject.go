@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // InjectedFault is the result of one planned fault.
@@ -36,11 +37,11 @@ type InjectedFault struct {
 }
 
 // shards returns the shards whose outage is measured. Empty means all.
-func (s *InjectedFault) shards() []uint32 {
+func (s *InjectedFault) shards() []wire.Shard {
 	if s.Shard < 0 {
 		return nil
 	}
-	return []uint32{uint32(s.Shard)}
+	return []wire.Shard{wire.Shard(s.Shard)}
 }
 
 // injector carries out a schedule.

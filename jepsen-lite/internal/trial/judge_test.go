@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
+	"github.com/kvorum/kvorum/wire"
 )
 
 func TestVerdictOfEachResult(t *testing.T) {
@@ -40,7 +41,7 @@ func TestVerdictOfEachResult(t *testing.T) {
 		config := Config{Time: 10 * time.Second, Shards: 2, Schedule: nemesis.Schedule{Faults: make([]nemesis.PlannedFault, 1)}}
 		r := newResult(config)
 		r.Report.Verdict, r.Writes, r.faults, r.Findings, r.Interrupted = c.history, c.writes, c.faults, c.findings, c.interrupted
-		r.reads, r.Set.Changes, r.written = 50, 50, map[uint32]int{0: c.writes - 25, 1: 25}
+		r.reads, r.Set.Changes, r.written = 50, 50, map[wire.Shard]int{0: c.writes - 25, 1: 25}
 		r.Applications = allSucceeded()
 		r.judge(config)
 		if doubts := strings.Join(r.Doubts, "; "); r.Verdict != c.want || !strings.Contains(doubts, c.doubt) || (c.doubt == "") != (doubts == "") {
@@ -64,7 +65,7 @@ func TestTooFewOperationsProveNothing(t *testing.T) {
 		"silent watchers":   {50, 25, 50, 0, "the watchers of the set saw only 0 changes"},
 	} {
 		r := newResult(config)
-		r.Writes, r.reads, r.written = c.writes, c.reads, map[uint32]int{0: 25, 1: c.inSecond}
+		r.Writes, r.reads, r.written = c.writes, c.reads, map[wire.Shard]int{0: 25, 1: c.inSecond}
 		r.Set.Changes, r.Applications = c.changes, allSucceeded()
 		if got := strings.Join(r.tooLittle(config), "; "); !strings.HasPrefix(got, c.want) || (c.want == "") != (got == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
@@ -168,8 +169,8 @@ func TestLostAndRepeatedAppendsAreFound(t *testing.T) {
 }
 
 func TestLongestWithoutService(t *testing.T) {
-	at := func(shard uint32, seconds float64, kind lin.Kind) lin.Operation {
-		return lin.Operation{Kind: kind, Outcome: lin.Applied, Return: int64(seconds * 1e9), Receipt: &lin.Receipt{Shard: shard}}
+	at := func(shard wire.Shard, seconds float64, kind lin.Kind) lin.Operation {
+		return lin.Operation{Kind: kind, Outcome: lin.Applied, Return: int64(seconds * 1e9), Receipt: &lin.Receipt{Shard: uint32(shard)}}
 	}
 	s := services([]lin.Operation{
 		at(0, 1, lin.Put), at(0, 2, lin.Put), at(0, 5, lin.Put), at(0, 9, lin.Put), at(1, 1, lin.CAS), at(1, 3, lin.Put), at(1, 6, lin.Delete), at(1, 9.5, lin.Put),

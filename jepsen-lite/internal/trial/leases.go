@@ -6,6 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // leases implements nemesis.Leases for processes.
@@ -19,23 +20,23 @@ func (l leases) Extend(node string) {
 func (l leases) Transfer(ctx context.Context, node string, shard int) error {
 	n := l.cluster.Node(node)
 	return cluster.WaitFor(ctx, node+" to lead", func(ctx context.Context) error {
-		if n.Leads(ctx, uint32(shard)) == nil {
+		if n.Leads(ctx, wire.Shard(shard)) == nil {
 			return nil
 		}
-		if err := n.TransferLeader(ctx, uint32(shard)); err != nil {
+		if err := n.TransferLeader(ctx, wire.Shard(shard)); err != nil {
 			return err
 		}
-		return n.Leads(ctx, uint32(shard))
+		return n.Leads(ctx, wire.Shard(shard))
 	})
 }
 
 func (l leases) Successor(ctx context.Context, node string, shard int) (string, error) {
 	old := l.cluster.Node(node)
-	next, err := l.cluster.LeaderAmong(ctx, uint32(shard), l.cluster.Others(old))
+	next, err := l.cluster.LeaderAmong(ctx, wire.Shard(shard), l.cluster.Others(old))
 	if err != nil {
 		return "", leaderError(err)
 	}
-	if err := old.Leads(ctx, uint32(shard)); err != nil {
+	if err := old.Leads(ctx, wire.Shard(shard)); err != nil {
 		return "", fmt.Errorf("%w: %w", nemesis.ErrNoProof, err)
 	}
 	return next.Name, nil

@@ -23,7 +23,7 @@ import (
 // replicaState is the state that a replica reported at the end of the trial.
 type replicaState struct {
 	node    string
-	shard   uint32
+	shard   wire.Shard
 	applied uint64
 	digest  string
 }
@@ -76,8 +76,8 @@ func (p *processes) order(all []replicaState) order {
 // snapshot has replaced the beginning of the log, the order is incomplete and cannot be used.
 func readOrder(all []replicaState, directories map[string]string) (o order) {
 	o.commits, o.findings = []lin.Commit{}, differentStates(all)
-	parts := map[uint32]*commitlog.SplitSnapshot{} // of shards that splits have made
-	for _, shard := range shardsOf(all) {          // in order: a new shard has a higher number than its parent
+	parts := map[wire.Shard]*commitlog.SplitSnapshot{} // of shards that splits have made
+	for _, shard := range shardsOf(all) {              // in order: a new shard has a higher number than its parent
 		replay, why := o.shard(shard, parts[shard], all, directories)
 		if why != "" {
 			return order{why: why, findings: o.findings}
@@ -97,7 +97,7 @@ func readOrder(all []replicaState, directories map[string]string) (o order) {
 }
 
 // shardsOf returns the shards that have replicas, sorted.
-func shardsOf(all []replicaState) (shards []uint32) {
+func shardsOf(all []replicaState) (shards []wire.Shard) {
 	for _, s := range all {
 		shards = append(shards, s.shard)
 	}
@@ -119,7 +119,7 @@ func differentStates(all []replicaState) (findings []string) {
 }
 
 // shard replays the log of one shard. part is its first state; nil if no split has made it.
-func (o *order) shard(shard uint32, part *commitlog.SplitSnapshot, all []replicaState, directories map[string]string) (*commitlog.Replay, string) {
+func (o *order) shard(shard wire.Shard, part *commitlog.SplitSnapshot, all []replicaState, directories map[string]string) (*commitlog.Replay, string) {
 	var disks []disk
 	for _, s := range all {
 		if s.shard != shard {

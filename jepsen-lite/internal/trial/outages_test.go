@@ -9,11 +9,12 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // put returns a write of a client that a shard acknowledged after the given time.
-func put(client int, shard uint32, seconds float64) lin.Operation {
-	return lin.Operation{Client: client, Kind: lin.Put, Outcome: lin.Applied, Return: int64(seconds * 1e9), Receipt: &lin.Receipt{Shard: shard}}
+func put(client int, shard wire.Shard, seconds float64) lin.Operation {
+	return lin.Operation{Client: client, Kind: lin.Put, Outcome: lin.Applied, Return: int64(seconds * 1e9), Receipt: &lin.Receipt{Shard: uint32(shard)}}
 }
 
 func injected(name string, role nemesis.Role, shard int, from, to float64) InjectedFault {

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/faultfs"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // processes is a cluster of real processes on this host.
@@ -93,7 +94,7 @@ func (p *processes) start(ctx context.Context) error {
 	if err := errors.Join(p.haproxy.FrontProcess.Start(), p.router.FrontProcess.Start()); err != nil {
 		return err
 	}
-	return errors.Join(p.target.Router.Ready(ctx), p.haproxy.WaitUp(ctx, p.Shards(), len(p.Nodes)))
+	return errors.Join(p.target.Router.Ready(ctx), p.haproxy.WaitUp(ctx, uint32(p.Shards()), len(p.Nodes)))
 }
 
 // repair heals everything that a nemesis may have left broken, and waits until all parts serve.
@@ -190,21 +191,21 @@ func (p *processes) newTarget() *nemesis.Target {
 		t.Nodes, t.Zones[n.Name] = append(t.Nodes, node{n}), n.Zone
 	}
 	t.Replicas = func(ctx context.Context, shard int) (nodes []nemesis.Node, err error) {
-		replicas, err := p.Replicas(ctx, uint32(shard))
+		replicas, err := p.Replicas(ctx, wire.Shard(shard))
 		for _, n := range replicas {
 			nodes = append(nodes, node{n})
 		}
 		return nodes, err
 	}
 	t.TransferLeader = func(ctx context.Context, shard int) error {
-		n, err := p.Leader(ctx, uint32(shard))
+		n, err := p.Leader(ctx, wire.Shard(shard))
 		if err == nil {
 			_, err = n.Do(ctx, "POST", fmt.Sprintf("/v1/cluster/shards/%d/transfer-leader", shard), nil)
 		}
 		return err
 	}
 	t.Leader = func(ctx context.Context, shard int) (nemesis.Node, error) {
-		n, err := p.Leader(ctx, uint32(shard))
+		n, err := p.Leader(ctx, wire.Shard(shard))
 		return node{n}, leaderError(err)
 	}
 	if p.haproxy != nil {

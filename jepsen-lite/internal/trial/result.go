@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Verdict is the overall result of a trial.
@@ -79,8 +80,8 @@ type Result struct {
 
 	unfinished []string // steps that a deadline or an interrupt has ended
 
-	reads   int            // linearizable ones that were answered
-	written map[uint32]int // writes acknowledged, by shard
+	reads   int                // linearizable ones that were answered
+	written map[wire.Shard]int // writes acknowledged, by shard
 
 	clock  func() int64 // the history's
 	faults []InjectedFault
@@ -188,7 +189,7 @@ func (r *Result) beforeRecovery(h lin.History) lin.History {
 
 // measure computes the numbers of the result.
 func (r *Result) measure(c Config, h lin.History, clients *clients) {
-	r.written = map[uint32]int{}
+	r.written = map[wire.Shard]int{}
 	r.Operations = map[lin.Outcome]int{lin.Applied: 0, lin.NotApplied: 0, lin.Unknown: 0}
 	for i := range h.Operations {
 		o := &h.Operations[i]
@@ -199,7 +200,7 @@ func (r *Result) measure(c Config, h lin.History, clients *clients) {
 		if _, probe := clients.probes[o.Client]; !probe && acknowledgedWrite(o) {
 			r.Writes++
 			if o.Receipt != nil {
-				r.written[o.Receipt.Shard]++
+				r.written[wire.Shard(o.Receipt.Shard)]++
 			}
 			if slices.Contains(clients.lists, o.Key) {
 				r.Appends++
@@ -279,7 +280,7 @@ func (r *Result) tooLittle(c Config) (doubts []string) {
 	if r.Writes < least {
 		doubts = append(doubts, fmt.Sprintf("only %d writes were acknowledged, fewer than %d prove too little", r.Writes, least))
 	}
-	for shard := range uint32(c.Shards) {
+	for shard := range wire.Shard(c.Shards) {
 		if n := r.written[shard]; n < least/c.Shards {
 			doubts = append(doubts, fmt.Sprintf("only %d writes were acknowledged in shard %d, fewer than %d prove too little", n, shard, least/c.Shards))
 		}

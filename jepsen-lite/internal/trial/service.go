@@ -6,20 +6,21 @@ import (
 	"time"
 
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Gap is a time in which a shard executed no writes.
 type Gap struct {
-	Seconds float64 `json:"seconds"`
-	Shard   uint32  `json:"shard"`
-	At      float64 `json:"at"` // seconds since the clients began
+	Seconds float64    `json:"seconds"`
+	Shard   wire.Shard `json:"shard"`
+	At      float64    `json:"at"` // seconds since the clients began
 }
 
 // service records for each shard when writes were acknowledged on one way to the cluster. Reads do
 // not count, because some work without a leader.
 type service struct {
 	from, to int64
-	writes   map[uint32][]int64
+	writes   map[wire.Shard][]int64
 }
 
 // services returns the acknowledged writes until the time to, for each way.
@@ -43,8 +44,8 @@ func services(operations []lin.Operation, c Config, clients *clients, to int64) 
 
 // newService returns a service without any write between from and to.
 func newService(shards int, from, to int64) *service {
-	s := &service{from: from, to: to, writes: map[uint32][]int64{}}
-	for shard := range uint32(shards) {
+	s := &service{from: from, to: to, writes: map[wire.Shard][]int64{}}
+	for shard := range wire.Shard(shards) {
 		s.writes[shard] = []int64{from, to}
 	}
 	return s
@@ -53,13 +54,13 @@ func newService(shards int, from, to int64) *service {
 // add records the operation if it is a write that was acknowledged in time.
 func (s *service) add(o *lin.Operation) {
 	if o.Receipt != nil && acknowledgedWrite(o) && o.Return >= s.from && o.Return <= s.to {
-		s.writes[o.Receipt.Shard] = append(s.writes[o.Receipt.Shard], o.Return)
+		s.writes[wire.Shard(o.Receipt.Shard)] = append(s.writes[wire.Shard(o.Receipt.Shard)], o.Return)
 	}
 }
 
 // longest returns the longest outage of the given shards that overlaps from..to. The part before
 // from does not count.
-func (s *service) longest(from, to int64, shards ...uint32) Gap {
+func (s *service) longest(from, to int64, shards ...wire.Shard) Gap {
 	var worst Gap
 	for shard, at := range s.writes {
 		if len(shards) > 0 && !slices.Contains(shards, shard) {

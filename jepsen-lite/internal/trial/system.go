@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Targets: how the cluster runs.
@@ -68,7 +69,7 @@ func newSystem(ctx context.Context, c Config) (system, error) {
 // leader that executed no write is not in the list.
 func leaders(operations []lin.Operation) []lin.Annotation {
 	type term struct {
-		shard uint32
+		shard wire.Shard
 		term  uint64
 	}
 	first := map[term]*lin.Operation{}
@@ -77,7 +78,7 @@ func leaders(operations []lin.Operation) []lin.Annotation {
 		if o.Receipt == nil || !acknowledgedWrite(o) {
 			continue
 		}
-		t := term{o.Receipt.Shard, o.Receipt.Term}
+		t := term{wire.Shard(o.Receipt.Shard), o.Receipt.Term}
 		if known := first[t]; known == nil || o.Return < known.Return {
 			first[t] = o
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 func (c *Config) fillDefaults() {
@@ -191,7 +192,7 @@ func waitUntilCaughtUp(ctx context.Context, c Config, p system) (states []replic
 // findLagging returns an error that names a replica that has executed less than another one of its
 // shard.
 func findLagging(all []replicaState) error {
-	furthest := map[uint32]replicaState{}
+	furthest := map[wire.Shard]replicaState{}
 	for _, s := range all {
 		if s.applied >= furthest[s.shard].applied {
 			furthest[s.shard] = s

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	lin "github.com/kvorum/kvorum/linearizability"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // viewer collects what was recorded, after the verdict.
@@ -59,7 +60,7 @@ func leaderPeriods(operations []lin.Operation) []traceviewer.Period {
 		if o.Receipt == nil || !acknowledgedWrite(o) {
 			continue
 		}
-		t := term{traceviewer.Subject{State: traceviewer.Leader, Node: o.Node, Shard: o.Receipt.Shard}, o.Receipt.Term}
+		t := term{traceviewer.Subject{State: traceviewer.Leader, Node: o.Node, Shard: wire.Shard(o.Receipt.Shard)}, o.Receipt.Term}
 		p, known := periods[t]
 		if !known {
 			p = traceviewer.Period{Subject: t.leader, Term: t.number, From: o.Return}

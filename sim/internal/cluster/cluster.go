@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/wire"
 	"github.com/zeebo/xxh3"
 )
 
@@ -70,7 +71,7 @@ func (cl *Cluster) attachTap() {
 	cl.Tap = tap.New(tap.Config{
 		Voters: firstVoters(cl.Schedule), Replicas: cl.Schedule.Replicas(), NonVoting: cl.Schedule.NonVoting, PeerPort: PeerPort,
 		Fail: cl.Journal.Fail, Message: cl.Events.message, Signal: cl.Events.signal,
-		Durable: func(shard uint32, id string) (nodedisk.Image, error) {
+		Durable: func(shard wire.Shard, id string) (nodedisk.Image, error) {
 			return Replica{Shard: int(shard), Node: nodes.Node(tap.NodeOf(id))}.Image()
 		},
 	})

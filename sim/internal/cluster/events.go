@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Events lets faults wait for what nodes do: disk accesses, system calls, log lines and messages.
@@ -68,7 +69,7 @@ func (ev *Events) Await(e *schedule.Event, do func(on *Node)) *Waiting {
 }
 
 // message is called for each Raft message when it is sent.
-func (ev *Events) message(what tap.Message, shard uint32, from, to string) {
+func (ev *Events) message(what tap.Message, shard wire.Shard, from, to string) {
 	if len(ev.waiting) == 0 {
 		return
 	}

@@ -121,7 +121,7 @@ func (h *History) reachedByRead(o *lin.Operation) {
 	if n == nil || o.Outcome != lin.Applied {
 		return
 	}
-	if leader := tap.NodeOf(h.tap.Leader(uint32(shard))); n.Up && n.Leads[shard] && leader != n.Name && leader != "" {
+	if leader := tap.NodeOf(h.tap.Leader(wire.Shard(shard))); n.Up && n.Leads[shard] && leader != n.Name && leader != "" {
 		h.journal.Reach("read at a deposed leader")
 	}
 	linearizable, atFollower := !o.Weak(), o.Receipt != nil && strings.HasSuffix(o.Receipt.Consistency, "; follower")

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Journal records what happens in a run: failures, probes, the log and the trace.
@@ -125,7 +126,7 @@ func (j *Journal) recordDown(n *Node, how string) {
 }
 
 func (j *Journal) recordLeader(n *Node, shard int, leads bool) {
-	j.record(traceviewer.Subject{State: traceviewer.Leader, Node: n.Name, Shard: uint32(shard)}, leads)
+	j.record(traceviewer.Subject{State: traceviewer.Leader, Node: n.Name, Shard: wire.Shard(shard)}, leads)
 }
 
 func (j *Journal) recordCrash(n *Node, power bool, loss disk.Loss) {

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // join is the value of --join: normally the addresses of the first nodes.
@@ -143,7 +144,7 @@ func (s *Supervisor) readLogLine(n *Node, line []byte) {
 	s.events.signal(tap.Signal{Text: steps.LogSignal + entry.Msg, Shard: shard, From: n.Name})
 	if entry.Shard != nil {
 		if strings.HasPrefix(entry.Msg, "deleted a replica") {
-			s.tap.Removed(uint32(*entry.Shard), entry.Replica)
+			s.tap.Removed(wire.Shard(*entry.Shard), entry.Replica)
 			s.journal.recordLeader(n, *entry.Shard, false)
 		}
 		s.readReplicaLog(n, *entry.Shard, entry.Msg)

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Topology knows the nodes, and where the replicas and leaders are.
@@ -115,20 +116,20 @@ func (t *Topology) WallClockErrors(from, to time.Time) (least, most time.Duratio
 // Image reads the part of the replica's directory that would survive a power loss now.
 func (r Replica) Image() (nodedisk.Image, error) {
 	files := r.Node.Disk.Durable()
-	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(uint32(r.Shard))), files[JournalPath])
+	return nodedisk.Read(nodedisk.Directory(files, DataDir+"/"+nodedisk.ReplicaDirectory(wire.Shard(r.Shard))), files[JournalPath])
 }
 
 // firstVoters returns the names of the nodes with the first replicas of each shard of a new
 // cluster. Later the cluster moves replicas by itself.
-func firstVoters(s *schedule.Schedule) map[uint32][]string {
+func firstVoters(s *schedule.Schedule) map[wire.Shard][]string {
 	var places []placement.Node
 	for i := range s.Nodes {
 		name := schedule.NodeName(i)
 		places = append(places, placement.Node{Name: name, Zone: s.ZoneOf(name), NonVoting: s.IsNonVoting(name), Capacity: s.Quota(name)})
 	}
-	voters := map[uint32][]string{}
+	voters := map[wire.Shard][]string{}
 	for shard, first := range placement.Create(places, s.Shards, s.Replicas()) {
-		voters[uint32(shard)] = first.Voters
+		voters[wire.Shard(shard)] = first.Voters
 	}
 	return voters
 }
@@ -143,11 +144,11 @@ type Replica struct {
 func (r Replica) String() string { return fmt.Sprintf("%s, shard %d", r.Node.Name, r.Shard) }
 
 // Voters returns the nodes whose replicas vote in the shard.
-func (t *Topology) Voters(shard int) []*Node { return t.NodesOf(t.tap.Voters(uint32(shard))) }
+func (t *Topology) Voters(shard int) []*Node { return t.NodesOf(t.tap.Voters(wire.Shard(shard))) }
 
 // ReadReplicas returns the non-voting nodes that have a replica of the shard.
 func (t *Topology) ReadReplicas(shard int) []*Node {
-	return slices.DeleteFunc(t.NodesOf(t.tap.Learners(uint32(shard))), func(n *Node) bool { return !t.schedule.IsNonVoting(n.Name) })
+	return slices.DeleteFunc(t.NodesOf(t.tap.Learners(wire.Shard(shard))), func(n *Node) bool { return !t.schedule.IsNonVoting(n.Name) })
 }
 
 // NodesOf returns the nodes of the replicas with these ids.

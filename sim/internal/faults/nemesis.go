@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/schedule"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Nemesis begins and ends the faults of the schedule.
@@ -180,7 +181,7 @@ func (x *Nemesis) replaceLost(core map[*cluster.Node]bool) {
 		}
 	}
 	for _, shard := range x.Topology.ShardNumbers() {
-		for _, ids := range x.Tap.PossibleVoters(uint32(shard)) {
+		for _, ids := range x.Tap.PossibleVoters(wire.Shard(shard)) {
 			voters := x.Topology.NodesOf(ids)
 			for _, n := range voters {
 				if !n.HasLostDisk() && !cluster.IsMajority(core, voters) {

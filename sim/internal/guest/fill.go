@@ -13,7 +13,7 @@ import (
 
 // fill adds so many bytes to a shard, or a few values more. An empty value shows whether a key
 // belongs to it. The keys have the prefix of the applications, so they are not in the history.
-func fill(ctx context.Context, cl *client.Client, shard uint32, bytes int) error {
+func fill(ctx context.Context, cl *client.Client, shard wire.Shard, bytes int) error {
 	const writers = 4
 	value := make([]byte, 4000) // fits into the smallest queue of a seed
 	var keys, added atomic.Int64

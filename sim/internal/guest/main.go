@@ -135,14 +135,14 @@ func administer(ctx context.Context, cl *client.Client, name, about string) (any
 	case "leader-zone":
 		return cl.ChangeSettings(ctx, wire.SettingsChange{LeaderZone: &about})
 	}
-	var number uint32
+	var number wire.Shard
 	if _, err := fmt.Sscan(about, &number); err != nil {
 		return nil, fmt.Errorf("action %q: %w", name, err)
 	}
 	_, rest, _ := strings.Cut(about, " ")
 	switch name {
 	case "replicas":
-		return cl.ChangeSettings(ctx, wire.SettingsChange{Replicas: &number})
+		return cl.ChangeSettings(ctx, wire.SettingsChange{Replicas: new(uint32(number))})
 	case "fill":
 		bytes, err := strconv.Atoi(rest)
 		if err != nil {

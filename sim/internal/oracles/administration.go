@@ -26,7 +26,7 @@ type action struct {
 	words        []string // see the flag -action of sim/internal/guest
 	outcome      wire.Outcome
 	began, ended time.Duration
-	newShard     uint32 // of an acknowledged split
+	newShard     wire.Shard // of an acknowledged split
 }
 
 // recordAction checks the reply of a client that has just been started with the command.
@@ -53,7 +53,7 @@ func (ad *administration) wrongReply(a *action, text json.RawMessage) string {
 	}
 	var reply struct {
 		wire.TransferReply
-		NewShard uint32            `json:"new_shard"`
+		NewShard wire.Shard        `json:"new_shard"`
 		Replicas map[string]uint64 `json:"replicas"`
 	}
 	if err := json.Unmarshal(text, &reply); err != nil {

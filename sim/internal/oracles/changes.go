@@ -22,7 +22,7 @@ const finishTime = 90 * time.Second
 // often, because each question takes CPU time.
 func (lv *liveness) eventually(oracle string, limit time.Duration, problem func() string) {
 	end := lv.Timeline.Now().Add(limit)
-	lv.seenCommits = map[uint32]uint64{}
+	lv.seenCommits = map[wire.Shard]uint64{}
 	for pause := 500 * time.Millisecond; !lv.Journal.Stopped; pause += pause / 4 {
 		why := problem()
 		if why == "" {
@@ -120,7 +120,7 @@ func (lv *liveness) usable(table wire.Table, nonVoting bool) (names []string) {
 func (lv *liveness) misplaced(table wire.Table) string {
 	usable := lv.usable(table, false)
 	for _, shard := range lv.Topology.ShardNumbers() {
-		voters := lv.Tap.Voters(uint32(shard))
+		voters := lv.Tap.Voters(wire.Shard(shard))
 		on := map[string]bool{}
 		for _, id := range voters {
 			on[tap.NodeOf(id)] = slices.Contains(usable, tap.NodeOf(id))
@@ -129,7 +129,7 @@ func (lv *liveness) misplaced(table wire.Table) string {
 			return fmt.Sprintf("shard %d has the voters %q, and should have %d of the nodes %q", shard, voters, want, usable)
 		}
 		for _, n := range lv.Topology.Alive() {
-			_, missing := n.Disk.Stat(cluster.DataDir + "/" + nodedisk.ReplicaDirectory(uint32(shard)))
+			_, missing := n.Disk.Stat(cluster.DataDir + "/" + nodedisk.ReplicaDirectory(wire.Shard(shard)))
 			has := missing == 0
 			if _, votes := on[n.Name]; has != (votes || slices.Contains(lv.Topology.ReadReplicas(shard), n)) {
 				return fmt.Sprintf("shard %d has the voters %q, and %s has a directory for it: %t", shard, voters, n.Name, has)

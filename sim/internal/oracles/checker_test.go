@@ -120,11 +120,11 @@ func TestRepliesAboutForeignSlotsAreReported(t *testing.T) {
 	logs := CommittedLogs{{Replay: parent}, {Replay: other}, {Replay: child}}
 	for _, c := range []struct {
 		kind  lin.Kind
-		shard uint32
+		shard wire.Shard
 		index uint64
 		good  bool
 	}{{lin.Get, 0, 9, true}, {lin.Get, 0, 10, false}, {lin.Put, 0, 10, true}, {lin.Put, 0, 11, false}, {lin.Get, 2, 1, true}, {lin.Put, 1, 5, false}} {
-		op := lin.Operation{Kind: c.kind, Key: "\x02", Output: lin.Output{Result: lin.OK}, Receipt: &lin.Receipt{Shard: c.shard, Index: c.index}}
+		op := lin.Operation{Kind: c.kind, Key: "\x02", Output: lin.Output{Result: lin.OK}, Receipt: &lin.Receipt{Shard: uint32(c.shard), Index: c.index}}
 		if logs.mayAnswer(&op) != c.good {
 			t.Errorf("%+v", c)
 		}

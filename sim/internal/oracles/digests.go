@@ -75,7 +75,7 @@ func (lc *LogChecker) checkDigests(log CommittedLog) {
 // seenSnapshot was sent completely, or was on a disk after a crash.
 type seenSnapshot struct {
 	source string
-	shard  uint32
+	shard  wire.Shard
 	index  uint64
 	state  *store.View
 	at     timeline.Time // when it was seen; 0: unknown

@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/vm"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // disasters is the oracle "recovery".
@@ -26,10 +27,10 @@ type disasters struct {
 type disaster struct {
 	at        time.Duration
 	survivors []string
-	isAll     bool              // no disk was lost or damaged
-	disk      *disk.Disk        // with a directory for each survivor
-	committed map[uint32]uint64 // commit index at that moment, by shard
-	backup    *recovered        // nil if none was made
+	isAll     bool                  // no disk was lost or damaged
+	disk      *disk.Disk            // with a directory for each survivor
+	committed map[wire.Shard]uint64 // commit index at that moment, by shard
+	backup    *recovered            // nil if none was made
 }
 
 // disastersInRun: each needs a start of the program.
@@ -51,9 +52,9 @@ func (ds *disasters) planDisasters() {
 }
 
 func (ds *disasters) copySurvivors(nodes []*cluster.Node) *disaster {
-	d := &disaster{at: ds.Timeline.Elapsed(), isAll: len(nodes) == len(ds.Topology.Nodes), disk: disk.New(), committed: map[uint32]uint64{}}
+	d := &disaster{at: ds.Timeline.Elapsed(), isAll: len(nodes) == len(ds.Topology.Nodes), disk: disk.New(), committed: map[wire.Shard]uint64{}}
 	for _, shard := range ds.Topology.ShardNumbers() {
-		d.committed[uint32(shard)] = ds.Tap.CommitIndex(uint32(shard))
+		d.committed[wire.Shard(shard)] = ds.Tap.CommitIndex(wire.Shard(shard))
 	}
 	for _, n := range nodes {
 		files := nodedisk.Directory(n.Disk.Durable(), cluster.DataDir)

@@ -16,7 +16,7 @@ import (
 
 // stateAt returns the state of a shard after a committed entry, and the term of that entry; 0 if
 // none was committed at the index.
-func (logs CommittedLogs) stateAt(shard uint32, index uint64) (m *model.Shard, term uint64) {
+func (logs CommittedLogs) stateAt(shard wire.Shard, index uint64) (m *model.Shard, term uint64) {
 	log, exists := logs.of(shard)
 	if !exists {
 		return model.New(), 0

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // diskChecker checks the disks of nodes that have crashed. It is a cluster.Observer.
@@ -31,7 +32,7 @@ func (m *diskChecker) addDiskSnapshots(r cluster.Replica, image *nodedisk.Image)
 			m.Journal.Fail("disk-snapshot", fmt.Sprintf("%s has the checksum of its description and can't be restored: %v", name, err))
 			continue
 		}
-		m.diskSnapshots = append(m.diskSnapshots, seenSnapshot{name, uint32(r.Shard), s.Index, machine.View(), m.Timeline.Now()})
+		m.diskSnapshots = append(m.diskSnapshots, seenSnapshot{name, wire.Shard(r.Shard), s.Index, machine.View(), m.Timeline.Now()})
 	}
 }
 
@@ -42,9 +43,9 @@ func (m *diskChecker) Started(n *cluster.Node) {
 		delete(m.records, n)
 	}
 	for _, shard := range m.Topology.ShardNumbers() {
-		m.Tap.Started(uint32(shard), n.Name)
+		m.Tap.Started(wire.Shard(shard), n.Name)
 		if n.Damage != cluster.DamageWiped { // see Wiped
-			m.Tap.SetWrongDisk(uint32(shard), n.Name, n.Swapped)
+			m.Tap.SetWrongDisk(wire.Shard(shard), n.Name, n.Swapped)
 		}
 		if n.IsDamaged() {
 			m.forget(cluster.Replica{Shard: shard, Node: n})
@@ -56,13 +57,13 @@ func (m *diskChecker) Started(n *cluster.Node) {
 // the cluster may give it new ones.
 func (m *diskChecker) Wiped(n *cluster.Node) {
 	for _, shard := range m.Topology.ShardNumbers() {
-		m.Tap.SetWrongDisk(uint32(shard), n.Name, true)
+		m.Tap.SetWrongDisk(wire.Shard(shard), n.Name, true)
 	}
 }
 
 // forget removes the promises of a replica whose disk is damaged.
 func (m *diskChecker) forget(r cluster.Replica) {
-	m.Tap.Forget(uint32(r.Shard), r.Node.Name)
+	m.Tap.Forget(wire.Shard(r.Shard), r.Node.Name)
 	delete(m.images, r)
 }
 
@@ -77,7 +78,7 @@ func (m *diskChecker) Crashed(n *cluster.Node) {
 		switch r := (cluster.Replica{Shard: shard, Node: n}); {
 		case n.IsDamaged():
 			m.forget(r)
-		case m.records[n].IsRemoved(uint32(shard)): // what is left of its files is deleted later
+		case m.records[n].IsRemoved(wire.Shard(shard)): // what is left of its files is deleted later
 			delete(m.images, r)
 		default:
 			m.checkDisk(r)
@@ -112,7 +113,7 @@ func (m *diskChecker) checkDisk(r cluster.Replica) {
 	if now.Identity != nil {
 		id = now.Identity.Node
 	}
-	m.Tap.Audit(uint32(r.Shard), id, now)
+	m.Tap.Audit(wire.Shard(r.Shard), id, now)
 	var before nodedisk.Image
 	if old := m.images[r]; old != nil && (old.Identity == nil || old.Identity.Node == id) {
 		before = *old

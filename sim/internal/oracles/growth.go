@@ -125,7 +125,7 @@ func (lv *liveness) checkGrowth(status *wire.ClusterStatus) {
 
 // automaticSplit is one that shard 0 has accepted.
 type automaticSplit struct {
-	parent, newShard uint32
+	parent, newShard wire.Shard
 	at               timeline.Time // when it was proposed
 }
 
@@ -137,7 +137,7 @@ func automaticSplits(logs CommittedLogs) (all []automaticSplit) {
 	for _, step := range log.Steps {
 		for i, c := range step.Commands {
 			if c.Kind == store.CommandPlanAutomaticSplit && step.Results[i].Code == store.OK {
-				all = append(all, automaticSplit{uint32(c.Split.Parent), uint32(step.Results[i].Shard), log.Entry(step.Index).Sent})
+				all = append(all, automaticSplit{c.Split.Parent, step.Results[i].Shard, log.Entry(step.Index).Sent})
 			}
 		}
 	}

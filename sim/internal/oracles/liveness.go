@@ -23,7 +23,7 @@ type liveness struct {
 	// seenCommits are the commit indexes, by shard, that the present check saw when it last asked.
 	// Replicas must reach these, not the newest: while many shards write entries for expiry, some
 	// follower always lacks the newest one.
-	seenCommits map[uint32]uint64
+	seenCommits map[wire.Shard]uint64
 }
 
 // convergenceTime is the time in which a shard must recover after the last fault. It is several

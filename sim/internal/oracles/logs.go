@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // LogChecker compares what the nodes have shown with the committed logs.
@@ -44,7 +45,7 @@ func (l CommittedLog) Entry(index uint64) tap.Entry {
 // CommittedLogs are the logs of all shards, ascending by shard.
 type CommittedLogs []CommittedLog
 
-func (logs CommittedLogs) of(shard uint32) (log CommittedLog, exists bool) {
+func (logs CommittedLogs) of(shard wire.Shard) (log CommittedLog, exists bool) {
 	i := slices.IndexFunc(logs, func(l CommittedLog) bool { return l.Shard == shard })
 	if i < 0 {
 		return log, false
@@ -52,7 +53,7 @@ func (logs CommittedLogs) of(shard uint32) (log CommittedLog, exists bool) {
 	return logs[i], true
 }
 
-func (logs CommittedLogs) proposed(shard uint32, index uint64) int64 {
+func (logs CommittedLogs) proposed(shard wire.Shard, index uint64) int64 {
 	log, _ := logs.of(shard)
 	return int64(log.Entry(index).Sent)
 }
@@ -60,8 +61,8 @@ func (logs CommittedLogs) proposed(shard uint32, index uint64) int64 {
 // Replay executes the entries that were committed since its last call, with the reference model
 // and with store.
 func (lc *LogChecker) Replay() (logs CommittedLogs) {
-	parts, haveSent := map[uint32]*commitlog.SplitSnapshot{}, lc.Topology.ShardNumbers()
-	for shard := range uint32(store.MaxShards) { // a new shard has a higher number than its parent
+	parts, haveSent := map[wire.Shard]*commitlog.SplitSnapshot{}, lc.Topology.ShardNumbers()
+	for shard := range wire.Shard(store.MaxShards) { // a new shard has a higher number than its parent
 		log, _ := lc.logs.of(shard)
 		if slices.Contains(haveSent, int(shard)) {
 			log.Sent = lc.Tap.Committed(shard)
@@ -193,7 +194,7 @@ func (logs CommittedLogs) mayAnswer(op *lin.Operation) bool {
 	if op.Receipt == nil || op.Key == "" || op.Output.Result == "" {
 		return true
 	}
-	log, exists := logs.of(op.Receipt.Shard)
+	log, exists := logs.of(wire.Shard(op.Receipt.Shard))
 	if !exists {
 		return false
 	}

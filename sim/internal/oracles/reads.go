@@ -15,7 +15,7 @@ import (
 type processShard struct {
 	node       string
 	startCount int // number of starts up to this process
-	shard      uint32
+	shard      wire.Shard
 }
 
 // checkAppliedIndex checks invariant I3: the applied index that a process reports to readers never
@@ -31,7 +31,7 @@ func checkAppliedIndex(operations []lin.Operation, starts map[string][]int64) (b
 		if next := starts[o.Node][startCount:]; between || len(next) > 0 && next[0] <= o.Return {
 			continue // the node was restarted meanwhile: it is not known which process answered
 		}
-		p := processShard{o.Node, startCount, o.Receipt.Shard}
+		p := processShard{o.Node, startCount, wire.Shard(o.Receipt.Shard)}
 		places[p] = append(places[p], o)
 	}
 	for _, list := range places {
@@ -69,7 +69,7 @@ func firstDecrease(list []*lin.Operation) (broken []workload.Violation) {
 // any leader had reported at a given time. A linearizable read must see at least the index that was
 // reported before the read began, because a majority had those entries, and a majority confirms
 // each linearizable read. A bounded read must see at least what was reported before its limit.
-func checkReadIndex(operations []lin.Operation, committed func(shard uint32, at timeline.Time) uint64) (broken []workload.Violation) {
+func checkReadIndex(operations []lin.Operation, committed func(shard wire.Shard, at timeline.Time) uint64) (broken []workload.Violation) {
 	for i := range operations {
 		o := &operations[i]
 		if o.Kind != lin.Get || o.Outcome != lin.Applied || o.Receipt == nil || o.Receipt.Index == 0 {
@@ -82,7 +82,7 @@ func checkReadIndex(operations []lin.Operation, committed func(shard uint32, at 
 		case wire.Bounded:
 			asked -= int64(workload.MaxStale + workload.Slack)
 		}
-		if least := committed(o.Receipt.Shard, timeline.Time(asked)); o.Receipt.Index < least {
+		if least := committed(wire.Shard(o.Receipt.Shard), timeline.Time(asked)); o.Receipt.Index < least {
 			broken = append(broken, workload.Violation{At: o.Return, Detail: fmt.Sprintf("%s was at index %d when it answered, and %d was known to be committed %.3f s before the call: %s",
 				o.Node, o.Receipt.Index, least, float64(o.Call-asked)/1e9, o)})
 		}

@@ -6,6 +6,7 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // TestAppliedIndexNeverFalls: the index that a process reports must not go down.
@@ -13,8 +14,8 @@ func TestAppliedIndexNeverFalls(t *testing.T) {
 	read := func(node string, index uint64, call, back int64) lin.Operation {
 		return lin.Operation{Kind: lin.Get, Key: "k", Node: node, Outcome: lin.Applied, Call: call, Return: back, Receipt: &lin.Receipt{Index: index}}
 	}
-	shard := func(shard uint32, o lin.Operation) lin.Operation {
-		o.Receipt.Shard = shard
+	shard := func(shard wire.Shard, o lin.Operation) lin.Operation {
+		o.Receipt.Shard = uint32(shard)
 		return o
 	}
 	starts := map[string][]int64{"a": {0, 100}, "b": {0}}
@@ -43,7 +44,7 @@ func TestAppliedIndexNeverFalls(t *testing.T) {
 // TestReadBelowCommitIndexIsReported: in shard 0, index 5 is committed at 10 s, and index 8 at 20
 // s.
 func TestReadBelowCommitIndexIsReported(t *testing.T) {
-	committed := func(shard uint32, at timeline.Time) uint64 {
+	committed := func(shard wire.Shard, at timeline.Time) uint64 {
 		switch {
 		case shard != 0 || at <= timeline.Time(10*time.Second):
 			return 0
@@ -52,8 +53,8 @@ func TestReadBelowCommitIndexIsReported(t *testing.T) {
 		}
 		return 8
 	}
-	read := func(consistency string, shard uint32, index uint64, call time.Duration) lin.Operation {
-		return lin.Operation{Kind: lin.Get, Key: "k", Outcome: lin.Applied, Input: lin.Input{Consistency: consistency}, Call: int64(call), Return: int64(call) + 1, Receipt: &lin.Receipt{Shard: shard, Index: index}}
+	read := func(consistency string, shard wire.Shard, index uint64, call time.Duration) lin.Operation {
+		return lin.Operation{Kind: lin.Get, Key: "k", Outcome: lin.Applied, Input: lin.Input{Consistency: consistency}, Call: int64(call), Return: int64(call) + 1, Receipt: &lin.Receipt{Shard: uint32(shard), Index: index}}
 	}
 	refused := read("", 0, 5, 21*time.Second)
 	refused.Outcome = lin.NotApplied

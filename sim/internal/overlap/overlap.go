@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Feature is something that lasts for some time on one shard.
@@ -51,7 +52,7 @@ func features() []Feature {
 // Period is the time of a feature on a shard. It includes both ends.
 type Period struct {
 	Feature  Feature
-	Shard    uint32
+	Shard    wire.Shard
 	From, To timeline.Time
 }
 
@@ -64,7 +65,7 @@ func pair(a, b Feature) string { return string(min(a, b) + " + " + max(a, b)) }
 // that overlap count as one.
 func Count(periods []Period) Table {
 	table := Table{}
-	ends := map[uint32]map[Feature]timeline.Time{} // by shard, of the features in progress
+	ends := map[wire.Shard]map[Feature]timeline.Time{} // by shard, of the features in progress
 	for _, p := range slices.SortedFunc(slices.Values(periods), func(a, b Period) int { return cmp.Compare(a.From, b.From) }) {
 		if p.To < p.From {
 			continue

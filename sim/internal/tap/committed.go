@@ -6,6 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // sentEntry is an entry that any node has sent.
@@ -31,7 +32,7 @@ type Entry struct {
 }
 
 // CommitIndex is the highest index that a majority has synced.
-func (t *Tap) CommitIndex(shard uint32) uint64 {
+func (t *Tap) CommitIndex(shard wire.Shard) uint64 {
 	s := t.shards.get(shard)
 	s.readLeaderDisks()
 	return s.known.commit
@@ -57,7 +58,7 @@ func (s *shard) recordCommitIndex(commit uint64) {
 
 // CommittedBefore is the highest commit index that any leader had sent before the given time. A
 // linearizable read that begins then must see this index.
-func (t *Tap) CommittedBefore(shard uint32, at timeline.Time) uint64 {
+func (t *Tap) CommittedBefore(shard wire.Shard, at timeline.Time) uint64 {
 	list := t.shards.get(shard).known.commitIndexes
 	i := sort.Search(len(list), func(i int) bool { return list[i].at >= at })
 	if i == 0 {
@@ -67,7 +68,7 @@ func (t *Tap) CommittedBefore(shard uint32, at timeline.Time) uint64 {
 }
 
 // Leader is the node that leads in the highest term, as far as messages show it, or "".
-func (t *Tap) Leader(shard uint32) string {
+func (t *Tap) Leader(shard wire.Shard) string {
 	s := t.shards.get(shard)
 	if t := s.known.terms[s.known.highest]; t != nil {
 		return t.leader
@@ -78,7 +79,7 @@ func (t *Tap) Leader(shard uint32) string {
 // Committed returns the committed entries of a shard by index, as they were sent. Entries that were
 // never sent are missing: the first configuration, and all entries of a shard with a single
 // replica.
-func (t *Tap) Committed(shard uint32) []Entry {
+func (t *Tap) Committed(shard wire.Shard) []Entry {
 	s := t.shards.get(shard)
 	s.readLeaderDisks()
 	indexes := make([]uint64, 0, len(s.known.committed))

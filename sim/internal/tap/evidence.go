@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // explanation belongs to the error that is being reported.
 type explanation struct {
-	shard   *uint32
+	shard   *wire.Shard
 	summary string
 	proofs  []proof
 }
@@ -38,7 +39,7 @@ func (t *Tap) Evidence() traceviewer.Evidence {
 	return e
 }
 
-func (r *reporter) find(shard uint32, proofs ...proof) (found []*traceviewer.Message) {
+func (r *reporter) find(shard wire.Shard, proofs ...proof) (found []*traceviewer.Message) {
 	for _, proves := range proofs {
 		i := slices.IndexFunc(r.messages, func(m *traceviewer.Message) bool { return m.Shard == shard && proves(m) })
 		if i >= 0 && !slices.Contains(found, r.messages[i]) {
@@ -118,7 +119,7 @@ func (r *reporter) explainLostVote(voter, candidate string, term uint64) {
 
 // Acknowledgement returns the first message in which a follower has stored a committed entry, if
 // there is one.
-func (t *Tap) Acknowledgement(shard uint32, index uint64) []*traceviewer.Message {
+func (t *Tap) Acknowledgement(shard wire.Shard, index uint64) []*traceviewer.Message {
 	entry, committed := t.shards.get(shard).known.committed[index]
 	if !committed {
 		return nil

@@ -3,6 +3,8 @@ package tap
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // The handshake of kvorum's peer port: magic number, version, type, length, payload. This code is
@@ -21,7 +23,7 @@ var errHandshake = errors.New("malformed handshake")
 // hello says which node opens a connection to which other node, and for what.
 type hello struct {
 	kind  byte
-	shard uint32
+	shard wire.Shard
 	from  string
 	to    string
 }
@@ -60,7 +62,7 @@ func (f *fields) take(n int) []byte {
 	return t
 }
 
-func (f *fields) number() uint32 { return binary.BigEndian.Uint32(f.take(4)) }
+func (f *fields) shard() wire.Shard { return wire.Shard(binary.BigEndian.Uint32(f.take(4))) }
 
 func (f *fields) text() string {
 	n := int(f.take(1)[0])
@@ -72,9 +74,9 @@ func (f *fields) text() string {
 }
 
 // identity reads the identity of a node: cluster, shard, name, disk and cluster id.
-func (f *fields) identity() (shard uint32, node string) {
+func (f *fields) identity() (shard wire.Shard, node string) {
 	_ = f.text()
-	shard = f.number()
+	shard = f.shard()
 	node = f.text()
 	_, _ = f.text(), f.text()
 	return shard, node
@@ -84,7 +86,7 @@ func decodeHello(b []byte) (hello, error) {
 	f := fields{b: b}
 	h := hello{kind: f.take(1)[0]}
 	h.shard, h.from = f.identity()
-	_ = f.number()
+	_ = f.shard()
 	h.to = f.text()
 	if f.bad || len(f.b) > 0 {
 		return hello{}, errHandshake

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // violations are runs in which exactly one check fails, by its name and the expected message.
@@ -238,7 +240,7 @@ func TestOraclesReportViolations(t *testing.T) {
 func TestBothEndsOfMessagesAreReported(t *testing.T) {
 	var told []string
 	p := newPlay(t, nil)
-	p.tap.report.config.Message = func(what Message, _ uint32, from, to string) {
+	p.tap.report.config.Message = func(what Message, _ wire.Shard, from, to string) {
 		told = append(told, from+" "+what.Sender()+", "+to+" "+what.Receiver())
 	}
 	p.begin()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // promisesKept returns a disk with everything that b has promised in begin.
@@ -75,7 +76,7 @@ func TestTimeoutNowNeedsNoPreVote(t *testing.T) {
 // can rely on it.
 func TestDiskIsReadAtEachAcknowledgement(t *testing.T) {
 	asked := map[string]int{}
-	p := newPlay(t, func(_ uint32, node string) (nodedisk.Image, error) {
+	p := newPlay(t, func(_ wire.Shard, node string) (nodedisk.Image, error) {
 		asked[node]++
 		return promisesKept(), nil
 	})
@@ -88,7 +89,7 @@ func TestDiskIsReadAtEachAcknowledgement(t *testing.T) {
 	if !slices.Equal(p.oracles(), []string{"durable-promise"}) {
 		t.Errorf("an acknowledged entry that is not on the disk: %q", p.found)
 	}
-	p = newPlay(t, func(uint32, string) (nodedisk.Image, error) { return nodedisk.Image{}, errors.New("torn") })
+	p = newPlay(t, func(wire.Shard, string) (nodedisk.Image, error) { return nodedisk.Image{}, errors.New("torn") })
 	p.vote("a", "b", 2, 1, 1)
 	if !slices.Equal(p.oracles(), []string{"durable-promise"}) {
 		t.Errorf("a disk that cannot be read: %q", p.found)
@@ -118,7 +119,7 @@ func TestOldSuffixOnDiskIsReported(t *testing.T) {
 			p.send("a", "b", 2, 4, 2, 4, 2, 2)
 			p.ack("a", "b", 2)
 			p.elect("c", "d", "e", 3, 4, 2)
-			p.tap.report.config.Durable = func(uint32, string) (nodedisk.Image, error) { asked++; return m, nil }
+			p.tap.report.config.Durable = func(wire.Shard, string) (nodedisk.Image, error) { asked++; return m, nil }
 			p.tap.report.config.DurableEvery = 1000
 			p.send("c", "b", 3, 4, 2, 4, 3)
 			p.send("c", "b", 3, 5, 3, 4, 3)
@@ -154,7 +155,7 @@ func TestCommittedMeansSyncedOnAMajority(t *testing.T) {
 		if c.isSynced {
 			disk.Entries, disk.Last = append(disk.Entries, nodedisk.Entry{Index: 5, Term: 2}), 5
 		}
-		p.tap.report.config.Durable = func(uint32, string) (nodedisk.Image, error) { return disk, nil }
+		p.tap.report.config.Durable = func(wire.Shard, string) (nodedisk.Image, error) { return disk, nil }
 		if c.announces {
 			p.readIndex("a", "b", 2, 5)
 		}

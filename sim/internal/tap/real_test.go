@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/sim/internal/tap"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // record is one event of a recorded run: a letter (N: a node starts; O, S, A, C: a connection was
@@ -62,7 +63,7 @@ func must(t testing.TB, err error) {
 }
 
 func watch(list []record, fail func(oracle, detail string)) *tap.Tap {
-	w := tap.New(tap.Config{Fail: fail, Voters: map[uint32][]string{0: {"n1", "n2", "n3"}}})
+	w := tap.New(tap.Config{Fail: fail, Voters: map[wire.Shard][]string{0: {"n1", "n2", "n3"}}})
 	for _, e := range list {
 		switch e.event {
 		case 'N':

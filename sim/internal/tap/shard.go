@@ -6,22 +6,23 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/sim/internal/timeline"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // shard checks each message of one shard against what is known about it.
 type shard struct {
-	number uint32
+	number wire.Shard
 	known  *raftState
 	report *reporter
 }
 
 // shardSet has the shards that were seen so far.
 type shardSet struct {
-	byNumber map[uint32]*shard
+	byNumber map[wire.Shard]*shard
 	report   *reporter
 }
 
-func newShard(report *reporter, number uint32, voters []string) *shard {
+func newShard(report *reporter, number wire.Shard, voters []string) *shard {
 	return &shard{number: number, report: report, known: &raftState{
 		configurations: []*configuration{{voters: voters}}, nodes: map[string]*node{}, progress: map[string]*progress{},
 		entries: map[uint64]map[uint64]*sentEntry{}, terms: map[uint64]*termState{}, votes: map[voteGiven]bool{}, committed: map[uint64]committedEntry{},
@@ -136,7 +137,7 @@ func (s *shard) checkTerm(name string, term uint64, in string) {
 
 // firstVoters returns the replicas that a shard begins with. A shard that a split has made begins
 // with the voters that its parent had at that entry.
-func (ss *shardSet) firstVoters(number uint32) []string {
+func (ss *shardSet) firstVoters(number wire.Shard) []string {
 	if voters, first := ss.report.config.Voters[number]; first {
 		return slices.Clone(voters)
 	}
@@ -165,7 +166,7 @@ func (s *shard) checkRemoved(name string, in *request) {
 	}
 }
 
-func (ss *shardSet) get(number uint32) *shard {
+func (ss *shardSet) get(number wire.Shard) *shard {
 	s := ss.byNumber[number]
 	if s == nil {
 		s = newShard(ss.report, number, ss.firstVoters(number))

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Shards lists the numbers of all shards: the first ones, and those that a split has made and whose
 // replicas have sent something.
-func (t *Tap) Shards() []uint32 {
+func (t *Tap) Shards() []wire.Shard {
 	list := slices.Collect(maps.Keys(t.report.config.Voters))
 	for number := range t.shards.byNumber {
 		if _, first := t.report.config.Voters[number]; !first {
@@ -30,7 +31,7 @@ func (s *shard) firstState() uint64 {
 }
 
 // splitInto returns the index of the committed entry that made a new shard of this one, or 0.
-func (s *raftState) splitInto(number uint32) (index uint64) {
+func (s *raftState) splitInto(number wire.Shard) (index uint64) {
 	for i, c := range s.committed {
 		sent := s.entries[i][c.term]
 		if sent == nil || sent.entry.Type != commandEntry || index > 0 && i > index {
@@ -41,7 +42,7 @@ func (s *raftState) splitInto(number uint32) (index uint64) {
 			continue // the commit log reports it
 		}
 		if slices.ContainsFunc(decoded.Commands, func(c store.Command) bool {
-			return c.Kind == store.CommandSplit && uint32(c.Split.NewShard) == number
+			return c.Kind == store.CommandSplit && c.Split.NewShard == number
 		}) {
 			index = i
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // Config of a Tap. Only Fail and Voters are needed.
@@ -16,7 +17,7 @@ type Config struct {
 	Fail func(oracle, detail string)
 	// Voters lists the replicas that each of the first shards begins with: these have the names of
 	// their nodes. Later shards are made by splits, which the log of their parent shows.
-	Voters map[uint32][]string
+	Voters map[wire.Shard][]string
 	// PeerPort is the port of the Raft connections; all others are of clients. Default 7080.
 	PeerPort int
 	// Replicas is how many voters each shard shall have at first; 0: three. See AllowVoters.
@@ -24,12 +25,12 @@ type Config struct {
 	// NonVoting names the nodes that may have only read replicas.
 	NonVoting []string
 	// Message, if not nil, is called for each message when it is sent.
-	Message func(what Message, shard uint32, from, to string)
+	Message func(what Message, shard wire.Shard, from, to string)
 	// Signal, if not nil, is called while the bytes that show it are sent.
 	Signal func(Signal)
 	// Durable returns the part of a replica's directory that would survive a power loss now. It is
 	// slow, so it is called only for one in DurableEvery acknowledgements. nil: never.
-	Durable func(shard uint32, node string) (nodedisk.Image, error)
+	Durable func(shard wire.Shard, node string) (nodedisk.Image, error)
 	// DurableEvery: 1 checks each acknowledgement, 0 means the default of 256.
 	DurableEvery int
 }
@@ -71,7 +72,7 @@ func New(c Config) *Tap {
 		c.DurableEvery = 256
 	}
 	r := &reporter{config: c, fewestVoters: cmp.Or(c.Replicas, 3), decoder: newDecoder(), lostData: map[string]bool{}, failed: map[string]int{}, reached: map[string]int{}}
-	return &Tap{report: r, shards: &shardSet{map[uint32]*shard{}, r}, connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}}
+	return &Tap{report: r, shards: &shardSet{map[wire.Shard]*shard{}, r}, connections: map[uint64]*connection{}, clients: map[uint64]*clientConnection{}, keys: tlsKeys{}}
 }
 
 // Opened implements vnet.Tap.
@@ -136,7 +137,7 @@ func (t *Tap) Closed(number uint64, _ timeline.Time) {
 
 // Started must be called at each start of a node, before it sends anything. Its promises stay, and
 // requests that it has not answered are no longer executed.
-func (t *Tap) Started(shard uint32, node string) {
+func (t *Tap) Started(shard wire.Shard, node string) {
 	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
 		t.shards.get(shard).started(replica)
 	}
@@ -144,7 +145,7 @@ func (t *Tap) Started(shard uint32, node string) {
 
 // Forget removes all promises of a node. Call it when a fault has destroyed durable data of the
 // node (an empty disk, an old copy, a sync without effect). The shard may then lose data.
-func (t *Tap) Forget(shard uint32, node string) {
+func (t *Tap) Forget(shard wire.Shard, node string) {
 	t.report.lostData[node] = true // for all shards: a later split hands the lost ids to a new one
 	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
 		t.shards.get(shard).known.node(replica).forget()
@@ -154,20 +155,20 @@ func (t *Tap) Forget(shard uint32, node string) {
 // SetWrongDisk says whether the node's disk is empty or belongs to another node. The replicas that
 // it has had so far must not take part, because they do not know their promises. After an empty
 // disk it may get new ones.
-func (t *Tap) SetWrongDisk(shard uint32, node string, wrong bool) {
+func (t *Tap) SetWrongDisk(shard wire.Shard, node string, wrong bool) {
 	for _, replica := range t.shards.get(shard).known.replicasOn(node) {
 		t.shards.get(shard).known.node(replica).wrongDisk = wrong
 	}
 }
 
 // Removed says that a node has deleted one of its replicas. The replica must never take part again.
-func (t *Tap) Removed(shard uint32, replica string) {
+func (t *Tap) Removed(shard wire.Shard, replica string) {
 	t.shards.get(shard).known.node(replica).removed = true
 	t.report.reach("replica deleted after its removal")
 }
 
 // Audit checks that a disk has everything that the replica has promised, for example after a crash.
-func (t *Tap) Audit(shard uint32, replica string, image nodedisk.Image) {
+func (t *Tap) Audit(shard wire.Shard, replica string, image nodedisk.Image) {
 	t.shards.get(shard).readLeaderDisks() // before a fault damages this one
 	t.shards.get(shard).audit(replica, image)
 }

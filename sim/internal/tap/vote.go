@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // voteRequested: a node that asks for votes also votes for itself.
@@ -148,4 +149,4 @@ func (s *shard) snapshotSent(in *incoming) {
 }
 
 // Snapshots lists the snapshots that were sent completely, the oldest first.
-func (t *Tap) Snapshots(shard uint32) []Snapshot { return t.shards.get(shard).known.snapshots }
+func (t *Tap) Snapshots(shard wire.Shard) []Snapshot { return t.shards.get(shard).known.snapshots }

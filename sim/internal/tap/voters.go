@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // The members of a shard change one after the other. Each change is a log entry of hashicorp/raft's
@@ -107,18 +109,18 @@ func (s *raftState) votesSince(name string) uint64 {
 }
 
 // Voters lists the replicas that vote in a shard, by the newest committed configuration.
-func (t *Tap) Voters(shard uint32) []string {
+func (t *Tap) Voters(shard wire.Shard) []string {
 	return t.shards.get(shard).known.committedConfiguration().voters
 }
 
 // Learners lists the other members of that configuration.
-func (t *Tap) Learners(shard uint32) []string {
+func (t *Tap) Learners(shard wire.Shard) []string {
 	return t.shards.get(shard).known.committedConfiguration().learners
 }
 
 // PossibleVoters lists the sets of voters that a replica of a shard may go by: the committed one,
 // later ones, and each of these with one of its learners, whose vote a leader may not have sent.
-func (t *Tap) PossibleVoters(shard uint32) (sets [][]string) {
+func (t *Tap) PossibleVoters(shard wire.Shard) (sets [][]string) {
 	s := t.shards.get(shard)
 	committed := s.known.committedConfiguration()
 	for _, c := range s.known.configurations {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"github.com/kvorum/kvorum/wire"
 )
 
 // members is a log entry that makes these replicas the voters, and one more a learner.
@@ -35,7 +37,7 @@ func configurationOf(t *testing.T, index, term uint64, voters, learners []string
 // TestVotersChangeWithTheLog: entries are committed by a majority of the voters in the leader's
 // log, and the voters of a shard are those of the newest committed configuration.
 func TestVotersChangeWithTheLog(t *testing.T) {
-	w := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c"}}})
+	w := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[wire.Shard][]string{0: {"a", "b", "c"}}})
 	s := w.shards.get(0)
 	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2}, acknowledged: map[string]uint64{"b": 5, "a~1": 5}}
 	if have := s.known.majority(leader); have != 5 {
@@ -71,7 +73,7 @@ func TestVotersChangeWithTheLog(t *testing.T) {
 // TestRemovalOfAVoterCommitsWithoutAReply: two of four voters have entry 5. They are a majority as
 // soon as the leader has removed one of the others.
 func TestRemovalOfAVoterCommitsWithoutAReply(t *testing.T) {
-	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
+	s := New(Config{Fail: func(oracle, detail string) { t.Errorf("%s: %s", oracle, detail) }, Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
 	leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
 	s.recordConfiguration(members(t, 6, 2, "a", "b", "c"))
 	s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: 5})
@@ -82,7 +84,7 @@ func TestRemovalOfAVoterCommitsWithoutAReply(t *testing.T) {
 
 func TestReadIndexMayFollowARemovalThatWasNotSent(t *testing.T) {
 	failures := 0
-	s := New(Config{Fail: func(string, string) { failures++ }, Voters: map[uint32][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
+	s := New(Config{Fail: func(string, string) { failures++ }, Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d"}}}).shards.get(0)
 	s.known.terms[2] = &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
 	if s.checkReadIndex("a", "b", 2, 5); failures != 0 {
 		t.Error("an entry that two of four voters have is refused")
@@ -106,7 +108,7 @@ func TestCommitMayFollowAChangeThatWasNotSent(t *testing.T) {
 	} {
 		for index := uint64(5); index <= 6; index++ {
 			var failed []string
-			s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shards.get(0)
+			s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[wire.Shard][]string{0: c.voters}}).shards.get(0)
 			leader := &termState{term: 2, leader: "a", log: map[uint64]uint64{5: 2, 6: 2}, acknowledged: map[string]uint64{c.other: 5}}
 			s.known.terms[2] = leader
 			s.checkCommitIndex(&connection{}, leader, &request{from: "a", to: "b", Term: 2, LeaderCommitIndex: index})
@@ -138,7 +140,7 @@ func TestCommitIndexMayComeFromAnEarlierTerm(t *testing.T) {
 		"two of five voters":                {[]string{"a", "b", "c", "d", "e"}, "a", 5, 2, false},
 	} {
 		var failed []string
-		s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[uint32][]string{0: c.voters}}).shards.get(0)
+		s := New(Config{Fail: func(oracle, _ string) { failed = append(failed, oracle) }, Voters: map[wire.Shard][]string{0: c.voters}}).shards.get(0)
 		s.known.terms[2] = &termState{term: 2, leader: c.earlierLeader, log: map[uint64]uint64{5: c.entryTerm, 6: 2}, acknowledged: map[string]uint64{"b": 5}}
 		s.known.terms[3] = &termState{term: 3, leader: "a", log: map[uint64]uint64{}, acknowledged: map[string]uint64{}}
 		s.checkCommitIndex(&connection{}, s.known.terms[3], &request{from: "a", to: "b", Term: 3, LeaderCommitIndex: c.index})
@@ -156,7 +158,7 @@ func TestCommitIndexMayComeFromAnEarlierTerm(t *testing.T) {
 // TestLostReplicaIsNotTheNewOne: after an empty disk, a node may get a new replica, but the old one
 // must not come back.
 func TestLostReplicaIsNotTheNewOne(t *testing.T) {
-	w := New(Config{Fail: func(string, string) {}, Voters: map[uint32][]string{0: {"a", "b", "c"}}})
+	w := New(Config{Fail: func(string, string) {}, Voters: map[wire.Shard][]string{0: {"a", "b", "c"}}})
 	w.SetWrongDisk(0, "a", true)
 	s := w.shards.get(0)
 	if old := s.known.wrongDisk(&request{from: "b", to: "a"}); old != "a" {
@@ -183,7 +185,7 @@ func TestElectionMayFollowAChangeThatWasNotSent(t *testing.T) {
 		"one of four votes":                 {[]string{"a", "b", "c", "d"}, []string{"a"}, "a", false},
 		"one of three votes":                {[]string{"a", "b", "c"}, []string{"a"}, "a", false},
 	} {
-		s := New(Config{Voters: map[uint32][]string{0: c.voters}}).shards.get(0)
+		s := New(Config{Voters: map[wire.Shard][]string{0: c.voters}}).shards.get(0)
 		s.known.terms[2] = &termState{term: 2, leader: c.lastLeader}
 		for _, voter := range c.votes {
 			s.known.votes[voteGiven{3, voter, "a"}] = true

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
+	"github.com/kvorum/kvorum/wire"
 )
 
 // play is an invented run: messages between the nodes a to e of shard 0.
@@ -21,11 +22,11 @@ type play struct {
 	found []string // "oracle: detail"
 }
 
-func newPlay(t *testing.T, durable func(shard uint32, node string) (nodedisk.Image, error)) *play {
+func newPlay(t *testing.T, durable func(shard wire.Shard, node string) (nodedisk.Image, error)) *play {
 	p := &play{t: t, links: map[[2]string]uint64{}}
 	p.tap = New(Config{
 		Fail:   func(oracle, detail string) { p.found = append(p.found, oracle+": "+detail) },
-		Voters: map[uint32][]string{0: {"a", "b", "c", "d", "e"}}, Durable: durable, DurableEvery: 1,
+		Voters: map[wire.Shard][]string{0: {"a", "b", "c", "d", "e"}}, Durable: durable, DurableEvery: 1,
 	})
 	for _, n := range []string{"a", "b", "c", "d", "e"} {
 		p.tap.Started(0, n)
