@@ -2078,7 +2078,7 @@ components:
               commit_index: {type: integer, description: 'From kvorum recover: as far as the log shows it'}
               slots: {type: string, description: 'From kvorum recover: those taken from this state, as in 3,9-11,101:0-127'}
         keys: {type: integer, minimum: 0}
-        highest_revision: {type: integer, minimum: 0, description: The highest that the cluster had given out}
+        highest_revision: {type: integer, minimum: 0, description: The highest that the cluster or a recovery had given out}
         tokens:
           type: array
           items: {$ref: '#/components/schemas/CreateToken'}

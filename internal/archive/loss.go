@@ -9,13 +9,15 @@ import (
 // Loss says what a backup lacks or may lack. It is zero for a backup of a whole, running cluster.
 type Loss struct {
 	// The backup lacks the keys of MissingShards, their last known owners. These keys are in
-	// MissingSlots. Both are ascending.
+	// MissingSlots. Both are ascending. A recovery may still have found some of these keys, as they
+	// were before their shard was split off.
 	MissingShards []wire.Shard `json:"missing_shards,omitempty"`
 	MissingSlots  []int        `json:"missing_slots,omitempty"`
 	// StaleShards were recovered from a minority of their replicas. They may lack their latest
 	// acknowledged writes, and so their parts of transactions.
 	StaleShards []wire.Shard `json:"stale_shards,omitempty"`
 	// UncertainKeys were last written or deleted by a log entry that may not have been committed.
+	// The backup has new revisions for them.
 	UncertainKeys [][]byte `json:"uncertain_keys_base64,omitempty"`
 	// UncertainTransactions were open, and may be applied in part. Each lists its known keys.
 	UncertainTransactions [][][]byte `json:"uncertain_transactions_base64,omitempty"`

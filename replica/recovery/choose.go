@@ -120,6 +120,21 @@ func (ch *chooser) readShard(ctx context.Context, shard wire.Shard) {
 			}
 		}
 	}
+	ch.noteReleases(best)
+}
+
+// noteReleases marks the first states of the new shards that the best copy of their parent has
+// released.
+func (ch *chooser) noteReleases(parent *shardCopy) {
+	view := parent.machine.View()
+	for _, s := range ch.splits {
+		if s.first == nil || view.Ownership().HandedTo(s.first.shard) == "" {
+			continue // the new shard has another parent
+		}
+		s.first.isReleased = !slices.ContainsFunc(view.SplitSnapshots(), func(kept *store.SplitSnapshot) bool {
+			return kept.NewShard == s.first.shard
+		})
+	}
 }
 
 // readReplica returns the Raft id and the state of a node's replica; nil if it has no intact one.

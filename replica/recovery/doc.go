@@ -16,6 +16,11 @@
 //  5. An open transaction is finished by its decision, or aborted if there is none. Decisions are
 //     deleted when they are finished, so a missing one may have been a commit. Therefore each open
 //     transaction with a known key outside the current copies is reported.
+//  6. A shard is missing if its keys have no copy, if they come from an earlier owner, or if they
+//     come from a first state that the parent has released. In the last two cases the backup has
+//     the old keys, and the shard is reported as missing all the same.
+//  7. An uncertain key gets a new revision, because the lost majority may have given its revision
+//     to another value of that key.
 //
 // The simulator's oracle "recovery" compares these claims with the committed logs.
 package recovery

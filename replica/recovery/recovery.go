@@ -27,6 +27,8 @@ type Backup struct {
 	// Header says what the backup has, and what it may lack.
 	Header  archive.Header
 	sources *sources
+	// uncertain has the keys of Header.Loss.UncertainKeys. They get Header.HighestRevision.
+	uncertain map[string]bool
 }
 
 // Read recovers the keys in the data directories of stopped nodes. It returns an error if a
@@ -62,6 +64,7 @@ func readNodes(ctx context.Context, nodes []*stoppedNode, observer Observer) (_ 
 	for _, c := range copies {
 		b.describeCopy(c)
 	}
+	b.renumberUncertainKeys(time.Now())
 	table := newestTable(nodes, copies)
 	b.Header.Tokens = table.Tokens
 	return b, b.describeMissing(table, nodes[0].Plan.ShardCount, copies)
@@ -86,6 +89,28 @@ func (b *Backup) describeCopy(c *shardCopy) {
 	}
 }
 
+// revisionMargin is more than a shard writes in 19 hours, at a million writes a second.
+const revisionMargin = 1 << 36
+
+// renumberUncertainKeys chooses a revision that the old cluster has never given out (rule 7). Like
+// a restore, it takes the time in microseconds, because revisions stay behind the clock. If an
+// operator has raised the revisions above the clock, it leaves a margin instead.
+func (b *Backup) renumberUncertainKeys(now time.Time) {
+	h := &b.Header
+	if len(h.Loss.UncertainKeys) == 0 {
+		return
+	}
+	b.uncertain = map[string]bool{}
+	for _, key := range h.Loss.UncertainKeys {
+		b.uncertain[string(key)] = true
+	}
+	if clock := uint64(max(now.UnixMicro(), 0)); clock > h.HighestRevision {
+		h.HighestRevision = clock
+	} else {
+		h.HighestRevision += revisionMargin
+	}
+}
+
 // newestTable returns the slot table of shard 0, or a newer copy that a node has kept.
 func newestTable(nodes []*stoppedNode, copies []*shardCopy) (newest wire.Table) {
 	for _, c := range copies {
@@ -101,8 +126,8 @@ func newestTable(nodes []*stoppedNode, copies []*shardCopy) (newest wire.Table) 
 	return newest
 }
 
-// describeMissing names the last known owner of each missing place. A later owner has a higher
-// number.
+// describeMissing names the last known owner of each missing place (rule 6). A later owner has a
+// higher number.
 func (b *Backup) describeMissing(table wire.Table, firstShardCount uint32, copies []*shardCopy) error {
 	if len(table.Slots) != store.SlotCount {
 		function, err := store.ParseSlotFunction(b.Header.SlotFunction)
@@ -111,14 +136,16 @@ func (b *Backup) describeMissing(table wire.Table, firstShardCount uint32, copie
 		}
 		kv.SetPlaces(&table, function.FirstPlaces(firstShardCount))
 	}
-	missing := b.sources.placesOf(nil)
 	for shard, places := range kv.PlacesIn(&table) {
-		for place := range places.Intersection(missing).All {
+		for place := range places.All {
 			owner := shard
 			for _, c := range copies {
 				owner = max(owner, c.machine.View().Ownership().MovedTo(place))
 			}
-			b.Header.Loss.AddMissing(int(place.Slot()), owner)
+			source := b.sources[place]
+			if source == nil || source.shard < owner || (source.isReleased && !source.isCurrent) {
+				b.Header.Loss.AddMissing(int(place.Slot()), owner)
+			}
 		}
 	}
 	return nil
@@ -134,6 +161,9 @@ func (b *Backup) Write(ctx context.Context, to io.Writer) error {
 		view := c.machine.View()
 		view.Scan(store.Selection{}, func(key []byte, row store.Row) bool {
 			if err = ctx.Err(); err == nil && b.sources.of(key) == c {
+				if b.uncertain[string(key)] {
+					row.Revision = store.Revision(b.Header.HighestRevision)
+				}
 				err = out.Row(entryOf(view, key, row))
 			}
 			return err == nil

@@ -129,8 +129,8 @@ type damageCount int
 func (*damageCount) Reading(string)  {}
 func (n *damageCount) Damaged(error) { *n++ }
 
-// recoverFrom returns the rows and the claims of a recovery in one line.
-func recoverFrom(t *testing.T, replicas []testReplica, hasCrashed bool) string {
+// recoverArchive recovers from the replicas, and opens the backup.
+func recoverArchive(t *testing.T, replicas []testReplica, hasCrashed bool) (*archive.Reader, damageCount) {
 	var nodes []*stoppedNode
 	for _, r := range replicas {
 		at := slices.IndexFunc(nodes, func(n *stoppedNode) bool { return n.Disk == r.node })
@@ -151,6 +151,12 @@ func recoverFrom(t *testing.T, replicas []testReplica, hasCrashed bool) string {
 	must(t, backup.Write(t.Context(), &file))
 	reader, err := archive.NewReader(&file)
 	must(t, err)
+	return reader, damaged
+}
+
+// recoverFrom returns the rows and the claims of a recovery in one line.
+func recoverFrom(t *testing.T, replicas []testReplica, hasCrashed bool) string {
+	reader, damaged := recoverArchive(t, replicas, hasCrashed)
 	var words []string
 	for row, err := reader.Next(); err != io.EOF; row, err = reader.Next() {
 		must(t, err)
@@ -237,8 +243,56 @@ func TestNewestOwnerIsTakenAfterSplit(t *testing.T) {
 		"new shard has a log": {"a=1 c=2 missing[0] stale[2] uncertain[c]", slices.Concat(on(1, before, "n2"), on(1, parent, "n1"), on(2, child, "n1"))},
 		"split overwritten":   {"a=1 c=3 missing[0]", slices.Concat(on(1, parent, "n1"), on(2, nil, "n1", "n2"), on(1, before.with(3, put("c", "3")), "n2"))},
 		"new shard is lost":   {"a=1 missing[0 2] stale[1]", []testReplica{released}},
-		"an old owner has it": {"a=1 c=1 missing[0] stale[1] uncertain[c]", append(on(1, before, "n2"), released)},
+		"an old owner has it": {"a=1 c=1 missing[0 2] stale[1] uncertain[c]", append(on(1, before, "n2"), released)},
 	})
+}
+
+// The log of the parent shows the first state of the new shard long after the parent has released
+// that state. The keys of that state are recovered, but the new shard must be reported as missing.
+func TestStateAtAnOldSplitDoesNotHideAMissingShard(t *testing.T) {
+	handOver := &store.Split{NewShard: 2, Places: store.WholeSlots('c'), Epoch: 2}
+	parent := newLog(1).with(2, put("a", "1"), put("c", "1"), store.Command{Kind: store.CommandSplit, Split: handOver})
+	parent = parent.with(2, store.Command{Kind: store.CommandTick}) // shows that the split is committed
+	released := parent.with(2, store.Command{Kind: store.CommandReleaseSplit, Split: handOver})
+	child := testLog{nil}.with(2, put("c", "2"))[1:]
+	runCases(t, map[string]recoveryCase{
+		"no replica of the new shard": {"a=1 c=1 missing[0 2] stale[2]", on(1, released, "n1", "n2")},
+		"one parent lags": {"a=1 c=1 missing[0 2] stale[2]",
+			append(on(1, parent, "n1"), testReplica{node: "n2", shard: 1, snapshot: released})},
+		"one replica of the new shard": {"a=1 c=2 missing[0] stale[2] uncertain[c]",
+			slices.Concat(on(1, released, "n1", "n2"), on(2, child, "n1"))},
+	})
+}
+
+// The lost majority may have given the revision of an uncertain key to another value of that key.
+// The restored cluster must not accept the ETag of that other value.
+func TestUncertainKeysGetRevisionsThatWereNeverGivenOut(t *testing.T) {
+	lock := store.Command{Kind: store.CommandPrepare, Key: []byte("e"), Transaction: &store.Transaction{
+		ID: store.TransactionID{1}, Then: []store.Command{put("e", "finished")}, Keys: [][]byte{[]byte("e")},
+	}}
+	decide := store.Command{Kind: store.CommandDecide, Key: lock.Key, Transaction: &store.Transaction{
+		ID: lock.Transaction.ID, Decision: store.ExecuteThen,
+	}}
+	// A restore with --revisions-above can put the revisions far ahead of the clock.
+	for _, base := range []uint64{1, uint64(time.Now().Add(24 * time.Hour).UnixMicro())} {
+		restore := store.Command{Kind: store.CommandPrepareRestore, BaseRevision: store.Revision(base)}
+		log := newLog(1).with(2, restore, put("c", "committed"), lock, decide, put("a", "uncertain"))
+		reader, _ := recoverArchive(t, on(1, log, "n1"), false)
+		revisions := map[string]uint64{}
+		for row, err := reader.Next(); err != io.EOF; row, err = reader.Next() {
+			must(t, err)
+			revisions[string(row.Key)] = row.Revision
+		}
+		if revisions["c"] != base+1 {
+			t.Errorf("the committed key has revision %d, want %d", revisions["c"], base+1)
+		}
+		for _, key := range []string{"a", "e"} {
+			if got := revisions[key]; got < base+1e9 || got > reader.Header.HighestRevision {
+				t.Errorf("%s has revision %d; the shard counted from %d, and the header allows %d",
+					key, got, base, reader.Header.HighestRevision)
+			}
+		}
+	}
 }
 
 func TestEachPartOfADividedSlotIsTakenFromItsOwner(t *testing.T) {

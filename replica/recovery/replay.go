@@ -34,6 +34,10 @@ type shardCopy struct {
 	commitIndex    uint64
 	splitSnapshots map[wire.Shard]*store.SplitSnapshot // all that the replay has seen, by new shard
 	isCurrent      bool                                // rule 3
+
+	// isReleased says that this is the first state of a new shard, and that the parent no longer
+	// keeps that state (rule 6).
+	isReleased bool
 }
 
 // copyOfSplit returns the first state of a shard that was split off from c.
