@@ -10,7 +10,7 @@
 //   - ReadHistory, Reader and Writer: histories as JSON lines
 //   - ReadEDN and ReadJepsenJSON: register histories of Jepsen
 //   - ReadCommits and CommitWriter: commit logs
-//   - WriteReport: a report as HTML pages and text
+//   - WriteReport: a report as an HTML page and text
 //
 // The names of the source files begin with the part that they belong to: history, split, search,
 // replay, report and jepsen. README.md describes the file formats and what exactly is checked.

@@ -36,11 +36,7 @@ func FuzzCheck(f *testing.F) {
 		if r.Verdict == Disagreement {
 			t.Fatalf("%+v", r.Keys[0])
 		}
-		search := newSearchPage(context.Background(), h, r)
-		if err := writeSummaryPage(io.Discard, h, r, search.notes); err != nil {
-			t.Fatal(err)
-		}
-		if err := search.write(context.Background(), io.Discard, h.Annotations); err != nil {
+		if err := writeSummaryPage(io.Discard, h, r); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -113,17 +113,6 @@ func (s state) stepUnknown(o *Operation) state {
 	return next
 }
 
-// show gives the state as text: without revisions in the model Register.
-func (m Model) show(s state) string {
-	switch {
-	case m != Register:
-		return s.String()
-	case s.present:
-		return format.Quote(s.value)
-	}
-	return "absent"
-}
-
 func (s state) String() string {
 	bound := "≥"
 	if s.exact {

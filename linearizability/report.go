@@ -2,7 +2,6 @@ package linearizability
 
 import (
 	"bytes"
-	"context"
 	_ "embed"
 	"html/template"
 	"io"
@@ -13,24 +12,20 @@ import (
 
 // The files of a report.
 const (
-	reportPage   = "index.html"  // the overview
-	reportSearch = "search.html" // porcupine's page: the most severe keys, operation by operation
-	reportText   = "report.txt"
+	reportPage = "index.html"
+	reportText = "report.txt"
 )
 
 // ReportFiles gives the names of the files that WriteReport writes.
-func ReportFiles() []string { return []string{reportPage, reportSearch, reportText} }
+func ReportFiles() []string { return []string{reportPage, reportText} }
 
 //go:embed report.html
 var reportTemplate string
 
-// WriteReport writes three files into a directory: index.html (throughput, latency, unavailability
-// and annotations on one time axis, and the verdict on each key), search.html (porcupine's page of
-// the most severe keys) and report.txt (WriteSummary). The pages load nothing from the network. r
-// must be the report of Check on h. The directory is created if it is missing; other files in it
-// are kept.
-func WriteReport(ctx context.Context, dir string, h History, r Report) error {
-	search := newSearchPage(ctx, h, r)
+// WriteReport writes two files into a directory: index.html (the findings, and the verdict on each
+// key) and report.txt (WriteSummary). The page loads nothing from the network. r must be the report
+// of Check on h. The directory is created if it is missing; other files in it are kept.
+func WriteReport(dir string, h History, r Report) error {
 	return format.WriteReport(dir, map[string]func(io.Writer) error{
 		reportText: func(w io.Writer) error {
 			if err := r.WriteSummary(w); err != nil || r.Details == "" {
@@ -39,25 +34,20 @@ func WriteReport(ctx context.Context, dir string, h History, r Report) error {
 			_, err := io.WriteString(w, "\n"+r.Details)
 			return err
 		},
-		reportSearch: func(w io.Writer) error { return search.write(ctx, w, h.Annotations) },
-		reportPage:   func(w io.Writer) error { return writeSummaryPage(w, h, r, search.notes) },
+		reportPage: func(w io.Writer) error { return writeSummaryPage(w, h, r) },
 	})
 }
 
 // page is the data of the template report.html.
 type page struct {
-	Report    Report
-	Elapsed   time.Duration
-	Span      string         // duration of the history
-	Counts    map[string]int // by verdict
-	Chart     *chart         // nil for a history without operations
-	Findings  []findingRow
-	More      int // findings beyond those
-	Keys      []keyRow
-	MoreKeys  int
-	Outcomes  []outcomeRow
-	SearchURL string
-	Notes     []string // what the page there does not draw
+	Report   Report
+	Elapsed  time.Duration
+	Counts   map[string]int // by verdict
+	Findings []findingRow
+	More     int // findings beyond those
+	Keys     []keyRow
+	MoreKeys int
+	Outcomes []outcomeRow
 }
 
 type keyRow struct {
@@ -74,18 +64,15 @@ type outcomeRow struct {
 
 const maxShownRows = 60
 
-func writeSummaryPage(w io.Writer, h History, r Report, notes []string) error {
+func writeSummaryPage(w io.Writer, h History, r Report) error {
 	t, err := template.New(reportPage).Parse(reportTemplate)
 	if err != nil {
 		return err
 	}
-	p := page{Report: r, Elapsed: r.Elapsed.Round(time.Millisecond), Counts: map[string]int{}, Chart: newChart(h), Outcomes: outcomeRows(h), SearchURL: reportSearch, Notes: notes}
+	p := page{Report: r, Elapsed: r.Elapsed.Round(time.Millisecond), Counts: map[string]int{}, Outcomes: outcomeRows(h)}
 	findings := r.findings()
-	p.Findings = findingRows(findings, p.Chart, r.Start)
+	p.Findings = findingRows(findings, r.Start)
 	p.More = len(findings) - len(p.Findings)
-	if p.Chart != nil {
-		p.Span = p.Chart.length().Round(time.Millisecond).String()
-	}
 	for i, k := range r.Keys {
 		p.Counts[string(k.Verdict)]++
 		if i >= maxShownRows {

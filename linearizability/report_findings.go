@@ -13,8 +13,7 @@ import (
 // UnknownTime is Finding.At where nobody knows when it happened.
 const UnknownTime = math.MaxInt64
 
-// Finding is one failure of a run. The report's page lists the findings first and marks them on its
-// time axis.
+// Finding is one failure of a run. The report's page lists the findings first.
 type Finding struct {
 	At   int64 // nanoseconds on the clock of the operations, or UnknownTime
 	Text string
@@ -52,43 +51,14 @@ type findingRow struct {
 	When, Text string
 }
 
-// findingRows numbers the first findings and marks them on the chart, which may be nil. Their times
-// count from start.
-func findingRows(list []Finding, c *chart, start int64) (rows []findingRow) {
+// findingRows numbers the first findings. Their times count from start.
+func findingRows(list []Finding, start int64) (rows []findingRow) {
 	for i, f := range list[:min(len(list), maxFindings)] {
 		row := findingRow{Number: i + 1, Text: format.Clip(f.Text, maxShownFinding)}
 		if f.At != UnknownTime {
 			row.When = format.RoundTo3(time.Duration(f.At - start))
-			if c != nil {
-				c.mark(row.Number, f)
-			}
 		}
 		rows = append(rows, row)
 	}
 	return rows
 }
-
-// findingMark is a finding on the time axis: a line through all plots, with its number on top.
-type findingMark struct {
-	X, Y1, Y2 float64
-	Number    int
-	Title     string
-}
-
-// Label is the vertical position of the number.
-func (m findingMark) Label() float64 { return m.Y1 + 4 }
-
-// mark puts a finding on the time axis, at its edge if it happened outside of the time drawn.
-func (c *chart) mark(number int, f Finding) {
-	x := c.x(min(max(f.At, c.start), c.end))
-	row := 0 // numbers that would overlap are below each other
-	for _, other := range c.Findings {
-		if x-other.X < markWidth && other.X-x < markWidth {
-			row++
-		}
-	}
-	c.Findings = append(c.Findings, findingMark{X: x, Y1: float64(chartTop + row*markWidth), Y2: float64(c.Height - 34), Number: number, Title: c.moment(f.At) + ": " + format.Clip(f.Text, maxShownFinding)})
-}
-
-// markWidth is the space that a number needs, pixels.
-const markWidth = 18

@@ -103,7 +103,7 @@ type Report struct {
 	Headline string
 	// Findings are failures that the history does not show. The page lists them first.
 	Findings []Finding
-	// Details is preformatted text that the page shows below the chart, and report.txt at its end.
+	// Details is preformatted text that the page shows below the verdict, and report.txt last.
 	Details string
 	// Files are other files of the run, such as logs: paths relative to the report's directory.
 	Files []string

@@ -21,11 +21,11 @@ func TestDirectoriesWithOtherFilesAreRefused(t *testing.T) {
 		code  int
 	}{
 		{"new", nil, exitLinearizable},
-		{"of an earlier report", map[string]string{reportMarker: "x", "index.html": "old", "search.html": "old", "report.txt": "old"}, exitLinearizable},
+		{"of an earlier report", map[string]string{reportMarker: "x", "index.html": "old", "viewer.html": "old", "report.txt": "old"}, exitLinearizable},
 		{"of an earlier report, with notes beside it", map[string]string{reportMarker: "x", "index.html": "old", "notes.txt": "mine"}, exitLinearizable},
 		{"somebody else's page", map[string]string{"index.html": "mine"}, exitUsage},
 		{"somebody else's directory", map[string]string{"notes.txt": "mine"}, exitUsage},
-		{"a directory in the way", map[string]string{reportMarker: "x", "search.html": ""}, exitUsage},
+		{"a directory in the way", map[string]string{reportMarker: "x", "viewer.html": ""}, exitUsage},
 		{"a link in the way", map[string]string{reportMarker: "x", "report.txt": "-> " + good}, exitUsage},
 		{"a mark that is a directory", map[string]string{reportMarker: "", "index.html": "mine"}, exitUsage},
 	} {
@@ -61,7 +61,7 @@ func TestDirectoriesWithOtherFilesAreRefused(t *testing.T) {
 		if c.code != exitLinearizable {
 			continue
 		}
-		for _, name := range append(linearizability.ReportFiles(), reportMarker) {
+		for _, name := range append(reportFiles(), reportMarker) {
 			if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() < 10 {
 				t.Errorf("%s: %s: %v", c.name, name, err)
 			}
@@ -101,7 +101,7 @@ func TestReportOnTransactions(t *testing.T) {
 	if err != nil || !strings.Contains(string(page), "<code>G0</code>") && !strings.Contains(string(page), ">G0<") {
 		t.Errorf("%v: %.200s", err, page)
 	}
-	if _, err := os.Stat(filepath.Join(dir, "search.html")); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, "viewer.html")); err == nil {
 		t.Error("the page of the earlier report is still there")
 	}
 }

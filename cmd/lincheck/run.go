@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
+	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/linearizability/transactions"
 )
@@ -50,7 +51,7 @@ type check struct {
 	Model   string        `enum:",register,kvorum" default:"" placeholder:"register|kvorum" help:"A key is a plain register, or one with revisions as in kvorum. Default: from the file, else kvorum; register for histories of Jepsen."`
 	Format  string        `enum:",jsonl,edn" default:"" placeholder:"jsonl|edn" help:"Format of FILE. Default: edn if its name ends in .edn, else jsonl, which includes Jepsen's JSON."`
 	Commits string        `placeholder:"FILE" help:"The complete commit log of the store: replay it, too."`
-	Report  string        `placeholder:"DIR" help:"Write index.html, search.html and report.txt into this directory. It must be new, empty or from an earlier report."`
+	Report  string        `placeholder:"DIR" help:"Write index.html, viewer.html and report.txt into this directory. It must be new, empty or from an earlier report."`
 	Timeout time.Duration `default:"5m" help:"Time limit of the whole check; keys without a verdict by then are undecided. 0: no limit."`
 	Memory  int64         `default:"1024" placeholder:"MiB" help:"Memory limit of the search (default 1024)."`
 	Workers int           `placeholder:"N" help:"Keys checked at once. Default: one for each CPU."`
@@ -156,9 +157,20 @@ func (c *check) run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writ
 	}
 	err = report.WriteSummary(stdout)
 	if c.Report != "" {
-		err = errors.Join(err, linearizability.WriteReport(context.WithoutCancel(ctx), c.Report, history, report))
+		err = errors.Join(err, c.writeReport(history, report))
 	}
 	return report.Verdict, err
+}
+
+func (c *check) writeReport(h linearizability.History, r linearizability.Report) error {
+	if err := emptyReportDirectory(c.Report); err != nil {
+		return err
+	}
+	r.Viewer = traceviewer.File
+	return errors.Join(
+		linearizability.WriteReport(c.Report, h, r),
+		traceviewer.FromHistory(c.File, h, &r).WriteFile(filepath.Join(c.Report, traceviewer.File)),
+	)
 }
 
 func (c *check) open(stdin io.Reader) (io.ReadCloser, error) {

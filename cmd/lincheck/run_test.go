@@ -122,7 +122,7 @@ func TestInterruptedIsUndecided(t *testing.T) {
 	if code := run(ctx, []string{"--report", report, file(t, "h", write1)}, nil, &stdout, &stderr); code != exitUndecided || !strings.Contains(stdout.String(), "undecided") {
 		t.Errorf("exit code %d\n%s%s", code, &stdout, &stderr)
 	}
-	for _, name := range []string{"index.html", "search.html", "report.txt"} {
+	for _, name := range []string{"index.html", "viewer.html", "report.txt"} {
 		if _, err := os.Stat(filepath.Join(report, name)); err != nil {
 			t.Error(err)
 		}

@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/linearizability"
@@ -44,13 +41,8 @@ func (c *check) runTransactions(in io.Reader, jepsenJSON bool, stdout io.Writer)
 }
 
 func (c *check) reportTransactions(h transactions.History, r transactions.Report) error {
-	if err := makeReportDirectory(c.Report); err != nil {
+	if err := emptyReportDirectory(c.Report); err != nil {
 		return err
-	}
-	for _, name := range linearizability.ReportFiles() { // an earlier report may have more files
-		if err := os.Remove(filepath.Join(c.Report, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("report: %w", err)
-		}
 	}
 	return transactions.WriteReport(c.Report, h, r)
 }

@@ -63,7 +63,7 @@ func importRules() map[string]importRule {
 		"client/queue":              {[]string{"client", "client/internal/namespace", "client/lock", "wire"}, none},
 		"examples":                  {[]string{"client", "client/lease", "client/queue", "wire"}, none},
 		"cmd/kvorum":                {[]string{"internal/await", "internal/bulk", "internal/bulk/importer", "internal/bulk/restore", "store", "internal/access", "internal/archive", "internal/diagnosis", "internal/atomicfile", "internal/cli", "replica/recovery", "internal/node", "internal/node/nodelog", "client", "client/lock", "wire", "internal/network"}, []string{"github.com/alecthomas/kong", "github.com/dustin/go-humanize", "github.com/prometheus/client_golang", "github.com/schollz/progressbar", "go.yaml.in/yaml/v4", "golang.org/x/sys", "golang.org/x/term"}},
-		"cmd/lincheck":              {[]string{"linearizability", "linearizability/transactions", "internal/cli"}, []string{"github.com/schollz/progressbar", "golang.org/x/term"}},
+		"cmd/lincheck":              {[]string{"linearizability", "linearizability/transactions", "internal/cli", "internal/testkit/traceviewer"}, []string{"github.com/schollz/progressbar", "golang.org/x/term"}},
 		"linearizability":           {none, []string{"github.com/anishathalye/porcupine"}},
 		// it shares the file formats
 		"linearizability/transactions": {[]string{"linearizability/internal/format"}, none},

@@ -95,7 +95,12 @@ func wantGood(t *testing.T, code int, l line, out string, injected ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, word := range append([]string{"leader shard", "in term", `href="../logs/n3.log"`, `href="../viewer.html"`}, injected...) {
+	viewer, err := os.ReadFile(filepath.Join(out, "viewer.html"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	page = append(page, viewer...)
+	for _, word := range append([]string{"leads shard", "in term", `href="../logs/n3.log"`, `href="../viewer.html"`}, injected...) {
 		if !bytes.Contains(page, []byte(word)) {
 			t.Errorf("the report does not show %q", word)
 		}

@@ -15,6 +15,14 @@ func quote(text string) string { return fmt.Sprintf("%q", clip(text, 24)) }
 
 func isWrite(o *lin.Operation) bool { return o.Kind != lin.Get && o.Kind != lin.List }
 
+// endOf returns the time of the reply, or of the call if the outcome is unknown.
+func endOf(o *lin.Operation) int64 {
+	if o.Outcome == lin.Unknown {
+		return o.Call
+	}
+	return o.Return
+}
+
 // request describes the call of an operation.
 func request(o *lin.Operation) string {
 	what := "set key " + quote(o.Key) + " to " + quote(o.Input.Value)
@@ -32,6 +40,9 @@ func request(o *lin.Operation) string {
 	}
 	if o.Input.Revision != 0 {
 		what += fmt.Sprintf(" if it has revision %d", o.Input.Revision)
+	}
+	if o.Input.ByValue {
+		what += " if it is " + quote(o.Input.Expected)
 	}
 	if o.Weak() {
 		what += " (" + o.Input.Consistency + ": old data is allowed)"

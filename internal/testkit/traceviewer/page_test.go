@@ -24,7 +24,7 @@ func TestPageWorksInABrowser(t *testing.T) {
 	browser := browsertest.Start(t)
 	for name, test := range map[string]func(*testing.T, *browsertest.Browser){
 		"opens at the violation": opensAtTheViolation, "steps": steps, "plays": plays, "filters": filters,
-		"fits a dark phone": fitsADarkPhone, "shows other runs": showsOtherRuns,
+		"fits a dark phone": fitsADarkPhone, "shows other runs": showsOtherRuns, "shows a history": showsAHistory,
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := browser.For(t)
@@ -48,6 +48,13 @@ func opensAtTheViolation(_ *testing.T, b *browsertest.Browser) {
 	b.ClickText("n3 ended with a panic")
 	b.WaitTextIn("h1", "n3 ended with a panic")
 	b.WaitTextIn("#cluster", "n3 down")
+}
+
+func showsAHistory(t *testing.T, b *browsertest.Browser) {
+	open(t, b, registerRun(t))
+	b.WaitTextIn("#clock", "550 ns")
+	b.WaitTextIn("#axis", `client 0: get() -> "<b>"`)
+	b.WaitTextIn("#axis", "kill")
 }
 
 func steps(_ *testing.T, b *browsertest.Browser) {
@@ -120,5 +127,5 @@ func showsOtherRuns(t *testing.T, b *browsertest.Browser) {
 	b.WaitText("Faults: isolate at n1.")
 	open(t, b, &Run{})
 	b.Press(browsertest.Right, "v", "1", "-")
-	b.WaitTextIn("#clock", "0.0000 s")
+	b.WaitTextIn("#clock", "0 ns")
 }

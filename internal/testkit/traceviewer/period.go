@@ -3,6 +3,7 @@ package traceviewer
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/kvorum/kvorum/wire"
@@ -18,6 +19,7 @@ const (
 	Leader State = "leader"
 	Cut    State = "cut"   // nothing from Node arrives at Peer
 	Fault  State = "fault" // a fault of the schedule; other periods show its effects
+	Event  State = "event" // an annotation of a history that is not a fault
 )
 
 // Subject is what a period is about.
@@ -53,6 +55,9 @@ func (p Period) sentences() (begins, ends string) {
 	case Cut:
 		link := fmt.Sprintf("The link from %s to %s", p.Node, p.Peer)
 		return link + " is cut", link + " works again"
+	case Event:
+		event := strings.TrimSpace(p.Node + " " + p.Text)
+		return event, "End of " + event
 	case Leader:
 		begins = fmt.Sprintf("%s leads shard %d", p.Node, p.Shard)
 		if p.Term > 0 {

@@ -2,6 +2,7 @@ package traceviewer
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,13 +14,22 @@ import (
 
 // story is a failure with the few events that lead up to it.
 type story struct {
-	Check    string      `json:"check"`
-	Headline string      `json:"headline"`
-	Rule     string      `json:"rule"`
-	Detail   string      `json:"detail"`
-	At       int64       `json:"at"`
-	Shard    *wire.Shard `json:"shard"`
-	Steps    []step      `json:"steps"` // by time; the last one is the failure
+	Check    string         `json:"check"`
+	Headline string         `json:"headline"`
+	Rule     string         `json:"rule"`
+	Detail   string         `json:"detail"`
+	At       int64          `json:"at"`
+	Shard    *wire.Shard    `json:"shard"`
+	Steps    []step         `json:"steps"` // by time; the last one is the failure
+	Latest   []keyOperation `json:"latest,omitempty"`
+}
+
+// keyOperation is an operation on the key of a violation. It has its own row on the time axis.
+type keyOperation struct {
+	From int64  `json:"from"`
+	To   int64  `json:"to"`
+	Kind string `json:"kind"` // the outcome, or "violation"
+	Text string `json:"text"`
 }
 
 // step is a marked event.
@@ -86,6 +96,15 @@ func (r *Run) story(f Failure) story {
 		s.Steps = append(s.Steps, r.stepsBeforeReply(f.Evidence)...)
 		last = replyStep(o, violation)
 		last.Note = r.aboutReply(f.Evidence)
+	}
+	for _, o := range f.Latest {
+		shown := keyOperation{o.Call, o.Return, string(o.Outcome), fmt.Sprintf("client %d: %s", o.Client, &o)}
+		if o.Outcome == lin.Unknown {
+			shown.To = Open
+		} else if f.Reply != nil && o.Client == f.Reply.Client && o.Call == f.Reply.Call {
+			shown.Kind = string(violation)
+		}
+		s.Latest = append(s.Latest, shown)
 	}
 	last.At = s.At
 	s.Steps = append(s.Steps, last)

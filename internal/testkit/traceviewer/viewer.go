@@ -1,5 +1,6 @@
-// Package traceviewer writes a run of the simulator or of jepsen-lite as one web page that needs no
-// other file. The page opens at the first failure, and lists the events that show it.
+// Package traceviewer writes a run of the simulator or of jepsen-lite, or a history, as one web
+// page that needs no other file. The page opens at the first failure, and lists the events that
+// show it.
 //
 // All sentences are made here from recorded data. The scripts in page/ only draw and play them.
 // Times are nanoseconds on the clock of the clients' history.
@@ -56,6 +57,7 @@ type Evidence struct {
 	Messages []*Message
 	Reply    *lin.Operation  // the reply that is wrong
 	Earlier  []lin.Operation // what it contradicts
+	Latest   []lin.Operation // the last operations on the key, which the time axis shows one by one
 	Unsure   bool            // Reply only makes the error visible; an earlier reply may be the wrong one
 }
 

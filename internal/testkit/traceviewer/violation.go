@@ -27,8 +27,27 @@ func Violations(report *lin.Report, end int64) (list []Failure) {
 			}
 			f.At = f.Reply.Return
 		}
+		f.Latest = latest(k.History, f.At)
 		list = append(list, f)
 	}
+	return list
+}
+
+// mostLatest is the number of operations of a key that the time axis shows one by one.
+const mostLatest = 12
+
+// latest returns the operations that ended last among those called up to a time, in order of call.
+func latest(history []lin.Operation, until int64) []lin.Operation {
+	list := slices.DeleteFunc(slices.Clone(history), func(o lin.Operation) bool { return o.Call > until })
+	slices.SortStableFunc(list, func(a, b lin.Operation) int { return cmp.Compare(endOf(&a), endOf(&b)) })
+	// The reply at until is kept, however many operations are pending at that time.
+	ended := len(list)
+	for ended > 0 && endOf(&list[ended-1]) > until {
+		ended--
+	}
+	list = list[:min(len(list), ended+mostLatest/2)]
+	list = list[max(0, len(list)-mostLatest):]
+	slices.SortStableFunc(list, func(a, b lin.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	return list
 }
 
@@ -68,7 +87,7 @@ func contradiction(history []lin.Operation, o *lin.Operation) Evidence {
 	proved := func(format string, earlier ...lin.Operation) Evidence {
 		return Evidence{Summary: fmt.Sprintf(format, answerer(o), quote(o.Key)), Reply: o, Earlier: earlier}
 	}
-	if o.Output.Result == lin.OK {
+	if o.Output.Result == lin.OK && o.Output.Revision != 0 { // without revisions a value may be written again
 		if old, newer := replacement(history, o); newer != nil {
 			return proved("%s answered a read of key %s with an old value", *old, *newer)
 		}

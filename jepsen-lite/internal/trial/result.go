@@ -123,14 +123,14 @@ func (r *Result) conclude(c Config, known order) {
 }
 
 // writeFiles writes the files of the result, the most important first. It does not change r.
-func (r *Result) writeFiles(ctx context.Context, c Config, h lin.History, known order) error {
+func (r *Result) writeFiles(c Config, h lin.History, known order) error {
 	directory := func(name string) string { return filepath.Join(c.Out, name) }
 	err := errors.Join(
 		testrun.WriteFile(directory(HistoryFile), func(w io.Writer) error { return testrun.WriteHistory(w, h) }),
 		testrun.WriteFile(directory(ResultFile), r.write),
 		known.write(directory(CommitsFile)),
 		r.viewer(c, h).WriteFile(directory(traceviewer.File)),
-		lin.WriteReport(ctx, directory(ReportDirectory), r.beforeRecovery(h), r.Report),
+		lin.WriteReport(directory(ReportDirectory), h, r.Report),
 	)
 	if r.Verdict == Linearizable {
 		err = errors.Join(err, os.RemoveAll(directory(dataDirectory)))
@@ -173,18 +173,6 @@ func (r *Result) judgeWeak(ctx context.Context, order []lin.Commit, operations [
 	if more := len(broken) - maxBrokenReads; more > 0 {
 		r.Findings = append(r.Findings, fmt.Sprintf("%s: and %d more reads", broken[maxBrokenReads].Promise, more))
 	}
-}
-
-// beforeRecovery returns the history without the reads at the end, because these would take up most
-// of the report's time axis.
-func (r *Result) beforeRecovery(h lin.History) lin.History {
-	shown := lin.History{Model: h.Model, Annotations: h.Annotations}
-	for i := range h.Operations {
-		if h.Operations[i].Call <= r.to {
-			shown.Operations = append(shown.Operations, h.Operations[i])
-		}
-	}
-	return shown
 }
 
 // measure computes the numbers of the result.

@@ -73,7 +73,7 @@ func runOn(ctx context.Context, c Config, p system) (*Result, error) {
 	r.check(phase.check, c, history, clients, known)
 	r.Interrupted = ctx.Err() != nil
 	r.conclude(c, known)
-	return r, c.limits.await(phase.report, func(ctx context.Context) error { return r.writeFiles(ctx, c, history, known) })
+	return r, c.limits.await(phase.report, func(context.Context) error { return r.writeFiles(c, history, known) })
 }
 
 // inspect waits for the clients, repairs the cluster and reads its final state. recovered says

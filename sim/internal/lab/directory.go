@@ -3,7 +3,6 @@ package lab
 import (
 	"bufio"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -174,7 +173,7 @@ func (f *Directory) Finish(s *schedule.Schedule, r *Record) error {
 		f.write(HistoryFile, func(w io.Writer) error { return testrun.WriteHistory(w, history) }),
 		f.write(CommitsFile, func(w io.Writer) error { return writeCommits(w, r.Result) }),
 		r.Viewer.WriteFile(filepath.Join(f.path, unfinished, traceviewer.File)),
-		lin.WriteReport(context.Background(), filepath.Join(f.path, unfinished, ReportDirectory), history, report),
+		lin.WriteReport(filepath.Join(f.path, unfinished, ReportDirectory), history, report),
 	); err != nil {
 		return err
 	}

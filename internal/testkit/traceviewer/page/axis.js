@@ -26,7 +26,7 @@ function layOut(player) {
 }
 
 function ticks(axis, height) {
-  const least = axis.span * 80 / (axis.right - labelWidth), power = 10 ** Math.floor(Math.log10(least));
+  const least = Math.max(1, axis.span * 80 / (axis.right - labelWidth)), power = 10 ** Math.floor(Math.log10(least));
   const distance = [1, 2, 5, 10].map(n => n * power).find(d => d >= least);
   const digits = Math.max(0, 9 - Math.floor(Math.log10(distance))), list = [];
   for (let time = Math.ceil(axis.from / distance) * distance; axis.exact(time) < axis.right - 16; time += distance) {
@@ -61,12 +61,27 @@ function nodeBars(axis, periods) {
 // faultBars puts each fault into the first row that has space.
 function faultBars(axis, periods) {
   const ends = [-1];
-  const bars = periods.filter(period => period.state === 'fault').map(fault => {
+  const bars = periods.filter(period => period.state === 'fault' || period.state === 'event').map(fault => {
     const free = ends.findIndex(end => end < fault.from), i = free < 0 ? ends.length : free;
     ends[i] = fault.to;
     return bar(axis, fault, axis.faultsTop + 16 * i, 14, faultLabel(fault), fault.text);
   });
   return {bars, bottom: axis.faultsTop + 16 * ends.length};
+}
+
+// keyBars draws the last operations on the key of a violation, each in a row with its text.
+function keyBars(axis, operations, top) {
+  const bars = operations.filter(o => axis.shows(o.from, o.to)).map((o, i) => {
+    const y = top + 6 + 16 * i, x = axis.x(o.from), end = Math.max(x + 2, axis.x(o.to)), needed = 6.2 * o.text.length + 8;
+    let label = x + 4;
+    if (end - x < needed) label = end + needed < axis.right ? end + 4 : Math.max(labelWidth, x - needed);
+    return [
+      i === 0 && svg('text', {class: 'name', y: y + 11}, 'the key'),
+      svg('rect', {class: `box ${o.kind}`, x, y, width: end - x, height: 14, rx: 2}),
+      svg('text', {x: label, y: y + 11}, o.text),
+    ];
+  });
+  return {bars, bottom: bars.length ? top + 6 + 16 * bars.length : top};
 }
 
 // paths draws all things of one kind as one element, which keeps thousands of them fast.
@@ -115,15 +130,16 @@ function drawAxis(player) {
   const all = shown.messages.filter(visible), few = all.length < 100;
   const messages = all.length > mostLines ? all.filter(m => m.kind === 'election') : all;
   const faults = faultBars(axis, periods);
-  byId('axis').setAttribute('height', faults.bottom);
-  replace('axis', ticks(axis, faults.bottom),
-    svg('clipPath', {id: 'lanes'}, svg('rect', {x: labelWidth, width: axis.right - labelWidth, height: faults.bottom})),
+  const key = keyBars(axis, player.story?.latest ?? [], faults.bottom);
+  byId('axis').setAttribute('height', key.bottom);
+  replace('axis', ticks(axis, key.bottom),
+    svg('clipPath', {id: 'lanes'}, svg('rect', {x: labelWidth, width: axis.right - labelWidth, height: key.bottom})),
     Object.entries({...axis.y, faults: axis.faultsTop + 7}).map(([name, y]) => svg('text', {class: 'name', y: y + 4}, name)),
     run.nodes.map(name => svg('rect', {class: 'lane', x: labelWidth, width: axis.right - labelWidth, y: axis.y[name] - axis.bars / 2, height: axis.bars})),
     svg('g', {'clip-path': 'url(#lanes)'}, paths(messages, few ? '' : 'faint', m => messagePath(axis, m, few))),
-    nodeBars(axis, periods), faults.bars,
+    nodeBars(axis, periods), faults.bars, key.bars,
     paths(shown.operations.filter(visible), 'wide', o => operationPath(axis, o)),
-    svg('path', {id: 'playhead', class: 'playhead', d: `M0 14V${faults.bottom}`}), marks(axis, player));
+    svg('path', {id: 'playhead', class: 'playhead', d: `M0 14V${key.bottom}`}), marks(axis, player));
   replace('range', messages !== all && 'Zoom in to see all messages. ',
     `${seconds(axis.from, 3)} to ${seconds(axis.from + axis.span, 3)} of ${seconds(run.end, 1)}`);
   drawOverview(player);

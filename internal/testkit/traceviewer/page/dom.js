@@ -2,7 +2,7 @@
 
 const byId = id => document.getElementById(id);
 const clamp = (value, least, most) => Math.min(Math.max(value, least), most);
-const seconds = (nanoseconds, digits = 4) => `${(nanoseconds / 1e9).toFixed(digits)} s`;
+const seconds = (nanoseconds, digits = 4) => run.end < 1e7 ? `${Math.round(nanoseconds)} ns` : `${(nanoseconds / 1e9).toFixed(digits)} s`;
 
 function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {

@@ -27,7 +27,10 @@ class Player {
   // open shows the evidence of a story, and stops at its violation.
   open(story) {
     const first = story.steps.find(step => step.role === 'evidence') ?? story.steps[0];
-    const length = story.steps.length > 1 ? Math.max(story.at - first.at, 1e7) : run.end;
+    const isProved = story.steps.filter(step => step.role === 'evidence').length > 1;
+    const answered = isProved ? [] : (story.latest ?? []).filter(o => o.kind !== 'unknown');
+    const begin = Math.min(first.at, ...answered.map(o => o.from));
+    const length = story.steps.length > 1 ? Math.max(story.at - begin, 1e7) : run.end;
     this.setWindow(story.at - 1.25 * length, 1.5 * length);
     this.filter({story, shard: story.shard ?? allShards, now: story.at});
     this.goTo(story.steps.at(-1));
