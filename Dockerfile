@@ -4,6 +4,7 @@ FROM golang:1.26.8 AS build
 WORKDIR /src
 # The modules first: they change rarely, and the layer is kept as long as they don't.
 COPY go.mod go.sum ./
+COPY client/go.mod client/
 RUN go mod download
 COPY . .
 # What "kvorum version" says: REVISION, or else the commit that the clone is at, by the few files of .git that are sent here.

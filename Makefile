@@ -4,7 +4,7 @@ GO       ?= go
 FUZZTIME ?= 10s
 FUZZ     ?= .
 BENCH    ?= .
-PACKAGES ?= ./...
+PACKAGES ?= ./... github.com/kvorum/kvorum/client/...
 
 # The release before this one: the commit that made the newest fixtures.
 FIXTURES  = jepsen-lite/testdata/formats
@@ -134,7 +134,7 @@ bench-applications: # transactions against puts, a million keys that expire at o
 	$(GO) test -tags integration -run '^$$' -bench '^BenchmarkWatchersOverSockets$$' -benchtime 30x ./jepsen-lite
 
 microbench: ## the Go benchmarks; BENCH=regexp
-	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(PACKAGES)
 
 fuzz: ## each fuzz target; FUZZTIME=10s FUZZ=regexp
 	@failed=; for package in $$($(GO) list -f '{{.Dir}}' $(PACKAGES)); do \

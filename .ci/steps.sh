@@ -4,6 +4,8 @@ cd "$(dirname "$0")/.." || exit
 PATH=$PATH:/usr/sbin:/sbin # Debian has haproxy, mkfs and losetup there
 export MAKEFLAGS=--no-print-directory
 
+client_module=github.com/kvorum/kvorum/client # ./... leaves out this module
+
 results=$(mktemp -d)
 background= # the process group of the steps at low priority
 trap '[ -z "$background" ] || kill -- "-$background"; rm -rf "$results"' EXIT

@@ -5,6 +5,7 @@ go 1.26.0
 require (
 	github.com/gorilla/mux v1.8.1
 	github.com/kvorum/kvorum v0.0.0
+	github.com/kvorum/kvorum/client v0.1.0
 	go.etcd.io/etcd/api/v3 v3.7.3
 	go.etcd.io/etcd/client/v3 v3.7.3
 	go.uber.org/zap v1.27.1
@@ -88,3 +89,5 @@ require (
 replace github.com/kvorum/kvorum => ..
 
 tool go.etcd.io/etcd/server/v3
+
+replace github.com/kvorum/kvorum/client => ../client

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // request is one operation that can be sent any number of times.

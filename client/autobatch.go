@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // autoBatch is one request for one attempt of several calls. It is never repeated: each call
@@ -136,7 +136,8 @@ func (call *batchedCall) wait() (*reply, *Error) {
 	own := *p.failure
 	own.Operation, own.Key = call.request.operation, call.request.key
 	if own.Problem != nil {
-		own.Problem = new(*own.Problem)
+		problem := *own.Problem
+		own.Problem = &problem
 	}
 	if own.Status == http.StatusOK { // of the batch: this call got none
 		own.Status = 0

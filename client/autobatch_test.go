@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -10,8 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // serveBatches is serve with a known slot table. Keys that end in z have a shard of their own.
@@ -124,7 +125,7 @@ func TestCancelledCallsOfABatch(t *testing.T) {
 	c, s := serveBatches(t, func(c *Config) {
 		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 			<-connect
-			return network.Dial(ctx, address)
+			return dialTCP(ctx, address)
 		}
 	}, heldUntil(answer, autoBatchReply(wire.CodeForbidden, "")))
 	c.QueueAlways()

@@ -5,8 +5,8 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Backup hands the state of all keys at one moment to read, as JSON lines. It must begin within

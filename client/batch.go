@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Batch sends many independent operations in one request and gives each one's result, in order.

@@ -11,8 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Config says how to reach a cluster. The zero value reaches `kvorum dev` or `kvorum serve` on this
@@ -68,7 +67,8 @@ type Config struct {
 	// SetExpiry, and reads that are conditional, bounded or stale always go alone. A shared request
 	// does not carry the values of its callers' contexts, such as an httptrace.ClientTrace.
 	DisableAutoBatch bool
-	// Dial opens connections; nil is network.Dial. If it returns ErrClosed, the call ends at once.
+	// Dial opens a connection to host:port. The default uses TCP. If Dial returns ErrClosed, the
+	// call ends at once.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// MaxIdleConnections kept per endpoint. Default 64.
 	MaxIdleConnections int
@@ -145,7 +145,7 @@ func (c *Config) fillDefaults() {
 		c.Endpoints = []string{"http://127.0.0.1:8080"}
 	}
 	if c.Dial == nil {
-		c.Dial = network.Dial
+		c.Dial = dialTCP
 	}
 	if c.MaxIdleConnections <= 0 {
 		c.MaxIdleConnections = 64
@@ -171,6 +171,14 @@ func parseEndpoint(text string) (*url.URL, error) {
 		return nil, fmt.Errorf("client: endpoint %q: want http://host:port", u.Redacted())
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host, User: u.User}, nil
+}
+
+// dialTCP is the default of Config.Dial. Its keep-alive probes close an idle connection about 15 s
+// after the server has become unreachable.
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	keepAlive := net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 2}
+	dialer := net.Dialer{KeepAliveConfig: keepAlive}
+	return dialer.DialContext(ctx, "tcp", address)
 }
 
 func newTransport(config Config) *http.Transport {

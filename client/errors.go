@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Sentinels for errors.Is. ErrNotApplied and ErrUnknownOutcome match by outcome, the others by the

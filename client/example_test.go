@@ -9,16 +9,15 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/embedded"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
-// newCluster starts an empty cluster, and returns a client of it.
-func newCluster() (ctx context.Context, c *client.Client, stop func()) {
-	ctx = context.Background()
-	node, err := embedded.Start(ctx, embedded.Config{})
+// connect returns a client of the cluster that KVORUM_ENDPOINT names. The examples expect that the
+// cluster is empty.
+func connect() *client.Client {
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
 	check(err)
-	return ctx, node.Client(), func() { check(node.Close()) }
+	return c
 }
 
 func check(err error) {
@@ -27,7 +26,7 @@ func check(err error) {
 	}
 }
 
-// Start `kvorum dev` first. In the other examples, newCluster stands for these lines.
+// Start `kvorum dev` first. In the other examples, connect stands for these lines.
 func ExampleNew() {
 	c, err := client.New(client.Config{
 		Endpoints:       []string{"http://127.0.0.1:8080"},
@@ -41,8 +40,8 @@ func ExampleNew() {
 
 // A write has three outcomes.
 func ExampleClient_Put() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 
 	written, err := c.Put(ctx, "user:a", []byte("Ada"))
 	switch {
@@ -57,8 +56,8 @@ func ExampleClient_Put() {
 }
 
 func ExampleClient_Get() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 	_, err := c.Put(ctx, "user:a", []byte("Ada"))
 	check(err)
 
@@ -68,8 +67,8 @@ func ExampleClient_Get() {
 }
 
 func ExampleClient_Create() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 
 	_, first := c.Create(ctx, "user:a", []byte("Ada"))
 	_, second := c.Create(ctx, "user:a", []byte("Alan"))
@@ -78,8 +77,8 @@ func ExampleClient_Create() {
 }
 
 func ExampleClient_Update() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 
 	_, err := c.Update(ctx, "user:a", []byte("Ada"))
 	fmt.Println("the key is absent:", errors.Is(err, client.ErrPreconditionFailed))
@@ -88,8 +87,8 @@ func ExampleClient_Update() {
 
 // Of two writers that know the same revision, only the first succeeds.
 func ExampleClient_CompareAndSet() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 	written, err := c.Put(ctx, "seat:7", []byte("free"))
 	check(err)
 
@@ -100,8 +99,8 @@ func ExampleClient_CompareAndSet() {
 }
 
 func ExampleClient_Delete() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 	_, err := c.Put(ctx, "user:a", []byte("Ada"))
 	check(err)
 
@@ -113,8 +112,8 @@ func ExampleClient_Delete() {
 }
 
 func ExampleClient_DeletePrefix() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 	for _, key := range []string{"cache:a", "cache:b", "user:a"} {
 		_, err := c.Put(ctx, key, nil)
 		check(err)
@@ -126,8 +125,8 @@ func ExampleClient_DeletePrefix() {
 
 // A rate limit: the counter expires an hour after its first increment.
 func ExampleClient_Increment() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 
 	for range 3 {
 		count, _, err := c.Increment(ctx, "requests:ada", 1, client.TTL(time.Hour))
@@ -141,8 +140,8 @@ func ExampleClient_Increment() {
 }
 
 func ExampleClient_SetExpiry() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 	_, err := c.Put(ctx, "session:a", []byte("Ada"), client.TTL(time.Hour))
 	check(err)
 
@@ -152,8 +151,8 @@ func ExampleClient_SetExpiry() {
 }
 
 func ExampleClient_List() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 	for _, key := range []string{"user:b", "user:a", "order:1"} {
 		_, err := c.Put(ctx, key, nil)
 		check(err)
@@ -170,8 +169,8 @@ func ExampleClient_List() {
 
 // A batch is not atomic: each operation has its own outcome.
 func ExampleClient_Batch() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 
 	results, err := c.Batch(ctx, []wire.BatchOperation{
 		{Op: "put", Key: []byte("user:a"), Value: []byte("Ada")},
@@ -184,8 +183,8 @@ func ExampleClient_Batch() {
 
 // Both keys are written, or none.
 func ExampleClient_Transact() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 
 	reply, err := c.Transact(ctx, wire.TransactionRequest{
 		Compare: []wire.Comparison{{Key: []byte("name:ada"), Absent: true}},
@@ -199,8 +198,8 @@ func ExampleClient_Transact() {
 }
 
 func ExampleClient_Watch() {
-	ctx, c, stop := newCluster()
-	defer stop()
+	ctx, c := context.Background(), connect()
+	defer c.Close()
 
 	for event, err := range c.Watch(ctx, client.WatchOptions{Prefix: "settings:"}) {
 		check(err)

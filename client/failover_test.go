@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -10,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/pipenet"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // fakeEndpoint counts what it gets, also while it hangs.
@@ -42,10 +44,10 @@ func (e *fakeEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func threeEndpoints(t *testing.T) (*Client, *[3]fakeEndpoint) {
-	memory, endpoints := new(memnet.Network), new([3]fakeEndpoint)
+	memory, endpoints := new(pipenet.Network), new([3]fakeEndpoint)
 	var urls []string
 	for i := range endpoints {
-		urls = append(urls, memory.Serve(t, "127.0.0.1", &endpoints[i]).URL)
+		urls = append(urls, memory.Serve(t, &endpoints[i]))
 	}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // for probes to end
 	return connect(t, func(c *Config) { c.Dial, c.Timeout = memory.Dial, 0 }, urls...), endpoints
@@ -77,7 +79,7 @@ func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
 		"backup":         {true, func(ctx context.Context, c *Client) error { return c.Backup(ctx, func(io.Reader) error { return nil }) }},
 	} {
 		for _, state := range []string{"new", "idle", "busy"} {
-			memnet.Run(t, name+", "+state+" client", func(t *testing.T) {
+			runInVirtualTime(t, name+", "+state+" client", func(t *testing.T) {
 				c, endpoints := threeEndpoints(t)
 				if state != "new" && get(t.Context(), c) != nil {
 					t.Fatal("the first endpoint does not serve")
@@ -106,7 +108,7 @@ func TestCallsLeaveAnEndpointThatHangs(t *testing.T) {
 
 // TestSlowRepliesAreAwaited: the node may be waiting for an election. The calls share their probes.
 func TestSlowRepliesAreAwaited(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		c, endpoints := threeEndpoints(t)
 		if err := get(t.Context(), c); err != nil {
 			t.Fatal(err)
@@ -130,7 +132,7 @@ func TestSlowRepliesAreAwaited(t *testing.T) {
 
 func TestEndpointThatIsNotReadyIsUsedLast(t *testing.T) {
 	for want, thirdHangs := range map[int]bool{2: false, 1: true} {
-		memnet.Test(t, func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T) {
 			c, endpoints := threeEndpoints(t)
 			endpoints[0].hangs.Store(true)
 			endpoints[1].isNotReady.Store(true)
@@ -144,7 +146,7 @@ func TestEndpointThatIsNotReadyIsUsedLast(t *testing.T) {
 
 // TestBegunBackupIsNotLeft: it cannot go on at another endpoint.
 func TestBegunBackupIsNotLeft(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		c, endpoints := threeEndpoints(t)
 		err := c.Backup(t.Context(), func(io.Reader) error {
 			endpoints[0].hangs.Store(true)
@@ -185,14 +187,14 @@ func TestNextCallAvoidsAnEndpointThatFailed(t *testing.T) {
 		"put beyond the quota":          {put, problem(wire.CodeMemoryQuota), false},
 		"whole backup":                  {backup, value("all"), false},
 	} {
-		memnet.Run(t, name, func(t *testing.T) {
-			memory, second := new(memnet.Network), new(fakeEndpoint)
+		runInVirtualTime(t, name, func(t *testing.T) {
+			memory, second := new(pipenet.Network), new(fakeEndpoint)
 			first := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if !isProbe(r) {
 					test.reply(w, r)
 				}
 			})
-			c := connect(t, func(c *Config) { c.Dial = memory.Dial }, memory.Serve(t, "127.0.0.1", first).URL, memory.Serve(t, "127.0.0.1", second).URL)
+			c := connect(t, func(c *Config) { c.Dial = memory.Dial }, memory.Serve(t, first), memory.Serve(t, second))
 			if err := test.call(t.Context(), c); second.requests.Load() > 0 {
 				t.Fatalf("the first call was sent again: %v", err)
 			}
@@ -212,7 +214,7 @@ func TestStateOfTheClusterComesFromAReadyEndpoint(t *testing.T) {
 		"plan":   func(ctx context.Context, c *Client) error { return errorOf(c.Plan(ctx)) },
 		"status": func(ctx context.Context, c *Client) error { return errorOf(c.ClusterStatus(ctx)) },
 	} {
-		memnet.Run(t, name, func(t *testing.T) {
+		runInVirtualTime(t, name, func(t *testing.T) {
 			c, endpoints := threeEndpoints(t)
 			for i := range endpoints {
 				if err := call(t.Context(), c); err != nil || endpoints[i].requests.Load() != 1 {

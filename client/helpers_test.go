@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -8,10 +10,11 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/pipenet"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // script answers the n-th request with its n-th step, the last step for good. It records what came.
@@ -57,16 +60,16 @@ func serve(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Clie
 	return connect(t, change, server.URL), s
 }
 
-// serveInMemory is serve for a test under memnet.Test.
+// serveInMemory is serve for a test under inVirtualTime.
 func serveInMemory(t *testing.T, change func(*Config), steps ...http.HandlerFunc) (*Client, *script) {
 	t.Helper()
-	s, memory := &script{steps: steps}, new(memnet.Network)
+	s, memory := &script{steps: steps}, new(pipenet.Network)
 	return connect(t, func(c *Config) {
 		c.Dial = memory.Dial
 		if change != nil {
 			change(c)
 		}
-	}, memory.Serve(t, "127.0.0.1", s).URL), s
+	}, memory.Serve(t, s)), s
 }
 
 func connect(t *testing.T, change func(*Config), endpoints ...string) *Client {
@@ -167,4 +170,20 @@ func testContext(t *testing.T) context.Context {
 func unmodified(w http.ResponseWriter, _ *http.Request) {
 	receipt(w.Header(), wire.Applied)
 	w.WriteHeader(http.StatusNotModified)
+}
+
+// inVirtualTime is synctest.Test, but a minute passes after the last cleanup, so that goroutines
+// that wait for a timeout can end.
+func inVirtualTime(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) })
+		test(t)
+	})
+}
+
+// runInVirtualTime is inVirtualTime for a subtest.
+func runInVirtualTime(t *testing.T, name string, test func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { inVirtualTime(t, test) })
 }

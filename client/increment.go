@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Increment adds by, which may be negative, to the number that is the key's value, and returns the

@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -7,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 func TestIncrementReturnsTheSumOrItsOutcome(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Item is a key with its value, as read.

@@ -15,8 +15,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 var errCut = errors.New("the stream ended without its last line")

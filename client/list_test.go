@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -7,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 func TestListAfterABrokenReply(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Option changes one call. A call is refused if it cannot keep a condition, expiry or bound that it

@@ -1,10 +1,12 @@
+//go:build go1.25
+
 package client
 
 import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 func onlyError[T any](_ T, err error) error { return err }

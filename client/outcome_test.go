@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -8,8 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 type write func(ctx context.Context, c *Client) error
@@ -135,7 +136,7 @@ func TestUnconnectedWriteIsRetried(t *testing.T) {
 
 // TestUnansweredWriteIsUnknown: the server takes a write and never answers. The operation ends at
 // the deadline of the context or of the attempt.
-func TestUnansweredWriteIsUnknown(t *testing.T) { memnet.Test(t, testUnansweredWriteIsUnknown) }
+func TestUnansweredWriteIsUnknown(t *testing.T) { inVirtualTime(t, testUnansweredWriteIsUnknown) }
 
 func testUnansweredWriteIsUnknown(t *testing.T) {
 	release := make(chan struct{})

@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -9,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/pipenet"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestErrorHasTheServersReason: the server takes 8 s to report that a shard has no leader, and the
@@ -46,9 +48,9 @@ func TestErrorHasTheServersReason(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var network memnet.Network
-				server := network.Serve(t, "127.0.0.1", test.handler)
-				c := connect(t, func(config *Config) { config.Timeout, config.Dial = 10*time.Second, network.Dial }, server.URL)
+				var network pipenet.Network
+				url := network.Serve(t, test.handler)
+				c := connect(t, func(config *Config) { config.Timeout, config.Dial = 10*time.Second, network.Dial }, url)
 				err := test.do(t.Context(), c)
 				var failure *Error
 				if !errors.As(err, &failure) || failure.Outcome != test.outcome || failure.Attempts != test.attempts || !strings.Contains(err.Error(), "start its nodes") {

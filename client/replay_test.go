@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -11,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // rawServer is a simple HTTP/1.1 server. answer gets the number of the request, from 1. If it

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // newReply reads the headers of a reply 2xx.

@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -9,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestMethodsSendTheirRequests: each row has a call and the request that it sends.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // refreshPause is the least time between two fetches of the slot table.

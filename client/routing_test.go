@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -10,8 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestDirectRoutingAsksTheShard: a shard has two nodes, of which n1 leads. The configured endpoint
@@ -202,7 +203,7 @@ func TestSleepEndsBeforeTheDeadline(t *testing.T) {
 
 // TestRetryAfterBeyondDeadlineEndsOperation: the operation ends at once as not applied.
 func TestRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {
-	memnet.Test(t, testRetryAfterBeyondDeadlineEndsOperation)
+	inVirtualTime(t, testRetryAfterBeyondDeadlineEndsOperation)
 }
 
 func testRetryAfterBeyondDeadlineEndsOperation(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // session remembers, per shard, the highest index that a reply of this client carried.

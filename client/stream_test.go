@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package client
 
 import (
@@ -10,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // lines answers with NDJSON; cut leaves the stream without its end.

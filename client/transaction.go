@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // ErrTransactionConflict matches the error of a transaction whose keys others held all the time. It

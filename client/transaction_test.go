@@ -1,10 +1,12 @@
+//go:build go1.25
+
 package client
 
 import (
 	"errors"
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestTransactionAfterLostReply: reads are sent again as they are, so that their results are there.

@@ -11,8 +11,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // ErrWatchGap matches the error of a watch that can't go on after its last event, because the

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 const (
@@ -29,7 +29,7 @@ type zoneRoutes struct {
 func (rs *routes) inZone(table *wire.Table, shard wire.Shard) (list []*url.URL) {
 	now := time.Now()
 	if last := rs.zone.refreshed.Load(); last == nil || now.Sub(*last) > zoneRefresh {
-		rs.zone.refreshed.Store(new(now))
+		rs.zone.refreshed.Store(&now)
 		rs.stale.CompareAndSwap(false, last != nil)
 	}
 	for _, member := range table.ReplicasInZone(shard, rs.config.Zone) {

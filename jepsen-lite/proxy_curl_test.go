@@ -22,8 +22,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // curlRun is a curl process that writes several keys of one slot, one after another. curl may

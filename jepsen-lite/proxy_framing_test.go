@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestHostileRequestsDoNotPassHAProxy checks that a client cannot hide a request from HAProxy in

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // loadTool returns the path of a tool from a Debian package.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestRepeatedWritesAreSeen checks that the test above can fail: it configures HAProxy to repeat

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
 	"github.com/kvorum/kvorum/internal/testkit/testcert"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestHAProxyTerminatesTLS: clients connect by HTTPS, with a token, and the permissions of the

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestShardIsChosenByTheLastByteOfTheKey checks H(key) = lastByte(key) % ShardCount with the shard

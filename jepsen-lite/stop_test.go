@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestGracefulStopLosesNothing restarts every leader under load with SIGTERM, and then all nodes at

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestWipedNodeGetsNewReplicas takes a node's data away and starts the node again under its old

@@ -9,8 +9,8 @@ import (
 	"github.com/kvorum/kvorum/client/lease"
 	"github.com/kvorum/kvorum/client/lock"
 	"github.com/kvorum/kvorum/client/queue"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/kvorumtest"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestNodeIsReadyAndEmptyAndEndsWithItsTest(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // batchWindow is how many writes of one batch are under way at once: two full log entries, so that

@@ -3,9 +3,9 @@ package replica
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // unlocked waits until no transaction holds a key of interest that held it in view, and returns a

@@ -1,10 +1,10 @@
 package replica
 
 import (
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Options of a replica.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
@@ -15,7 +16,6 @@ import (
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // leadingReplica starts the only replica of a shard. Use it under memnet.Test.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Batch implements kv.Service.

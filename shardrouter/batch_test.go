@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestOnlyOperationsInOrderAreRepeated(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // FuzzCursors gives the decoders any payload with a valid checksum. What they accept must survive

@@ -4,9 +4,9 @@ import (
 	"context"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // splittingReplica splits at the first deletion, and refuses it. Each later one removes one key.

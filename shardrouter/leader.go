@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Leaders has the last known leader of each shard: from replies to writes, refusals and status

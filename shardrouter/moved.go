@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // When a shard splits, the slot table of this node is old for a moment. What was refused by the old

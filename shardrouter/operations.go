@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // FindOperation implements kv.Service. It calls all shards, since an idempotency key does not tell

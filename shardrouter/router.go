@@ -7,11 +7,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/shardrouter/txn"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Config describes one router.

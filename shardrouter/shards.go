@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Shards sends requests to the right replica of a shard. It has the one retry rule: see README.md.

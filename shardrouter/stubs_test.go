@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // stubCluster is a shard of three replicas in memory, n0 to n2, with a router in front. Tests run

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Local returns the replica of a shard in this process, if there is one.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // unresponsiveFor is how long a node that did not answer is asked after all others. One that is

@@ -3,7 +3,7 @@ package shardrouter
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestReadsTakeTurnsInTheOwnZone: n1 leads in another zone. The router's zone has the voter n2 and

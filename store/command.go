@@ -1,6 +1,6 @@
 package store
 
-import "github.com/kvorum/kvorum/wire"
+import "github.com/kvorum/kvorum/client/wire"
 
 // CommandKind says what a command does. The numbers are part of the log format: never change or
 // reuse them.

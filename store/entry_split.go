@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // appendSplitCommand appends the fields of a split that the kind of the command has.

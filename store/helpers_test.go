@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // testingT has the methods that these tests use of both testing.TB and *rapid.T.

@@ -3,7 +3,7 @@ package store
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Ownership says which keys a state machine reads and writes. It is immutable.

@@ -18,7 +18,7 @@ var allowedImports = map[string]bool{
 	"bufio": true, "bytes": true, "cmp": true, "crypto/sha256": true, "encoding/binary": true, "encoding/hex": true,
 	"errors": true, "fmt": true, "hash": true, "hash/crc32": true, "io": true, "math": true, "math/bits": true, "slices": true, "strconv": true, "strings": true,
 	"sync/atomic": true, "github.com/zeebo/xxh3": true,
-	"github.com/kvorum/kvorum/wire": true, // only for the type Shard
+	"github.com/kvorum/kvorum/client/wire": true, // only for the type Shard
 }
 
 // TestSourceIsDeterministic refuses source code that could make two state machines with the same

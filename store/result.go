@@ -3,7 +3,7 @@ package store
 import (
 	"fmt"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Code is the result of a command. The numbers are part of the format, as snapshots contain

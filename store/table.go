@@ -3,7 +3,7 @@ package store
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Table is the slot table: the places of each shard, and the addresses of the shards' replicas.

@@ -3,7 +3,7 @@ package store
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // mayPlan reports whether a shard can hand over these places. It must keep one, and may take part

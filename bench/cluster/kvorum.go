@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/bench/driver"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Kvorum is the nodes of one cluster. flags are added to those of serve.

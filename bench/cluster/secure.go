@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/bench/load"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // SecureKvorum is Kvorum with TLS on all connections. Its clients have a token with

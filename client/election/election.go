@@ -18,7 +18,7 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/internal/namespace"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // splitKey returns the key of an election's lock in two parts.

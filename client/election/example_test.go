@@ -4,20 +4,20 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"os"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/election"
-	"github.com/kvorum/kvorum/embedded"
 )
 
 // Start this program on several machines. One leads, and the others wait.
 func ExampleCampaign() {
 	ctx := context.Background()
-	node, err := embedded.Start(ctx, embedded.Config{})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
-	c := node.Client() // or one of client.New
+	defer c.Close()
 	leadership, err := election.Campaign(ctx, c, "scheduler", "10.0.0.7:9000", 0)
 	if err != nil {
 		log.Fatal(err)

@@ -5,21 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
 	"time"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lease"
-	"github.com/kvorum/kvorum/embedded"
 )
 
 // A service registers its address for as long as it runs.
 func ExampleGrant() {
 	ctx := context.Background()
-	node, err := embedded.Start(ctx, embedded.Config{})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
-	c := node.Client() // or one of client.New
+	defer c.Close()
 	const ttl = 15 * time.Second
 	l, err := lease.Grant(ctx, c, "", ttl)
 	if err != nil {

@@ -4,20 +4,20 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"os"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/embedded"
 )
 
 // The work ends when it is done, or when the lock is lost.
 func ExampleAcquire() {
 	ctx := context.Background()
-	node, err := embedded.Start(ctx, embedded.Config{})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
-	c := node.Client() // or one of client.New
+	defer c.Close()
 	l, err := lock.Acquire(ctx, c, "report", lock.Options{})
 	if err != nil {
 		log.Fatal(err)

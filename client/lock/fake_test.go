@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package lock
 
 import (
@@ -14,15 +16,16 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/internal/pipenet"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // fakeCluster answers the calls that locks need, for one key, with the virtual time of synctest. It
 // loses and delays requests and replies. The queue of waiters is unavailable, as if another shard
 // had failed, so all waiters compete for the key.
 type fakeCluster struct {
-	network memnet.Network
+	network pipenet.Network
+	url     string
 	calls   sync.WaitGroup
 	mu      struct {
 		sync.Mutex
@@ -44,24 +47,19 @@ type fakeCluster struct {
 // startFake runs a cluster until the test ends.
 func startFake(t *testing.T, seed uint64) *fakeCluster {
 	f := &fakeCluster{}
-	l, _ := f.network.Listen(t.Context(), "127.0.0.1:80") // free in a new network
 	f.mu.grew, f.mu.random, f.mu.cut = make(chan struct{}), rand.New(rand.NewPCG(seed, 0)), map[string]bool{}
-	server := http.Server{Handler: f}
-	ended := make(chan struct{})
-	go func() { _ = server.Serve(l); close(ended) }()
-	t.Cleanup(func() {
-		_ = server.Close()
-		<-ended
+	t.Cleanup(func() { // runs after the server is closed
 		f.calls.Wait()
 		synctest.Wait() // for the server's own goroutines
 	})
+	f.url = f.network.Serve(t, f)
 	return f
 }
 
 // connect returns a client that is closed when the test ends.
 func (f *fakeCluster) connect(t *testing.T, name string) *client.Client {
 	c, err := client.New(client.Config{
-		Endpoints: []string{"http://127.0.0.1"}, UserAgent: name, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 100 * time.Millisecond},
+		Endpoints: []string{f.url}, UserAgent: name, Retry: client.RetryPolicy{Base: time.Millisecond, Max: 100 * time.Millisecond},
 		Dial: f.network.Dial,
 	})
 	if err != nil {

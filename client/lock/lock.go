@@ -11,7 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/internal/namespace"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 const (
@@ -119,7 +119,11 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options, wait
 		a.waiter.leave(ctx)
 		return nil, fmt.Errorf("lock %q: %w", name, err)
 	}
-	a.leaving.Go(func() { a.waiter.leave(ctx) }) // it can take longer than the lock lasts
+	a.leaving.Add(1)
+	go func() { // leaving the queue can take longer than the lock lasts
+		defer a.leaving.Done()
+		a.waiter.leave(ctx)
+	}()
 	keeping, stop := context.WithCancel(context.WithoutCancel(ctx))
 	a.stop = stop
 	go a.keep(keeping)

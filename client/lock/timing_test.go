@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package lock
 
 import (
@@ -11,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // holders checks that nobody gets a lock before Lost of its last holder is closed, and that tokens

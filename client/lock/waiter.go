@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 const (
@@ -75,8 +75,8 @@ func (w *waiter) isFirst(ctx context.Context) bool {
 
 // isRefusal reports whether the same request would fail again.
 func isRefusal(err error) bool {
-	e, ok := errors.AsType[*client.Error](err)
-	return ok && e.Status/100 == 4 && e.Status != http.StatusTooManyRequests
+	var e *client.Error
+	return errors.As(err, &e) && e.Status/100 == 4 && e.Status != http.StatusTooManyRequests
 }
 
 func (w *waiter) list(ctx context.Context) (ahead string, nextNumber uint64, err error) {
@@ -117,7 +117,9 @@ func (w *waiter) awaitTurn(ctx context.Context) {
 func (w *waiter) join(ctx context.Context) {
 	w.ticket = fmt.Sprintf("%s%0*d-%s", w.prefix, ticketDigits, w.nextNumber, rand.Text())
 	ctx, w.stop = context.WithCancel(ctx)
-	w.renewing.Go(func() {
+	w.renewing.Add(1)
+	go func() {
+		defer w.renewing.Done()
 		for ctx.Err() == nil {
 			begun := time.Now()
 			// A request that was cancelled could store the ticket after leave has deleted it.
@@ -126,7 +128,7 @@ func (w *waiter) join(ctx context.Context) {
 			cancel()
 			_ = pause(ctx, w.ttl/3-time.Since(begun))
 		}
-	})
+	}()
 }
 
 // awaitRemoval returns when a key is absent, or earlier.

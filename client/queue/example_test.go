@@ -4,20 +4,20 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"os"
 
+	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/queue"
-	"github.com/kvorum/kvorum/embedded"
 )
 
 // One program adds a job, and a worker does it.
 func ExampleQueue_Take() {
 	ctx := context.Background()
-	node, err := embedded.Start(ctx, embedded.Config{})
+	c, err := client.New(client.Config{Endpoints: []string{os.Getenv("KVORUM_ENDPOINT")}, AutoIdempotency: true})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer node.Close()
-	c := node.Client() // or one of client.New
+	defer c.Close()
 	q, err := queue.New(c, "mail", queue.Options{})
 	if err != nil {
 		log.Fatal(err)

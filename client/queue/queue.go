@@ -27,7 +27,7 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/internal/namespace"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // DefaultVisibility is the default of Options.Visibility.

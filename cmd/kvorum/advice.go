@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // advice returns what to do if the cluster could not be reached or did not execute the command. It

@@ -8,13 +8,13 @@ import (
 	"os"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/internal/bulk"
 	"github.com/kvorum/kvorum/internal/bulk/restore"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type backupCmd struct {

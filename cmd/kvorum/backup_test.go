@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // serveBackup has the store answer requests for a backup with these entries.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 type clusterSettingsCmd struct {

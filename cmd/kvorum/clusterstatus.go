@@ -11,8 +11,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/diagnosis"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type statusCmd struct {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // statusOfNodes is a cluster with a replica of each shard on three of the nodes n1, n2 and so on.

@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/internal/network"
 )
 
 // defaultAddress is where clients look for a node, and where 'kvorum dev' has one.
@@ -52,6 +53,7 @@ func (c connection) open(change func(*client.Config)) (*client.Client, error) {
 		Timeout:       c.Timeout,
 		Retry:         client.RetryPolicy{MaxAttempts: 8, Base: 50 * time.Millisecond, Max: time.Second, UnreachableTimeout: 300 * time.Millisecond},
 		DirectRouting: c.Direct,
+		Dial:          network.Dial,
 		UserAgent:     "kvorum-cli/" + version(),
 	}
 	if c.Attempts != nil {

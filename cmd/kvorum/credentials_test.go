@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/testcert"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestCredentialsReachTheServer reads from a server that wants a client certificate. The value is

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type putCmd struct {

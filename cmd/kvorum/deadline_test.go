@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestDeadlinesSurviveRestoreExportImportAndBackup(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // actAsProgram is the environment variable that makes this test binary act as kvorum, so that

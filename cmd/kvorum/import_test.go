@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/bulk/importer"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // wordFile creates a file with n different lines and returns its path.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/bulk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestImportRefusesAnotherFile(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type listCmd struct {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // howToRepeat returns a command that finds out the result of a write whose outcome is unknown. It

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestUnknownOutcomeSaysHowToRepeat runs the suggested command in a shell. It must be the same

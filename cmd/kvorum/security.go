@@ -6,10 +6,10 @@ import (
 	"os"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // security says who may connect to a server.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestSecurityFlagsReachTheConfiguration(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"os"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/cli"
 	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type serveCmd struct {

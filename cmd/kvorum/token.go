@@ -6,8 +6,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type tokenCmd struct {

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/cli"
-	"github.com/kvorum/kvorum/wire"
 )
 
 type watchCmd struct {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestSessionEndsAfterLastUse(t *testing.T) { memnet.Test(t, testSessionEndsAfterLastUse) }

@@ -17,8 +17,8 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/examples/internal/connect"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const prefix = "settings:"

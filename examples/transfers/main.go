@@ -14,8 +14,8 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/examples/internal/connect"
-	"github.com/kvorum/kvorum/wire"
 )
 
 var (

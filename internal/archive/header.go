@@ -3,7 +3,7 @@ package archive
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 const (

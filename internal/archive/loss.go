@@ -3,7 +3,7 @@ package archive
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Loss says what a backup lacks or may lack. It is zero for a backup of a whole, running cluster.

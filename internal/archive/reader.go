@@ -11,7 +11,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Reader reads a backup and checks it. Only when Next has given io.EOF is it known that the backup

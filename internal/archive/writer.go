@@ -8,7 +8,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // WriterBytes is the memory that a Writer takes.

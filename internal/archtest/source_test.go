@@ -74,8 +74,8 @@ func parse(name string, content []byte) (source, error) {
 	return source{name: name, lines: strings.Count(string(content), "\n"), text: strings.Split(string(content), "\n"), files: files, tree: tree}, err
 }
 
-// parseRepository parses all Go files of the module: not those in testdata, hidden directories or
-// nested modules.
+// parseRepository parses all Go files of the root module and the client module, except those in
+// testdata and hidden directories.
 var parseRepository = sync.OnceValues(func() (all []source, err error) {
 	err = filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -84,7 +84,8 @@ var parseRepository = sync.OnceValues(func() (all []source, err error) {
 		if d.IsDir() {
 			base := d.Name()
 			_, nested := os.Stat(filepath.Join(name, "go.mod"))
-			if name != root && (nested == nil || base == "testdata" || base[0] == '.' || base[0] == '_') {
+			isOtherModule := nested == nil && name != filepath.Join(root, "client")
+			if name != root && (isOtherModule || base == "testdata" || base[0] == '.' || base[0] == '_') {
 				return filepath.SkipDir
 			}
 			return nil

@@ -18,7 +18,7 @@ func checkStructure(all []source) (violations []string) {
 	withoutHTTP := strings.Fields(`store shardrouter shardrouter/txn replica replica/controller replica/raftguard
 		replica/raftstore replica/recovery replica/internal/journal internal/kv internal/auth internal/backup internal/collect internal/manager`)
 	// Besides client and linearizability: the parts of a node, and what cmd and other modules need.
-	importable := strings.Fields(`embedded kvorumtest wire store shardrouter shardrouter/proxysync shardrouter/txn replica replica/controller
+	importable := strings.Fields(`embedded kvorumtest store shardrouter shardrouter/proxysync shardrouter/txn replica replica/controller
 		replica/raftguard replica/raftstore replica/recovery replica/rpc jepsen-lite jepsen-lite/command
 		sim sim/counters sim/kvsim sim/mutants sim/results sim/schedule`)
 	methods := map[string]int{}

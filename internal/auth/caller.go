@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Caller is who sent a request.

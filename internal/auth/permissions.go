@@ -3,8 +3,8 @@ package auth
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Permission is what a caller needs for a kind of request. Nobody has the zero value.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // PrepareRestore makes all shards ready for the rows of a backup: later writes get revisions above

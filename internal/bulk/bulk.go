@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // BatchBytes limits the keys and values of one batch. JSON escaping can make them six

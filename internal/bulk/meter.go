@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Meter shows how far an import, a backup or a restore is.

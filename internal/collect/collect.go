@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Views are a view of each shard. Their methods fail with wire.CodeBackupDisturbed or

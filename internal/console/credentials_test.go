@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const pathSignIn = "/console/api/sign-in"

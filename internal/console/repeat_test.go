@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestRepeatedRequestsAreNotReportedWrongly: browsers send a request again if its connection

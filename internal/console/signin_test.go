@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func signIn(b *browsertest.Browser, token string) {

@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
 	"github.com/kvorum/kvorum/replica/rpc"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // outageProxy passes requests to a cluster. During an outage, a router without nodes answers.

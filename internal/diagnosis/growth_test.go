@@ -3,7 +3,7 @@ package diagnosis
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 func TestSmallDiskIsFoundUnlessMemoryIsTheLimit(t *testing.T) {

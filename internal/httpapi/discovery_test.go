@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // runRouter runs a standalone router of the fake cluster until the test ends, and checks that Run

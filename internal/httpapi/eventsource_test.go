@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/httpapi"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestEventSourceGetsTemporaryErrorsAsEvents(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const eventBuffer = 4 << 10 // bytes

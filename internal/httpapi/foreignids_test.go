@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/httpapi"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // listed gives the keys and the last line of a listing.

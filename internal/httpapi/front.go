@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Headers of every reply to a client. Caches may keep nothing: a value is out of date at once, and

@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // longTimeouts are timings for tests that need no election. On a busy machine a leader may get no

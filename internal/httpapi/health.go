@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Health answers the health checks. Each method returns why its check fails; nil if it passes.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // asked is the status and code of a request that came to address.

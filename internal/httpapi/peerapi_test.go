@@ -11,11 +11,11 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/rpc"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // askPeer sends a request to one node's peer port, as another node would.

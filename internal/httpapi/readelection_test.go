@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestReadDuringElectionWaitsForNewLeader: the leader stops without handing its role over. A

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // rfcRow is a row of the table in docs/http-conformance.md: a request and its reply, as code spans.

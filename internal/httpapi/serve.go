@@ -9,8 +9,8 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/auth"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // newMux matches paths as they were sent, without cleaning or redirects: a key may be "a//b" or

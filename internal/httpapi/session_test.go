@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // sealed is a token for marks that any cluster takes.

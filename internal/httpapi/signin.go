@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // headerConsole is on the requests of the console's scripts. A page of another origin cannot send

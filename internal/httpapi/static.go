@@ -7,9 +7,9 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/console"
 	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func serveOpenAPI(w http.ResponseWriter, _ *http.Request) error {

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // FuzzTransaction: a body is refused as not applied, or it is within the limits, and Keys has all

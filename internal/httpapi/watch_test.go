@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func connect(t *testing.T, bases ...string) *client.Client {

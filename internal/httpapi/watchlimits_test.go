@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestWatchEndsAtAReplicaThatIsCutOff: the replica cannot tell whether the others have stopped or

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // clusterWithShortHistory has one shard. See fillHistory.

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // WriteJSON replies with body as JSON, with status 200 and outcome applied.

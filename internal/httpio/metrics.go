@@ -3,7 +3,7 @@ package httpio
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // LatencyBuckets go from 50 µs to about 13 s, each twice the one before.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // ParseQuery parses a query string. Parameters that are not in known, or given twice, are errors,

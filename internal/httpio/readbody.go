@@ -5,9 +5,9 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // firstPiece is how much memory a body gets before any of it has arrived, in bytes. Most values

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // chunks is a body that comes in pieces. It calls seen before each.

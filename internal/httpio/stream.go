@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // ContentTypeNDJSON is the media type of listings and batches: one JSON value per line, the last

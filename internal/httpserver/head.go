@@ -3,7 +3,7 @@ package httpserver
 import (
 	"bytes"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // maxHeaderLines bounds the lines of a request's head, the first line included. Browsers and

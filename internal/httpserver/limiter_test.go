@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const health = "GET / HTTP/1.1\r\nHost: h\r\n\r\n"

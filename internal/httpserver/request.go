@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // withRequestChecks does what net/http leaves to its handlers: it refuses HTTP/2, and ends the wait

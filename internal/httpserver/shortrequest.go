@@ -5,8 +5,8 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const (

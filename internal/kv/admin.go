@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // ReplicaAdmin has the calls that observe and manage a replica. Errors are as for Replica.

@@ -1,8 +1,8 @@
 package kv
 
 import (
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // DumpHeader describes the view from which the rows of a shard dump come.

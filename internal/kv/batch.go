@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // MaxAutoBatch is how many requests of an auto-batch are executed. All their writes start at once,

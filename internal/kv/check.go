@@ -1,8 +1,8 @@
 package kv
 
 import (
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Check returns a *wire.Error unless a front end could have made the request. Requests of other

@@ -3,8 +3,8 @@ package kv
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Node has the calls to a node itself, not to one of its replicas. Errors are as for Replica.

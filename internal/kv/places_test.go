@@ -5,8 +5,8 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Clients have their own function for the bucket of a key.

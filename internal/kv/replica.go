@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Replica has the data calls of one replica, in this process or at another node. It never repeats

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Status says how a request without a problem ended.

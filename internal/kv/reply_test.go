@@ -3,8 +3,8 @@ package kv
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestEveryResultHasAReply: every result of the state machine has a status, and the right outcome.

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Operation is what a request does to its key.

@@ -3,8 +3,8 @@ package kv
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // ScanQuery selects the rows of a listing.

@@ -3,8 +3,8 @@ package kv
 import (
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Transaction is a valid request for a transaction.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // WatchQuery says what a client watches: one key, or all keys with a prefix.

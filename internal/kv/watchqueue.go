@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // maxQueuedUpdates and maxQueuedBytes bound what waits for a slow watcher, besides the changes that

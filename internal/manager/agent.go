@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Agent implements kv.NodeManager: it answers the managers of other nodes.

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // SplitLimits say which shards a node splits by itself while it leads shard 0.

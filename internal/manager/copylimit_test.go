@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/placement"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestLargeCopiesToOneNodeWait: shard 1 is being copied to n4, and shard 2 is to follow.

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // fakeCluster has one shard, and a node for each name. Calls that no test needs panic.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // shardPlaces are the places of a cluster, by shard.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // loadTime is how slowly the averages follow: after a change of the load, an average has gone two

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestLoadsAreSlowAverages: they follow a change within minutes, do not jump with a peak or another

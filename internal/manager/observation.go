@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/placement"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // observation is the cluster as one pass sees it.

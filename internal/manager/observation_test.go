@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/placement"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // A member whose node answers and does not have it has lost its disk, except while its node may

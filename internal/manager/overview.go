@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const (

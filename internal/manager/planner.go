@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/placement"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Planner says where replicas are, what the balancer is about to change, and what it cannot.

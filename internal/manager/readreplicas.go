@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // A read replica is a learner on a non-voting node. Where another learner gets a vote, it gets a

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestReadReplicaIsListedAndNeverPromoted: a number among the changes is that of the read replicas

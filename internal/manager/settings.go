@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // SettingsAdmin changes the settings of the cluster. They are in the slot table, where the balancer

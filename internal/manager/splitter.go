@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // splitter carries out the splits that are planned in the slot table. Each step can be repeated, so

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // statusTimeout is how long Status.Cluster waits for each replica.

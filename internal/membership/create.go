@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/raftstore"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // InitResult is what the proposer says to a request for a cluster.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Config describes a node that is about to join a cluster, or that belongs to one.

@@ -15,8 +15,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // testNetwork connects members of one test. A member that is nil is down.

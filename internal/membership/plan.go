@@ -3,9 +3,9 @@ package membership
 import (
 	"fmt"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Node is one node of a cluster. Disk is the random id of its data directory: a node with another

@@ -14,9 +14,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/httpapi"
 	"github.com/kvorum/kvorum/internal/membership"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // checkAddress returns an error unless address is host:port. what is its name in the error, such as

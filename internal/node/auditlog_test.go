@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/node/nodelog"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestAuditLogLeavesOutNoChange uses the log of the program, which sums up messages that repeat.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // BenchmarkSharedClient loads one shard on three nodes through one client, with 10,000 keys and

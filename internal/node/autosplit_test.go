@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/diagnosis"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func newSplittingCluster(t *testing.T, limits SplitLimits, hosts ...string) (*virtualCluster, *client.Client) {

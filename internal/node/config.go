@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpserver"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -18,7 +19,6 @@ import (
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Config describes one node: the flags of `kvorum serve`. Zero values of limits and times mean the

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // TestPrefixIsDeletedWhileShardsSplit: keys are in one shard when a request begins, and in another

@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcert"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/wire"
 )
 
 var sixMachines = []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "192.0.2.5", "192.0.2.6"}

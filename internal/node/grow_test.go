@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // growingCluster is a cluster whose nodes come and go, each as 'kvorum serve' starts it.

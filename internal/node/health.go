@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const (

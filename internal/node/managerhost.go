@@ -4,10 +4,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/raftstore"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // managerHost implements manager.Host. Init and Invite are those of the member.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // FuzzNarrowToken sends requests with a token that may write app: and read conf:. It must see and

@@ -3,9 +3,9 @@ package node
 import (
 	"fmt"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // addReplica makes a replica of a shard that exists, and returns its id in Raft. If the node has

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // openAlone opens a node that creates a cluster of its own, and waits for it.

@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // needs are what a call may need, and what the callers of the test have.

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/replica/raftstore"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // replicaDirs creates and deletes the directories of replicas, in step with the node's record.

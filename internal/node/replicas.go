@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/membership"
 	"github.com/kvorum/kvorum/internal/peer"
@@ -16,7 +17,6 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // replicaHost creates, opens, closes and deletes the replicas of a node.

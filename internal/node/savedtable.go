@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/membership"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // tableInterval is the least time between two writes of the slot table.

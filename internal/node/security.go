@@ -6,9 +6,9 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/auth"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Security says who may connect to a node or router. The zero value protects nothing, and is

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestServiceWorksWithoutHTTP is what a front end for another protocol would do. All servers for

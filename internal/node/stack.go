@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/backup"
 	"github.com/kvorum/kvorum/internal/history"
@@ -19,7 +20,6 @@ import (
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/rpc"
 	"github.com/kvorum/kvorum/shardrouter"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // StackConfig describes a Stack.

@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // How a stranger sends its bytes.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // zonedCluster has a node for each word of its zones. One that ends with ~ is non-voting.

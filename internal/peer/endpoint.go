@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Endpoint receives the connections for one replica of this node, or those for the node itself.

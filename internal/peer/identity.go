@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Kind is the protocol that a connection carries after the handshake. Numbers are format: never

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // maxHandshakes bounds how many connections may be in the handshake at once. If there are more, the

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/raftguard"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // promptReply is how long askVoters waits for the voters that it asks first. If enough of them

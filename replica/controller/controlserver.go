@@ -9,9 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/raftguard"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // controlPending is how many requests of one member may wait for a round or a log entry. A member

@@ -7,10 +7,10 @@ import (
 	"net"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/raftstore"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // dialer makes and admits the connections between this replica and the other members.

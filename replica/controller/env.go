@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/raftguard"
 	"github.com/kvorum/kvorum/replica/raftstore"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // env is the configuration and the resources that all components of a replica use. It has no

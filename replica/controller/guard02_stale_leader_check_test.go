@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestG2NoStaleReadFromLateAcks: the followers acknowledge a message, then a new leader is elected,

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestG10HangingEntryIsUnknown: an entry that is not applied in time is reported as unknown, and

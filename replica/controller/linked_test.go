@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/raftguard"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // linkedShard is a testShard in which a test can cut or delay the connection from each node to each

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/raftstore"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // quota refuses writes that do not fit into the memory quota of the node.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/replica/raftguard"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // readPoint is the result of a ReadIndex round: everything that was committed at started is at or

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // readRounds lets many readers share one ReadIndex round. A round takes no more readers before it

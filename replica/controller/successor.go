@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica/raftguard"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // A leader whose disk fails or stalls sends no more messages (guard G7, failed disk), and the

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // These tests are for the rules W1 to W6 of ../README.md.

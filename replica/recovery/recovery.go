@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/replica"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Observer is told how the reading goes.

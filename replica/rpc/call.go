@@ -3,11 +3,13 @@ package rpc
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -18,9 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
-	"github.com/kvorum/kvorum/internal/watchdog"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const (
@@ -101,13 +102,14 @@ func (e endpoint) send(ctx context.Context, c call) (*http.Response, error) {
 	var sent atomic.Bool
 	work, cancel := context.WithCancelCause(traceSending(context.WithoutCancel(ctx), &sent))
 	stopFollowing := context.AfterFunc(ctx, func() { cancel(ctx.Err()) })
-	silence := watchdog.New(c.headerTimeout, cancel)
-	silence.Start()
+	silence := cancelAfter(c.headerTimeout, cancel)
 	response, err := e.client.transports[c.pool].RoundTrip(c.request(work, e))
 	silence.Stop()
 	ctxEnded := !stopFollowing()
 	if err == nil && !ctxEnded {
-		response.Body = &watchedBody{body: response.Body, silence: watchdog.New(stallTimeout, cancel), cancel: cancel}
+		stall := cancelAfter(stallTimeout, cancel)
+		stall.Stop() // the timer runs only during a read
+		response.Body = &watchedBody{body: response.Body, silence: stall, cancel: cancel}
 		return response, nil
 	}
 	if err == nil { // ctx ended as the reply began
@@ -185,15 +187,23 @@ func (e endpoint) openStream(ctx context.Context, path string, body io.Reader) (
 	return response.Body, e.refusalOf(response)
 }
 
+// cancelAfter starts a timer that cancels a call, with a cause that wraps context.DeadlineExceeded.
+// A limit of 0 means no limit.
+func cancelAfter(limit time.Duration, cancel context.CancelCauseFunc) *time.Timer {
+	return time.AfterFunc(cmp.Or(limit, math.MaxInt64), func() {
+		cancel(fmt.Errorf("no answer within %s: %w", limit, context.DeadlineExceeded))
+	})
+}
+
 // watchedBody ends the request if a read makes no progress for stallTimeout, and when it is closed.
 type watchedBody struct {
 	body    io.ReadCloser
-	silence *watchdog.Watchdog
+	silence *time.Timer
 	cancel  context.CancelCauseFunc
 }
 
 func (b *watchedBody) Read(p []byte) (int, error) {
-	b.silence.Start()
+	b.silence.Reset(stallTimeout)
 	n, err := b.body.Read(p)
 	b.silence.Stop()
 	return n, err

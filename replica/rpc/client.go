@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"net/http"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // ClientConfig describes who calls other nodes, and how.

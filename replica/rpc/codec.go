@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // A frame is the length of its content in 4 bytes, big endian, and the content. Numbers are

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"io"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // This is the one encoding of key operations between nodes. Each request has an id, which its reply

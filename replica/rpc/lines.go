@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // lineStream is an NDJSON reply of another node. Close may be called at any time, also twice.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Propose has two paths, so that metrics can tell its uses apart. The body is a log entry with one

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/budget"
 	"github.com/kvorum/kvorum/internal/httpio"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // pathWatch takes a kv.ShardWatch. The reply has kv.Subscription.Start on its first line, and then

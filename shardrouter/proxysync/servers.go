@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // The backends whose servers the router fills in. Both have the same servers, made by

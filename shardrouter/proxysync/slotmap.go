@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // rows are the lines of the slot map. "97 s1:42" says that slot 97 belongs to shard 1 since epoch

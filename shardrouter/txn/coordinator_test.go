@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const before, after = true, false

@@ -3,10 +3,10 @@ package txn
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // steps sends the commands of transactions to shards, for the coordinator and for repairs.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // transaction is one request, with what its attempts have in common.

@@ -27,7 +27,7 @@ func open(t *testing.T) (*patch.Tree, *patch.Checker) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checker, err := tree.OpenChecker(t.Context(), "./cmd/kvorum", "./client/...", "./sim/counters")
+	checker, err := tree.OpenChecker(t.Context(), "./cmd/kvorum", "github.com/kvorum/kvorum/client/...", "./sim/counters")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/bulk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Options are the settings of an import. 'kvorum import --help' describes them.

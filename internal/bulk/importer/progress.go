@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/atomicfile"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // sameKeysFor limits how long after an interruption a resumed import reuses the idempotency keys of

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/bulk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // explainWaitAfter is the time without progress after which an import says why it waits. Most

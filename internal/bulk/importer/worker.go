@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/bulk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/bulk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // checkUndisturbed returns an error if a client has written to the cluster since the restore began.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/bulk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Options are the settings of a restore. 'kvorum restore --help' describes the first four.

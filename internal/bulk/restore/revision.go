@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // A restored cluster counts its revisions from the time of the restore, in microseconds since 1970.

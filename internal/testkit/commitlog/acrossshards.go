@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/model"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // CheckSplits checks the logs of all shards, in the order of their numbers. Each split that was

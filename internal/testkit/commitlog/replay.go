@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/model"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Entry is a committed entry of a shard's log.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"maps"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Shard is the state of one shard. Its fields are read only. It is not safe for concurrent use.

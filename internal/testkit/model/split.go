@@ -3,8 +3,8 @@ package model
 import (
 	"maps"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // SplitSnapshot is what a split hands to a new shard.

@@ -10,7 +10,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Names of a node's files, in its data directory.

@@ -53,7 +53,9 @@ func OpenTree(ctx context.Context, root string) (*Tree, error) {
 		if err := d.Decode(&p); err != nil {
 			return nil, fmt.Errorf("patch: list the modules of %s: %w", root, err)
 		}
-		if p.Module != nil && !p.Module.Main && !slices.Contains(t.modules, p.Module.Module) {
+		// The client module lies inside the project, so patches name its files by relative paths.
+		isDependency := p.Module != nil && !p.Module.Main && !strings.HasPrefix(p.Module.Dir, root+string(filepath.Separator))
+		if isDependency && !slices.Contains(t.modules, p.Module.Module) {
 			t.modules = append(t.modules, p.Module.Module)
 		}
 	}

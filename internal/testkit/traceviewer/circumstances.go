@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // A story has only a few circumstances. The time axis has all others.

@@ -3,7 +3,7 @@ package traceviewer
 import (
 	"fmt"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Kind says what a request asks for. A reply has the kind of its request.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // quote shortens keys and values, which may have megabytes.

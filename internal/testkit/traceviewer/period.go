@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // State says what is the case during a period.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/kvorum/kvorum/client/wire"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // story is a failure with the few events that lead up to it.

@@ -155,7 +155,7 @@ func (a Applications) config(number int) client.Config {
 	for i := range a.Endpoints {
 		turned = append(turned, a.Endpoints[(i+number)%len(a.Endpoints)])
 	}
-	return client.Config{Endpoints: turned, Dial: a.Dial, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: 2 * time.Second, AutoIdempotency: (a.Seed+uint64(number))%2 == 0,
+	return client.Config{Endpoints: turned, Dial: a.dial, Token: a.Token, TLS: a.TLS, Timeout: 6 * time.Second, AttemptTimeout: 2 * time.Second, AutoIdempotency: (a.Seed+uint64(number))%2 == 0,
 		ConnectTimeout: 2 * time.Second, Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond}}
 }
 

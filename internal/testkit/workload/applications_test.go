@@ -3,8 +3,8 @@ package workload
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/linearizability/transactions"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestWrongCountIsNoticed: an increment that counted twice or not at all is noticed, one of unknown

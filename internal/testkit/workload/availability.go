@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/network"
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
@@ -31,7 +32,7 @@ func (b AvailabilityProbe) Run(ctx context.Context, r Recorder) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	for i, key := range b.Keys {
-		cl, err := client.New(client.Config{Endpoints: []string{b.Endpoints[i%len(b.Endpoints)]}, Token: b.Token, TLS: b.TLS, Timeout: b.Limit, AttemptTimeout: b.Limit})
+		cl, err := client.New(client.Config{Endpoints: []string{b.Endpoints[i%len(b.Endpoints)]}, Dial: network.Dial, Token: b.Token, TLS: b.TLS, Timeout: b.Limit, AttemptTimeout: b.Limit})
 		if err != nil {
 			return fmt.Errorf("workload: %w", err)
 		}

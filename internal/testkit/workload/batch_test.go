@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestBatchLineOfEachOperation(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // bulkKeys is more than a page of a listing has, and than one log entry deletes or lets expire.

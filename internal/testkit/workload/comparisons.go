@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // compare changes two keys in different slots, if both are as it knows them: nobody else writes

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // deadlineSlack covers coarse clocks.

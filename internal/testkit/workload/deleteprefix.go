@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // deleteByPrefix stores keys in several slots, deletes some by their prefix, and then the others.

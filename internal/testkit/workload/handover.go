@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/client/election"
 	"github.com/kvorum/kvorum/client/lock"
 	"github.com/kvorum/kvorum/client/queue"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // The programs of this file play both the holder of something and those who wait for it.

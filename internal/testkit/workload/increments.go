@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // counters is the number of keys of count. They are in different slots, so that a split moves some

@@ -12,7 +12,7 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/election"
 	"github.com/kvorum/kvorum/client/lock"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // fencing is shared by programs that take the same lock in turns. A later holder must have a higher

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/archive"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func (o *owner) readOne() {

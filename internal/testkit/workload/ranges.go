@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // rangeLister alone writes the keys with a prefix, and lists them with all options. Keys, bounds

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/network"
 	lin "github.com/kvorum/kvorum/linearizability"
 )
 
@@ -18,7 +19,7 @@ func ReadAll(ctx context.Context, c Config, r Recorder) error {
 	c.fillDefaults()
 	var failures []error
 	for i, endpoint := range c.Endpoints {
-		cl, err := client.New(client.Config{Endpoints: []string{endpoint}, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout})
+		cl, err := client.New(client.Config{Endpoints: []string{endpoint}, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout})
 		if err != nil {
 			return fmt.Errorf("workload: %w", err)
 		}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/linearizability/transactions"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // registers are keys in different slots that several programs read and write in transactions, with

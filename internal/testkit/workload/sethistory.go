@@ -2,7 +2,7 @@ package workload
 
 import (
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // setHistory is what the writers of a Set did, and what its watchers saw.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // tokenUser creates and revokes tokens, and tries calls with them at each node.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // accounts are in different slots. Money moves between them, and never appears or disappears.

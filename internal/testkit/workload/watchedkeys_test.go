@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 func TestWrongEventsOfAWatchAreNoticed(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // keyLog is the history of one key in commit order. State i is what a reader sees after i changes.

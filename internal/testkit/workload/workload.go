@@ -15,9 +15,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
+	"github.com/kvorum/kvorum/internal/network"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Config of the clients. Endpoints is needed.
@@ -204,7 +205,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 		c.Zone = ""
 	}
 	cl, err := client.New(client.Config{
-		Endpoints: turned, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: isDirect, Zone: c.Zone, Session: HasSession(number) || c.Shared,
+		Endpoints: turned, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: isDirect, Zone: c.Zone, Session: HasSession(number) || c.Shared,
 		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/kvorum/kvorum/wire"
+	"github.com/kvorum/kvorum/client/wire"
 )
 
 // Add starts one more node. It joins the cluster by itself; Add does not wait for that.

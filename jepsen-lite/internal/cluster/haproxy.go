@@ -14,8 +14,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // HAProxy is a real HAProxy with the project's configuration, in front of a cluster.

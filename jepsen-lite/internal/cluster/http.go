@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // probeTimeout limits a health check. A node that does not answer in time counts as down.

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Keys that are stored before a change give the shards their size. Nobody writes them again, so all

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // upgradeAll replaces the previous program on one node after another, as docs/operate.md says. Then

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func (s *containers) newTarget() *nemesis.Target {

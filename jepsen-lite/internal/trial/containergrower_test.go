@@ -3,8 +3,8 @@ package trial
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestOldRoutesAreNoProof(t *testing.T) {

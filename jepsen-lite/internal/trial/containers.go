@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/dockernet"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // containers is the cluster of the unchanged docker-compose.yml, with its own project name and

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // grower is the part of nemesis.Grower that needs only the HTTP API. So it is the same for

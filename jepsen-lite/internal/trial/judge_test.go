@@ -7,9 +7,9 @@ import (
 
 	lin "github.com/kvorum/kvorum/linearizability"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestVerdictOfEachResult(t *testing.T) {

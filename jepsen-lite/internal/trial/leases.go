@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // leases implements nemesis.Leases for processes.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // put returns a write of a client that a shard acknowledged after the given time.

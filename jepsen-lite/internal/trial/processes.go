@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/faultfs"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // processes is a cluster of real processes on this host.

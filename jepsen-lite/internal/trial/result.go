@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Verdict is the overall result of a trial.

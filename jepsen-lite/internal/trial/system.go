@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/nemesis"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Targets: how the cluster runs.

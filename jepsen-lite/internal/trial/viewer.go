@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // viewer collects what was recorded, after the verdict.

@@ -20,7 +20,7 @@ const Module = "github.com/kvorum/kvorum"
 // instrument returns an overlay with coverage counters in the program kvorum and the Go client, and
 // their blocks by file. Every build has them, so a seed of a campaign gives the same run alone.
 func (c Config) instrument(ctx context.Context) (map[string]string, map[string][]coverage.Block, error) {
-	files, err := wasm.Files(ctx, c.sources(), node, "./client/...")
+	files, err := wasm.Files(ctx, c.sources(), node, Module+"/client/...")
 	if err != nil {
 		return nil, nil, err
 	}

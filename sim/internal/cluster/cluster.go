@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/build"
 	"github.com/kvorum/kvorum/sim/internal/disk"
@@ -17,7 +18,6 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/wire"
 	"github.com/zeebo/xxh3"
 )
 

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/sim/internal/steps"
 	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Events lets faults wait for what nodes do: disk accesses, system calls, log lines and messages.

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vm"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Journal records what happens in a run: failures, probes, the log and the trace.

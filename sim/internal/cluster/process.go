@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/steps"
 	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // join is the value of --join: normally the addresses of the first nodes.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/placement"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	lin "github.com/kvorum/kvorum/linearizability"
@@ -15,7 +16,6 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/vm"
 	"github.com/kvorum/kvorum/sim/schedule"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Topology knows the nodes, and where the replicas and leaders are.

@@ -112,7 +112,7 @@ func TestSeedsAimAtEveryStepAndRole(t *testing.T) {
 
 // A step with an outdated path would never occur, and its faults would do nothing.
 func TestPathsOfStepsExist(t *testing.T) {
-	text, path := sources(t, "../../../replica", "../../../wire", "../../../internal/membership"), regexp.MustCompile(`/v1/(shard|node)\S*`)
+	text, path := sources(t, "../../../replica", "../../../client/wire", "../../../internal/membership"), regexp.MustCompile(`/v1/(shard|node)\S*`)
 	for _, step := range steps.All() {
 		if p := path.FindString(step.Signal); p != "" && !bytes.Contains(text, []byte(p+`"`)) {
 			t.Errorf("%s: the peer API has no path %s", step.Name, p)

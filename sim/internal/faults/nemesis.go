@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/schedule"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Nemesis begins and ends the faults of the schedule.

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // fill adds so many bytes to a shard, or a few values more. An empty value shows whether a key

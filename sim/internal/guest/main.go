@@ -15,9 +15,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func main() {
@@ -86,7 +87,7 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 	case "write-all":
 		return workload.WriteAll(ctx, c, r)
 	}
-	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Token: c.Token, TLS: c.TLS, Timeout: 5 * time.Second})
+	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: 5 * time.Second})
 	if err != nil {
 		return err
 	}
@@ -103,7 +104,7 @@ func run(ctx context.Context, c workload.Config, action string, catchUp time.Dur
 // initCluster asks one node after the other to create the cluster, until there is one. It does not
 // wait for Retry-After, so that runs begin soon.
 func initCluster(ctx context.Context, c workload.Config) error {
-	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Token: c.Token, TLS: c.TLS, Timeout: 3 * time.Second, Retry: client.RetryPolicy{MaxAttempts: 1}})
+	cl, err := client.New(client.Config{Endpoints: c.Endpoints, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: 3 * time.Second, Retry: client.RetryPolicy{MaxAttempts: 1}})
 	if err != nil {
 		return err
 	}

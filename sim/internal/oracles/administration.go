@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // administration is the oracle of this name: an action that was acknowledged is done, and one that

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/tap"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // finishTime is the time in which a cluster must finish all splits and moves after the last fault.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
@@ -14,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/schedule"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestBoundedReadsAfterClockStopAreExcused(t *testing.T) {

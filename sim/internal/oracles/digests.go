@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // digestsEvery is how often the nodes report the hashes of their states during a long run. A state

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/disk"
 	"github.com/kvorum/kvorum/sim/internal/vm"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // disasters is the oracle "recovery".

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // diskChecker checks the disks of nodes that have crashed. It is a cluster.Observer.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // withoutClockStops removes the bounded reads that a node answered shortly after its monotonic

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
 	"github.com/kvorum/kvorum/sim/internal/faults"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // liveness checks what the cluster must achieve after the last fault.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
@@ -14,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/sim/internal/tap"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // LogChecker compares what the nodes have shown with the committed logs.

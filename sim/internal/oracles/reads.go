@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // processShard is a process of a node, and a shard that it reported about.

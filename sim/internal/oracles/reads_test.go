@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/client/wire"
 	lin "github.com/kvorum/kvorum/linearizability"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestAppliedIndexNeverFalls: the index that a process reports must not go down.

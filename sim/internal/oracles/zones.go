@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/sim/internal/cluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // misplacedInZones compares voters, read replicas and leaders with the zones of the schedule. It

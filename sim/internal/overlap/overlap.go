@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Feature is something that lasts for some time on one shard.

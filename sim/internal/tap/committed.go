@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // sentEntry is an entry that any node has sent.

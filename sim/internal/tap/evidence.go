@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // explanation belongs to the error that is being reported.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // promisesKept returns a disk with everything that b has promised in begin.

@@ -9,9 +9,9 @@ import (
 	"os"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/commitlog"
 	"github.com/kvorum/kvorum/sim/internal/tap"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // record is one event of a recorded run: a letter (N: a node starts; O, S, A, C: a connection was

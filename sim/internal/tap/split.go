@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Shards lists the numbers of all shards: the first ones, and those that a split has made and whose

@@ -3,11 +3,11 @@ package tap
 import (
 	"cmp"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/sim/internal/timeline"
 	"github.com/kvorum/kvorum/sim/internal/vnet"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // Config of a Tap. Only Fail and Voters are needed.

@@ -3,8 +3,8 @@ package tap
 import (
 	"bytes"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // voteRequested: a node that asks for votes also votes for itself.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/nodedisk"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // play is an invented run: messages between the nodes a to e of shard 0.

@@ -1,4 +1,4 @@
-package client_test
+package clienttest
 
 import (
 	"errors"
@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func TestWatchShowsDeadlines(t *testing.T) { memnet.Test(t, testWatchShowsDeadlines) }

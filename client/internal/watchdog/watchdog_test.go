@@ -1,3 +1,5 @@
+//go:build go1.25
+
 package watchdog_test
 
 import (
@@ -7,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/watchdog"
+	"github.com/kvorum/kvorum/client/internal/watchdog"
 )
 
 const limit = 3 * time.Second

@@ -1,4 +1,4 @@
-package namespace_test
+package clienttest
 
 import (
 	"strings"

@@ -15,7 +15,8 @@ func textOrBase64(b []byte) (text, encoded *string) {
 		s := string(b)
 		return &s, nil
 	}
-	return nil, new(base64.StdEncoding.EncodeToString(b))
+	inBase64 := base64.StdEncoding.EncodeToString(b)
+	return nil, &inBase64
 }
 
 // joinBytes is the inverse of textOrBase64. It refuses a line that gives both.

@@ -67,7 +67,8 @@ func deadlineField(t time.Time) *string {
 	if t.IsZero() {
 		return nil
 	}
-	return new(FormatDeadline(t))
+	text := FormatDeadline(t)
+	return &text
 }
 
 // parseDeadlineField is the inverse of deadlineField.

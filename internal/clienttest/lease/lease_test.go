@@ -1,4 +1,4 @@
-package lease
+package lease_test
 
 import (
 	"errors"
@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/lease"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 func connect(t *testing.T) *client.Client {
@@ -17,9 +18,9 @@ func connect(t *testing.T) *client.Client {
 	return testcluster.Connect(t, testcluster.StartInMemory(t))
 }
 
-func grant(t *testing.T, c *client.Client) *Lease {
+func grant(t *testing.T, c *client.Client) *lease.Lease {
 	t.Helper()
-	l, err := Grant(t.Context(), c, "", time.Hour)
+	l, err := lease.Grant(t.Context(), c, "", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +33,7 @@ func TestKeysGoTogether(t *testing.T) { memnet.Test(t, testKeysGoTogether) }
 func testKeysGoTogether(t *testing.T) {
 	c, ctx := connect(t), t.Context()
 	for _, way := range []string{"end", "expire"} {
-		l, err := Grant(ctx, c, "", time.Second)
+		l, err := lease.Grant(ctx, c, "", time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +70,7 @@ func testKeysGoTogether(t *testing.T) {
 			"keep alive": func() error { return l.KeepAlive(ctx) }, "end": func() error { return l.End(ctx) },
 			"put": func() error { return l.Put(ctx, way+"later", nil) },
 		} {
-			if err := call(); !errors.Is(err, ErrEnded) {
+			if err := call(); !errors.Is(err, lease.ErrEnded) {
 				t.Errorf("%s: %s: %v", way, name, err)
 			}
 		}
@@ -85,12 +86,12 @@ func TestLeaseIsBounded(t *testing.T) { memnet.Test(t, testLeaseIsBounded) }
 func testLeaseIsBounded(t *testing.T) {
 	c, ctx := connect(t), t.Context()
 	l := grant(t, c)
-	for i := range MaxKeys {
+	for i := range lease.MaxKeys {
 		if err := l.Put(ctx, fmt.Sprint("key", i), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := l.Put(ctx, "more", nil); !errors.Is(err, ErrFull) {
+	if err := l.Put(ctx, "more", nil); !errors.Is(err, lease.ErrFull) {
 		t.Errorf("one key too many: %v", err)
 	}
 	if err := errors.Join(l.KeepAlive(ctx), l.End(ctx)); err != nil {
@@ -99,7 +100,7 @@ func testLeaseIsBounded(t *testing.T) {
 	for item, err := range c.List(ctx, client.ListOptions{}) {
 		t.Errorf("left after the end: %s, %v", item.Key, err)
 	}
-	if _, err := Grant(ctx, c, "", -time.Second); err == nil {
+	if _, err := lease.Grant(ctx, c, "", -time.Second); err == nil {
 		t.Error("a lease with a negative time was granted")
 	}
 }
@@ -110,7 +111,7 @@ func TestLateKeyDoesNotOutliveTheLease(t *testing.T) {
 
 func testLateKeyDoesNotOutliveTheLease(t *testing.T) {
 	c, ctx := connect(t), t.Context()
-	l, err := Grant(ctx, c, "", 10*time.Second)
+	l, err := lease.Grant(ctx, c, "", 10*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}

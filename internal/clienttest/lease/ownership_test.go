@@ -1,4 +1,4 @@
-package lease
+package lease_test
 
 import (
 	"bytes"
@@ -11,9 +11,10 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/client/lease"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // mustBeForeign fails unless a key has a value and does not expire.
@@ -27,7 +28,7 @@ func mustBeForeign(t *testing.T, c *client.Client, key, value string) {
 
 func mustReport(t *testing.T, err error, keys ...string) {
 	t.Helper()
-	var lost *LostError
+	var lost *lease.LostError
 	if !errors.As(err, &lost) || !slices.Equal(lost.Keys, keys) {
 		t.Errorf("got %v, want that %q are lost", err, keys)
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/lock"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // fenced is a counter that takes a write only with a token that is not lower than the last one. It

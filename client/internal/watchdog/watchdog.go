@@ -1,5 +1,5 @@
-// Package watchdog ends requests whose other side has fallen silent. Client and router both wait
-// for replies that may take long as a whole, as long as something comes now and then.
+// Package watchdog ends a request when the server has been silent for too long. The whole reply may
+// take any time, as long as data keeps arriving.
 package watchdog
 
 import (

@@ -15,9 +15,9 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/election"
 	"github.com/kvorum/kvorum/client/lock"
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
-	"github.com/kvorum/kvorum/wire"
 )
 
 // TestLeadersFollowEachOther: an observer sees each leader once, whatever renewals come between.

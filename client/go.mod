@@ -1,0 +1,3 @@
+module github.com/kvorum/kvorum/client
+
+go 1.24
