@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -32,5 +33,8 @@ func (r *Replica) Propose(ctx context.Context, command store.Command, locks kv.L
 		return kv.Applied{}, err
 	}
 	r.traffic.countTransaction(&command)
-	return kv.Applied{Result: applied.Result, Receipt: r.writeReceipt(applied), CommitDeadline: r.controller.View().CommitDeadline()}, nil
+	return kv.Applied{
+		Result: applied.Result, Receipt: r.writeReceipt(applied),
+		CommitDeadline: r.controller.View().CommitDeadline(), WallClock: controller.WallClock(),
+	}, nil
 }

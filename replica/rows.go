@@ -53,9 +53,11 @@ func (r *Replica) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.Sca
 	return r.rowsOf(view, query), header, nil
 }
 
-// Recheck implements kv.ReplicaAdmin.
-func (a *Admin) Recheck(ctx context.Context, query kv.Recheck) (found kv.Rechecked, err error) {
-	view, _, err := a.controller.Read(ctx, controller.ReadOptions{Consistency: wire.Linearizable, MinIndex: query.Since.Index})
+// Recheck implements kv.Replica.
+func (r *Replica) Recheck(ctx context.Context, query kv.Recheck) (found kv.Rechecked, err error) {
+	keys := query.Keys.Range()
+	options := controller.ReadOptions{Consistency: wire.Linearizable, MinIndex: query.Since.Index}
+	view, _, err := r.readUnexpired(ctx, options, func(key []byte) bool { return !query.NoWait && keys.Has(key) })
 	if err != nil {
 		return found, err
 	}
@@ -63,7 +65,10 @@ func (a *Admin) Recheck(ctx context.Context, query kv.Recheck) (found kv.Recheck
 	if found.Written && (view.Places() != query.Since.Places || view.MayHaveChanged(query.Keys, query.Since.Revision)) {
 		return kv.Rechecked{Changed: true}, nil
 	}
-	keys := query.Keys.Range()
+	if !query.NoWait {
+		return found, nil
+	}
+	found.Due = view.ShowsDueRowWhere(controller.WallClock(), keys.Has)
 	for _, lock := range view.Locks() {
 		if keys.Has(lock.Key) && !slices.Contains(found.Locking, lock.ID) {
 			found.Locking = append(found.Locking, lock.ID)

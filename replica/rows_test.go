@@ -3,6 +3,7 @@ package replica
 import (
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
@@ -44,10 +45,83 @@ func TestRecheckReportsWhatHappenedSinceTheScan(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			got, err := r.Admin().Recheck(t.Context(), kv.Recheck{Keys: keys, Since: header})
+			got, err := r.Recheck(t.Context(), kv.Recheck{Keys: keys, Since: header, NoWait: true})
 			if err != nil || !reflect.DeepEqual(got, c.want) {
 				t.Errorf("%s: %+v (%v), want %+v", name, got, err, c.want)
 			}
 		})
 	}
+}
+
+// The leader has not yet written the entry that removes a listed key. Other shards may have removed
+// keys with later deadlines, so the scan must not count as unchanged.
+func TestRecheckFindsAKeyThatHasReachedItsDeadline(t *testing.T) {
+	for noWait, want := range map[bool]kv.Rechecked{false: {Changed: true}, true: {Due: true}} {
+		memnet.Test(t, func(t *testing.T) {
+			r, deadline := leadingReplica(t), time.Now().Add(100*time.Millisecond)
+			mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: []byte("k"), Deadline: uint64(deadline.UnixMilli())})
+			rows, header, err := r.Scan(t.Context(), kv.ShardScan{NoWait: noWait})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer rows.Close()
+			if err := r.Admin().HoldWrites(t.Context(), kv.Hold{ID: "delays the removal"}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Until(deadline))
+			if got, err := r.Recheck(t.Context(), kv.Recheck{Since: header, NoWait: noWait}); !reflect.DeepEqual(got, want) {
+				t.Errorf("in a hold: %t: %+v (%v), want %+v", noWait, got, err, want)
+			}
+		})
+	}
+}
+
+// A transaction that only compares a listed key, and writes of other keys, do not change a listing.
+func TestRecheckWithoutAHoldWaitsForLocks(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r, keys := leadingReplica(t), store.Selection{Prefix: []byte("listed")}
+		rows, header, err := r.Scan(t.Context(), kv.ShardScan{Selection: keys})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer rows.Close()
+		mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: []byte("other")})
+		time.AfterFunc(time.Second, lockKey(t, r, keys.Prefix))
+		got, err := r.Recheck(t.Context(), kv.Recheck{Keys: keys, Since: header})
+		if !reflect.DeepEqual(got, kv.Rechecked{Written: true}) || r.controller.View().HasLocks() {
+			t.Errorf("%+v (%v); the lock is still there: %t", got, err, r.controller.View().HasLocks())
+		}
+	})
+}
+
+func TestInspectReportsChangesAndLaterLocks(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r, a, b := leadingReplica(t), []byte("a"), []byte("b")
+		part := &store.Transaction{Then: []store.Command{{Kind: store.CommandGet, Key: a}, {Kind: store.CommandGet, Key: b}}}
+		inspect := func(since *store.Revision) kv.Inspected {
+			found, err := r.Inspect(t.Context(), part, since)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return found
+		}
+		first := inspect(nil)
+		mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: []byte("ab")})
+		if found := inspect(&first.Revision); found.Changed || found.Locked {
+			t.Errorf("after a write of another key: %+v", found)
+		}
+		mustPropose(t, r, store.Command{Kind: store.CommandPut, Key: a})
+		mustPropose(t, r, store.Command{Kind: store.CommandDelete, Key: a})
+		unlockA := lockKey(t, r, a)
+		time.AfterFunc(time.Second, func() {
+			lockKey(t, r, b)
+			unlockA()
+		})
+		if found := inspect(&first.Revision); !found.Changed || !found.Locked {
+			t.Errorf("a key was stored and deleted, and the other key was locked during the call: %+v", found)
+		}
+		if _, isLocked := r.controller.View().LockedBy(a); isLocked {
+			t.Error("the call has not waited for the lock that it found")
+		}
+	})
 }

@@ -34,7 +34,7 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	}
 	scan.After = after
 	if query.Snapshot {
-		page.rows, err = openSnapshot(ctx, r.shards, scan, query.Session)
+		page.rows, err = openSnapshot(ctx, r.shards, scan, !query.NoHold, query.Session)
 	} else {
 		page.rows, err = openAllPlaces(ctx, r.shards, scan, query.Session)
 	}

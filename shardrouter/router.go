@@ -100,7 +100,7 @@ func New(cfg Config) *Router {
 	r.shards = newShards(cfg, r.dir, r.leaders, r.metrics.waits.Inc)
 	r.follower = tableFollower{dir: r.dir, leaders: r.leaders, shards: r.shards, seeds: cfg.Seeds}
 	r.search = newAddressSearch(r.dir, cfg.Seeds)
-	r.transactions = txn.New(r.shards, r.dir, cfg.RequestTimeout)
+	r.transactions = txn.New(r.shards, r.dir, cfg.RequestTimeout, cfg.ReadAttempt)
 	return r
 }
 

@@ -2,6 +2,7 @@ package shardrouter
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -11,14 +12,17 @@ import (
 	"github.com/kvorum/kvorum/store"
 )
 
-// openSnapshot is openAllPlaces with views of one moment. The rules L1 to L4 are in the README of
+// openSnapshot is openAllPlaces with views of one moment. The rules L1 to L5 are in the README of
 // internal/collect.
-func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, session kv.Session) (*merge, error) {
+func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, mayHold bool, session kv.Session) (*merge, error) {
 	var views scanViews
 	err := collect.Retry(ctx, func(int) error {
 		views = scanViews{shards: s, scan: scan, session: session}
 		if err := collect.Once(ctx, &views); !collect.IsDisturbed(err) { // L3
 			return err
+		}
+		if !mayHold { // L4
+			return errSnapshotNeedsHold()
 		}
 		held := collect.HoldWrites(ctx, s, s.dir.Routing().Shards(), true)
 		defer held.Release()
@@ -55,10 +59,15 @@ func (v *scanViews) Recheck(ctx context.Context) error {
 		return v.shards.Read(ctx, source.shard, func(ctx context.Context, to kv.Target) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, v.shards.readAttempt)
 			defer cancel()
-			found[i], err = to.Admin.Recheck(ctx, kv.Recheck{Keys: v.scan.Selection, Since: source.header})
+			found[i], err = to.Replica.Recheck(ctx, kv.Recheck{
+				Keys: v.scan.Selection, Since: source.header, NoWait: v.scan.NoWait,
+			})
 			return err
 		})
 	})
+	if err == nil && slices.ContainsFunc(found, func(shard kv.Rechecked) bool { return shard.Due }) { // L5
+		return errors.Join(errSnapshotDisturbed(), collect.ErrNeedsWrites)
+	}
 	if err == nil && !isOneMoment(found) {
 		return errSnapshotDisturbed()
 	}
@@ -90,4 +99,10 @@ func isOneMoment(shards []kv.Rechecked) bool {
 
 func errSnapshotDisturbed() error {
 	return wire.Errorf(wire.CodeSnapshotDisturbed, "the keys changed at each attempt to read all shards at one moment: try again, list a narrower range, or take fewer snapshots")
+}
+
+func errSnapshotNeedsHold() error {
+	return wire.Errorf(wire.CodeSnapshotDisturbed,
+		"the listed keys changed at each attempt to read all shards at one moment: try again, list a narrower range, "+
+			"leave out snapshot=true, or use a token that may read all keys, for which writes wait")
 }

@@ -1,8 +1,12 @@
 package shardrouter
 
 import (
+	"context"
+	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/collect"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 )
@@ -22,5 +26,73 @@ func TestWhichViewsAreOneMoment(t *testing.T) {
 		if isOneMoment(test.shards) != test.want {
 			t.Errorf("%s: want %t", name, test.want)
 		}
+	}
+}
+
+// changingShard is an empty shard whose keys change unless its writes are held.
+type changingShard struct {
+	kv.Replica
+	inHold         kv.Rechecked
+	rechecksInHold int
+}
+
+func (*changingShard) Scan(context.Context, kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
+	return noRows{}, kv.ScanHeader{Places: store.AllPlaces()}, nil
+}
+
+func (s *changingShard) Recheck(_ context.Context, query kv.Recheck) (kv.Rechecked, error) {
+	if !query.NoWait {
+		return kv.Rechecked{Changed: true}, nil
+	}
+	s.rechecksInHold++
+	return s.inHold, nil
+}
+
+type noRows struct{}
+
+func (noRows) Next() (wire.Entry, bool, error) { return wire.Entry{}, false, nil }
+func (noRows) Close()                          {}
+
+// countedHolds counts the holds of a leader.
+type countedHolds struct {
+	kv.ReplicaAdmin
+	holds int
+}
+
+func (h *countedHolds) HoldWrites(context.Context, kv.Hold) error {
+	h.holds++
+	return nil
+}
+
+func (*countedHolds) ReleaseWrites(context.Context, string) error { return nil }
+
+func TestSnapshotOfKeysThatKeepChanging(t *testing.T) {
+	for name, test := range map[string]struct {
+		noHold bool
+		inHold kv.Rechecked
+		holds  int    // each with one second read
+		advice string // in the error; "": the listing succeeds
+	}{
+		"the caller may hold writes":     {holds: 1},
+		"the caller may not hold writes": {noHold: true, advice: "a token that may read all keys"},
+		"a key is due in each hold":      {inHold: kv.Rechecked{Due: true}, holds: collect.MaxAttempts, advice: "try again"},
+	} {
+		withStubs(t, func(t *testing.T, c *stubCluster) {
+			shard, leader := &changingShard{inHold: test.inHold}, new(countedHolds)
+			c.n1.data, c.n1.ReplicaAdmin = shard, leader
+			c.n0.data, c.n2.data = shard, shard
+			c.elect(c.n1)
+			c.dir.Install(wire.Table{
+				Version: 1, SlotFunction: store.LastByte.String(), Slots: make([]wire.Shard, store.SlotCount),
+				Shards: map[wire.Shard][]wire.Member{0: membersAt("n1")},
+			})
+			_, err := c.Scan(t.Context(), kv.ScanQuery{Snapshot: true, NoHold: test.noHold, Limit: 1})
+			if (err == nil) != (test.advice == "") || (err != nil && !strings.Contains(err.Error(), test.advice)) {
+				t.Errorf("%s: %v, want %q", name, err, test.advice)
+			}
+			if leader.holds != test.holds || shard.rechecksInHold != test.holds {
+				t.Errorf("%s: %d holds with %d second reads, want %d", name, leader.holds, shard.rechecksInHold, test.holds)
+			}
+		})
 	}
 }

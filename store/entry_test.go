@@ -130,8 +130,9 @@ func TestEntryFormat(t *testing.T) {
 	check(head + "04" + "22" + "c801" + slots + "23" + "c801" + "02" + "24" + "c801" + "c901" + slots + "25" + "c801")
 	e.Commands = []Command{{Kind: CommandCommit, Key: []byte("k"), Transaction: &Transaction{
 		ID: TransactionID{1}, Decision: ExecuteElse, Deadline: 200, ReadElsewhere: 201, Keys: [][]byte{[]byte("k")},
+		FirstDeadlineElsewhere: 202,
 	}}}
-	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" + "00" + "00" + "00" + "01" + "016b")
+	check(head + "01" + "35" + "00" + "016b" + "00" + "01" + strings.Repeat("00", 15) + "02" + "c801" + "c901" + "ca01" + "00" + "00" + "00" + "01" + "016b")
 	e.Commands = []Command{{Kind: CommandTransact, Key: []byte("k"), Transaction: &Transaction{
 		Compare: []Comparison{{Kind: IsGreater, Key: []byte("k"), Number: -2}, {Kind: IsLess, Key: []byte("k"), Number: 2}},
 		Then:    []Command{{Kind: CommandIncrement, Key: []byte("k"), Step: -2, Bounds: &Bounds{-1, 100}}},

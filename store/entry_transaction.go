@@ -7,7 +7,8 @@ import (
 
 // The encoding of a transaction: id, decision, and lists of comparisons, of the two kinds
 // of operations, and of keys, each with its length in front. An operation is encoded like a command
-// of an entry. In CommandCommit the deadline and the bytes read elsewhere follow the decision.
+// of an entry. In CommandCommit the deadline, the bytes read elsewhere and the first deadline
+// elsewhere follow the decision.
 
 func appendTransaction(dst []byte, kind CommandKind, t *Transaction) []byte {
 	if t == nil {
@@ -17,6 +18,7 @@ func appendTransaction(dst []byte, kind CommandKind, t *Transaction) []byte {
 	dst = append(dst, byte(t.Decision))
 	if kind == CommandCommit {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, t.Deadline), uint64(t.ReadElsewhere))
+		dst = binary.AppendUvarint(dst, t.FirstDeadlineElsewhere)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(t.Compare)))
 	for i := range t.Compare {
@@ -52,6 +54,7 @@ func decodeTransaction(c *cursor, kind CommandKind) *Transaction {
 	}
 	if kind == CommandCommit {
 		t.Deadline, t.ReadElsewhere = c.uvarint(), c.uvarint32()
+		t.FirstDeadlineElsewhere = c.uvarint()
 	}
 	for range c.count(2) {
 		t.Compare = append(t.Compare, decodeComparison(c))
@@ -95,7 +98,7 @@ func decodeComparison(c *cursor) Comparison {
 // size is an upper limit of the size in an entry, in bytes.
 func (t *Transaction) size() int {
 	const number = binary.MaxVarintLen64
-	n := len(t.ID) + 8*number
+	n := len(t.ID) + 9*number
 	for i := range t.Compare {
 		n += 1 + 3*number + len(t.Compare[i].Key) + len(t.Compare[i].Value)
 	}

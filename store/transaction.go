@@ -12,7 +12,8 @@ package store
 //   - CommandFinish in each shard executes the operations for the locked keys, and unlocks them.
 //   - CommandForget removes the decision when all keys are finished.
 //
-// A locked row stays as it is: no other write changes it, and it does not expire.
+// A locked row stays as it is: no other write changes it, and it does not expire. So the
+// coordinator checks that no such row is past its deadline when the last shard has compared.
 
 // MaxTransactionReads bounds the values that a transaction reads in a shard, in bytes.
 const MaxTransactionReads = 4 << 20
@@ -58,7 +59,8 @@ type Comparison struct {
 //	CommandTransact  Compare, Then, Else
 //	CommandPrepare   ID, and what is in this shard of Compare, Then, Else; at the primary key's shard also Keys
 //	CommandDecide    ID, Decision
-//	CommandCommit    as CommandPrepare; Decision: what the other shards found; Deadline, ReadElsewhere
+//	CommandCommit    as CommandPrepare; Decision: what the other shards found; Deadline, ReadElsewhere,
+//	                 FirstDeadlineElsewhere
 //	CommandFinish    ID, Decision, Keys: those of this shard
 //	CommandForget    ID
 //
@@ -75,6 +77,9 @@ type Transaction struct {
 	// Deadline is a View.CommitDeadline of this shard from before the transaction's first lock.
 	Deadline      uint64
 	ReadElsewhere uint32 // bytes of values that it reads in other shards, at most
+	// FirstDeadlineElsewhere is the earliest TransactionResult.FirstDeadline of the other shards,
+	// or 0 if they have none. A commit is refused from that time on.
+	FirstDeadlineElsewhere uint64
 }
 
 // TransactionResult is what a transaction command found and did.
@@ -85,6 +90,9 @@ type TransactionResult struct {
 	// executed, and after CommandPrepare what both would give, without revisions.
 	Then, Else []OperationResult
 	Finished   []OperationResult // by CommandFinish: of the keys that it was asked for
+	// FirstDeadline is the earliest deadline of the rows that CommandPrepare or Inspect has
+	// found, in ms since 1970, or 0 if none of them has a deadline.
+	FirstDeadline uint64
 }
 
 // OperationResult is the result of an operation in a transaction.

@@ -35,13 +35,9 @@ func (m *StateMachine) prepare(c *Command) Result {
 	if !m.state.mayLock(c, &r) {
 		return r
 	}
-	r.Code = OK
-	found := &TransactionResult{Holds: m.state.allHold(t), Then: m.state.allExpected(t.Then), Else: m.state.allExpected(t.Else)}
-	if max(ReadBytes(found.Then), ReadBytes(found.Else)) > MaxTransactionReads {
-		r.Code = ReadsTooMuch
+	if r.Code, r.Transaction = inspect(m.state.find, t); r.Code != OK {
 		return r
 	}
-	r.Transaction = found
 	t.keys(func(key []byte) {
 		slot := SlotOf(key)
 		if m.state.slots[slot].isLocked(key) {
@@ -161,6 +157,10 @@ func (m *StateMachine) commit(c *Command, r Result) Result {
 		return r
 	}
 	if !m.state.mayLock(c, &r) {
+		return r
+	}
+	if t.FirstDeadlineElsewhere > 0 && m.clock >= t.FirstDeadlineElsewhere { // rule T1 of package txn
+		r.Code = Aborted
 		return r
 	}
 	expected := r

@@ -24,10 +24,68 @@ func (c *Command) owns(lock TransactionID) bool {
 	return c.Kind == CommandPrepare && lock == c.Transaction.ID
 }
 
+// rowFinder returns the row of a key in a state or a view, or nil if the key is absent.
+type rowFinder func(key []byte) row
+
+func (st *state) find(key []byte) row { return st.slots[SlotOf(key)].rows.get(key) }
+
+// inspect compares, and finds out what both lists of operations would give. It returns OK, or
+// ReadsTooMuch without a result.
+func inspect(find rowFinder, t *Transaction) (Code, *TransactionResult) {
+	found := &TransactionResult{
+		Holds: allHold(find, t), Then: allExpected(find, t.Then), Else: allExpected(find, t.Else),
+	}
+	if max(ReadBytes(found.Then), ReadBytes(found.Else)) > MaxTransactionReads {
+		return ReadsTooMuch, nil
+	}
+	t.keys(func(key []byte) {
+		if present := find(key); present != nil {
+			_, deadline := splitExpiry(present.expires())
+			found.FirstDeadline = EarlierDeadline(found.FirstDeadline, deadline)
+		}
+	})
+	return OK, found
+}
+
+// EarlierDeadline returns the earlier of two deadlines. 0 stands for no deadline.
+func EarlierDeadline(a, b uint64) uint64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// Inspect returns what CommandPrepare would find in a view if no key were locked. The code is
+// OK, NotOwner, Uninitialised or ReadsTooMuch.
+func (t *Transaction) Inspect(v *View) Result {
+	if v.identity == nil {
+		return Result{Code: Uninitialised}
+	}
+	for _, key := range t.UsedKeys() {
+		if !v.Owns(key) {
+			return v.ownership.notOwner(PlaceOf(key), v.epoch)
+		}
+	}
+	r := Result{Epoch: v.epoch}
+	r.Code, r.Transaction = inspect(func(key []byte) row {
+		if found := v.slot(SlotOf(key)).rows.get(key); !v.hides(found) {
+			return found
+		}
+		return nil
+	}, t)
+	return r
+}
+
+// UsedKeys returns the keys that are compared, read or written. A key may come more than once.
+func (t *Transaction) UsedKeys() (keys [][]byte) {
+	t.keys(func(key []byte) { keys = append(keys, key) })
+	return keys
+}
+
 // expected returns what an operation would give now, without executing it.
-func (st *state) expected(c *Command) OperationResult {
+func expected(find rowFinder, c *Command) OperationResult {
 	o := OperationResult{Result: Result{Code: OK, Slot: SlotOf(c.Key)}}
-	present := st.slots[o.Slot].rows.get(c.Key)
+	present := find(c.Key)
 	switch {
 	case c.Kind == CommandIncrement:
 		o.Number, o.Code = c.sum(present)
@@ -47,9 +105,9 @@ func (st *state) expected(c *Command) OperationResult {
 	return o
 }
 
-func (st *state) allExpected(list []Command) (results []OperationResult) {
+func allExpected(find rowFinder, list []Command) (results []OperationResult) {
 	for i := range list {
-		results = append(results, st.expected(&list[i]))
+		results = append(results, expected(find, &list[i]))
 	}
 	return results
 }
@@ -64,10 +122,10 @@ func ReadBytes(results []OperationResult) (n int) {
 	return n
 }
 
-func (st *state) allHold(t *Transaction) bool {
+func allHold(find rowFinder, t *Transaction) bool {
 	for i := range t.Compare {
 		c := &t.Compare[i]
-		if !c.holds(st.slots[SlotOf(c.Key)].rows.get(c.Key)) {
+		if !c.holds(find(c.Key)) {
 			return false
 		}
 	}
@@ -79,14 +137,14 @@ func (st *state) allHold(t *Transaction) bool {
 func (st *state) evaluate(c *Command, r *Result) ([]Command, []OperationResult) {
 	t := c.Transaction
 	holdsElsewhere := c.Kind == CommandTransact || t.Decision == ExecuteThen
-	done := &TransactionResult{Holds: holdsElsewhere && st.allHold(t), Decision: ExecuteElse}
+	done := &TransactionResult{Holds: holdsElsewhere && allHold(st.find, t), Decision: ExecuteElse}
 	list, results := t.Else, &done.Else
 	r.Code = ExecutedElse
 	if done.Holds {
 		list, results, done.Decision, r.Code = t.Then, &done.Then, ExecuteThen, ExecutedThen
 	}
 	r.Transaction = done
-	*results = st.allExpected(list)
+	*results = allExpected(st.find, list)
 	if uint64(ReadBytes(*results))+uint64(t.ReadElsewhere) > MaxTransactionReads {
 		r.Code, done.Decision = ReadsTooMuch, Abort
 		return nil, nil

@@ -384,7 +384,8 @@ paths:
           in: query
           description: |
             This reply is the state of all shards at one moment. Only linearizable, and not with cursor: a cursor in the reply says that
-            the limit was too low for all keys. If the keys keep changing, it may fail with 503 `snapshot-disturbed`
+            the limit was too low for all keys. If the keys keep changing, it may fail with 503 `snapshot-disturbed`.
+            Writes wait for a snapshot only if the client may read all keys
           schema: {type: boolean, default: false}
         - name: limit
           in: query

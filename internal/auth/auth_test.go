@@ -137,6 +137,50 @@ func TestTransactionNeedsThePermissionOfEachOperation(t *testing.T) {
 	})
 }
 
+// waitingWrites is a service that notes whether the last request could make writes wait.
+type waitingWrites struct {
+	kv.Service
+	mayWait bool
+}
+
+func (s *waitingWrites) Scan(_ context.Context, query kv.ScanQuery) (kv.Listing, error) {
+	s.mayWait = !query.NoHold
+	return nil, nil
+}
+
+func (s *waitingWrites) Transact(_ context.Context, t *kv.Transaction) (kv.TransactionReply, error) {
+	s.mayWait = !t.NoLocks
+	return kv.TransactionReply{}, nil
+}
+
+func TestReadersCannotMakeWritesWait(t *testing.T) {
+	withFixture(t, Config{Anonymous: wire.Permissions{Read: []string{""}}}, func(f *fixture) {
+		inner := new(waitingWrites)
+		service := f.Wrap(inner)
+		get := func(key string) kv.Request { return kv.Request{Operation: kv.Get, Key: []byte(key)} }
+		for name, test := range map[string]struct {
+			caller           Credentials
+			key              string
+			mayHold, mayLock bool
+		}{
+			"reader of a prefix": {f.app, "r:1", false, false},
+			"writer of a prefix": {f.app, "w:1", false, true},
+			"reader of all keys": {Credentials{}, "r:1", true, false},
+			"administrator":      {f.admin, "r:1", true, true},
+		} {
+			ctx, keys := f.as(test.caller), store.Selection{Prefix: []byte(test.key)}
+			_, err := service.Scan(ctx, kv.ScanQuery{Selection: keys, Snapshot: true})
+			if err != nil || inner.mayWait != test.mayHold {
+				t.Errorf("%s: a snapshot listing may hold writes: %t (%v)", name, inner.mayWait, err)
+			}
+			_, err = service.Transact(ctx, &kv.Transaction{Then: []kv.Request{get("w:0")}, Else: []kv.Request{get(test.key)}})
+			if err != nil || inner.mayWait != test.mayLock {
+				t.Errorf("%s: a transaction of gets may lock: %t (%v)", name, inner.mayWait, err)
+			}
+		}
+	})
+}
+
 func TestRevocationEndsRequestsAndStreams(t *testing.T) {
 	withFixture(t, Config{}, func(f *fixture) {
 		request := f.as(f.app)

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
@@ -45,6 +46,11 @@ func (a *Authorizer) CheckRead(ctx context.Context, prefix []byte) error {
 // checkWrite returns an error unless the caller may write all keys that begin with prefix.
 func (a *Authorizer) checkWrite(ctx context.Context, prefix []byte) error {
 	return a.check(ctx, func(c *Caller) error { return c.mayWrite(prefix) })
+}
+
+// mayWriteAll reports whether the caller may write each of the keys.
+func (a *Authorizer) mayWriteAll(ctx context.Context, keys [][]byte) bool {
+	return !slices.ContainsFunc(keys, func(key []byte) bool { return a.checkWrite(ctx, key) != nil })
 }
 
 // CheckRequest returns an error unless the caller may send the request. It does not need the value,

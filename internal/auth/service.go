@@ -25,6 +25,7 @@ func (s *service) Transact(ctx context.Context, t *kv.Transaction) (kv.Transacti
 	if err := s.auth.checkTransaction(ctx, t); err != nil {
 		return kv.TransactionReply{}, err
 	}
+	t.NoLocks = t.OnlyReads() && !s.auth.mayWriteAll(ctx, t.Keys())
 	return s.inner.Transact(ctx, t)
 }
 
@@ -46,6 +47,7 @@ func (s *service) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, err
 	if err := s.auth.CheckRead(ctx, query.Prefix); err != nil {
 		return nil, err
 	}
+	query.NoHold = query.Snapshot && s.auth.Check(ctx, ReadAll) != nil // as for a backup
 	return s.inner.Scan(ctx, query)
 }
 

@@ -2,6 +2,7 @@ package collect
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -18,6 +19,10 @@ type Views interface {
 	// Close releases the views that are open, also after Open has failed.
 	Close()
 }
+
+// ErrNeedsWrites, joined with the error of disturbed views, says that they stay disturbed until the
+// hold ends.
+var ErrNeedsWrites = errors.New("a log entry is needed first")
 
 // MaxAttempts is how often Retry tries.
 const MaxAttempts = 8
@@ -46,6 +51,9 @@ func Once(ctx context.Context, views Views) error {
 func (h Hold) Collect(ctx context.Context, views Views) error {
 	for pause, begun := firstPauseInHold, time.Now(); ; pause *= 2 {
 		err := Once(ctx, views)
+		if errors.Is(err, ErrNeedsWrites) {
+			return err
+		}
 		if !IsDisturbed(err) || !h.byAll || time.Since(begun)+pause > collectingTime || !await.Sleep(ctx, pause) {
 			return err
 		}

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,7 +36,7 @@ func (h transactionHandlers) transact(w http.ResponseWriter, req *http.Request) 
 		return err
 	}
 	body, size := transactionBody(&request, reply)
-	if err := httpio.TakeMemory(held, size); err != nil && onlyReads(&request) { // else the client must get it
+	if err := httpio.TakeMemory(held, size); err != nil && request.OnlyReads() { // else the client must get it
 		return err
 	}
 	h.sessions.write(w, reply.Session)
@@ -56,10 +55,6 @@ func transactionBody(request *kv.Transaction, reply kv.TransactionReply) (body w
 		size += 2 * int64(len(body.Results[i].Value))
 	}
 	return body, size
-}
-
-func onlyReads(t *kv.Transaction) bool {
-	return !slices.ContainsFunc(slices.Concat(t.Then, t.Else), func(r kv.Request) bool { return !r.Operation.Reads() })
 }
 
 // deletePrefix also says how many keys were removed if it could not remove all.

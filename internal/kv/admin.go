@@ -44,8 +44,6 @@ type ReplicaAdmin interface {
 
 	// Summary is a linearizable read: it includes each write that was acknowledged before the call.
 	Summary(context.Context) (ShardSummary, error)
-	// Recheck is a linearizable read, too. It waits for no lock.
-	Recheck(context.Context, Recheck) (Rechecked, error)
 	// HoldWrites makes the leader keep new writes waiting, until ReleaseWrites with the same id or
 	// for a second.
 	HoldWrites(context.Context, Hold) error

@@ -27,7 +27,6 @@ type ShardSummary struct {
 // Hold asks a leader to keep new writes waiting.
 type Hold struct {
 	ID string
-	// ForListing: each client that may read some keys can cause this hold, so it gets less time
-	// than that of a backup.
+	// ForListing says that the hold is for a listing, which must leave time for backups.
 	ForListing bool
 }

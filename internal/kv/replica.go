@@ -20,11 +20,16 @@ type Replica interface {
 
 	// Propose has the leader apply one step of a transaction, or one piece of a delete by prefix.
 	Propose(ctx context.Context, command store.Command, locks LockPolicy) (Applied, error)
+	// Inspect evaluates a part of a transaction in a linearizable view, without a lock or a log
+	// entry. If since is not nil, it also reports whether the keys have changed since then.
+	Inspect(ctx context.Context, part *store.Transaction, since *store.Revision) (Inspected, error)
 	// Operations looks up an idempotency key in a linearizable view. It finds at most one record
 	// in each slot.
 	Operations(ctx context.Context, key string) (found []OperationRecord, owned store.PlaceSet, err error)
 	// Scan opens rows of one view. They must be closed.
 	Scan(context.Context, ShardScan) (Rows, ScanHeader, error)
+	// Recheck reports from a linearizable view what has happened to the keys of a scan.
+	Recheck(context.Context, Recheck) (Rechecked, error)
 	// Dump opens all rows of one linearizable view. They must be closed. Only with acceptLocks may
 	// transactions hold keys in that view.
 	Dump(ctx context.Context, acceptLocks bool) (Rows, DumpHeader, error)

@@ -13,6 +13,7 @@ type ScanQuery struct {
 	KeysOnly        bool
 	CountOnly       bool   // no rows, only Listing.Count
 	Snapshot        bool   // all shards at one moment; needs wire.Linearizable
+	NoHold          bool   // the caller may not make writes wait for a snapshot
 	Cursor          string // of the previous page; "": from the first key
 	Limit           int    // rows at most; at least 1
 	Consistency     wire.Consistency
@@ -68,6 +69,9 @@ type ScanHeader struct {
 type Recheck struct {
 	Keys  store.Selection `json:"keys"`
 	Since ScanHeader      `json:"since"`
+	// NoWait is that of the ShardScan. Without it, the replica waits for the locks that it finds
+	// and for the removal of rows that are due, and reports neither.
+	NoWait bool `json:"no_wait,omitempty"`
 }
 
 // Rechecked answers a Recheck from one linearizable view.
@@ -75,6 +79,8 @@ type Rechecked struct {
 	Written bool `json:"written,omitempty"` // the shard has applied an entry, for any key
 	// Changed: one of the keys may have changed or moved. The other fields are then empty.
 	Changed bool `json:"changed,omitempty"`
+	// Due says that one of the keys is past its deadline, and that the view still shows the key.
+	Due bool `json:"due,omitempty"`
 	// Locking are the transactions that hold one of the keys in this shard.
 	Locking []store.TransactionID `json:"locking,omitempty"`
 	// Committed are the transactions that this shard has decided to execute, and that may still

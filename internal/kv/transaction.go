@@ -14,6 +14,15 @@ type Transaction struct {
 
 	IdempotencyKey string
 	Hash           []byte // of the body: the same request has the same one
+
+	// NoLocks says that the caller may not make writes of these keys wait. It requires OnlyReads.
+	NoLocks bool
+}
+
+// OnlyReads reports whether all operations of both lists are reads.
+func (t *Transaction) OnlyReads() bool {
+	writes := func(r Request) bool { return !r.Operation.Reads() }
+	return !slices.ContainsFunc(t.Then, writes) && !slices.ContainsFunc(t.Else, writes)
 }
 
 // EmptyTransactionError refuses a transaction without operations.
@@ -61,6 +70,19 @@ type Applied struct {
 	Receipt Receipt
 	// CommitDeadline is the store.Transaction.Deadline for transactions that begin later.
 	CommitDeadline uint64
+	// WallClock is the time of the leader after it has applied the command, in ms since 1970.
+	WallClock uint64
+}
+
+// Inspected is the result of Replica.Inspect.
+type Inspected struct {
+	Result   store.Result // see store.Transaction.Inspect
+	Receipt  Receipt
+	Revision store.Revision // of the last change in the view
+	Changed  bool           // a key may have been stored or removed after the revision in the call
+	// Locked says that a transaction has locked one of the keys while the call waited. That
+	// transaction may be committed already.
+	Locked bool
 }
 
 // Refusal is the error of a transaction, or of an operation in one, that was not executed.

@@ -64,8 +64,8 @@ func (c *Controller) Age(since uint64) time.Duration {
 
 // HoldWrites keeps new writes waiting until ReleaseWrites is called with the same id, or for
 // MaxHold, and returns when none is in flight. This replica must lead. Between two holds writes go
-// on for at least as long as they were held: so nobody can stop them for good. Listings get
-// less: see listingShare.
+// on for at least as long as they were held: so nobody can stop them for good. On average they are
+// held for a tenth of the time at most: see holdDivisor.
 func (c *Controller) HoldWrites(ctx context.Context, hold kv.Hold) error {
 	if r := c.guard.Raft(); r == nil || r.State() != raft.Leader {
 		return c.role.misdirected()

@@ -278,6 +278,23 @@ func TestListingsHoldWritesForATenthOfTheTime(t *testing.T) {
 	}
 }
 
+func TestBackupsAndListingsTogetherHoldWritesForATenthOfTheTime(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const each, total = 100 * time.Millisecond, 10 * time.Minute
+		q, held := newQueue(), time.Duration(0)
+		for end := time.Now().Add(total); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+			if q.hold(kv.Hold{ID: "reader", ForListing: true}) || q.hold(kv.Hold{ID: "reader"}) {
+				time.Sleep(each)
+				q.release("reader")
+				held += each
+			}
+		}
+		if held < total/10 || held > total/10+backupBurst+each {
+			t.Errorf("writes were held for %v of %v", held, total)
+		}
+	})
+}
+
 // TestForgettingWaitsForABackup: other ends of transactions go on during a hold. This one comes
 // later than they do, and would change the index that the backup compares.
 func TestForgettingWaitsForABackup(t *testing.T) {

@@ -194,11 +194,13 @@ func (q *proposalQueue) close() {
 // MaxHold is how long writes are held at most.
 const MaxHold = time.Second
 
-// The holds of all listings together take one part in listingShare of the time. They may be ahead
-// of that by listingBurst. This is a token bucket.
+// All holds together take one part in holdDivisor of the time. This is a token bucket: a hold may
+// begin while the earlier holds exceed that fraction by no more than its burst. Backups have the
+// larger burst, so that listings cannot prevent a backup. It covers all attempts of one backup.
 const (
-	listingShare = 10
+	holdDivisor  = 10
 	listingBurst = 200 * time.Millisecond
+	backupBurst  = 2 * time.Second
 )
 
 // hold keeps writes in the proposer's queue for a moment, so that a reader finds the shard at rest.
@@ -209,8 +211,7 @@ type hold struct {
 	timer *time.Timer
 	idle  await.Broadcast // fires when no entry is in flight any more
 
-	forListing bool
-	repaid     time.Time // when listings will be back at their share of the time
+	repaid time.Time // when the holds so far will be back at their fraction of the time
 }
 
 // hold begins a hold, unless another one is under way or ended a moment ago.
@@ -221,10 +222,14 @@ func (q *proposalQueue) hold(wanted kv.Hold) bool {
 	if h.id != "" || now.Before(h.next) {
 		return false
 	}
-	if wanted.ForListing && h.repaid.Sub(now) > listingShare*listingBurst {
+	burst := backupBurst
+	if wanted.ForListing {
+		burst = listingBurst
+	}
+	if h.repaid.Sub(now) > holdDivisor*burst {
 		return false
 	}
-	h.id, h.forListing, h.since = wanted.ID, wanted.ForListing, now
+	h.id, h.since = wanted.ID, now
 	h.timer = time.AfterFunc(MaxHold, func() { q.release(wanted.ID) })
 	return true
 }
@@ -239,9 +244,7 @@ func (q *proposalQueue) release(id string) {
 	h.timer.Stop()
 	now := time.Now()
 	h.id, h.next = "", now.Add(now.Sub(h.since))
-	if h.forListing {
-		h.repaid = h.since.Add(max(h.repaid.Sub(h.since), 0) + listingShare*now.Sub(h.since))
-	}
+	h.repaid = h.since.Add(max(h.repaid.Sub(h.since), 0) + holdDivisor*now.Sub(h.since))
 	q.signal()
 }
 

@@ -12,7 +12,6 @@ const (
 	pathSummary        = "/v1/shard/summary"
 	pathHoldWrites     = "/v1/shard/hold-writes"
 	pathHoldForListing = "/v1/shard/hold-for-listing"
-	pathRecheck        = "/v1/shard/recheck"
 	pathReleaseWrites  = "/v1/shard/release-writes"
 	pathPrepareRestore = "/v1/shard/prepare-restore"
 )
@@ -25,18 +24,12 @@ func (s *replicaServer) backupRoutes() {
 	handleChange(s, pathHoldForListing, "hold", func(ctx context.Context, id string) error {
 		return s.admin.HoldWrites(ctx, kv.Hold{ID: id, ForListing: true})
 	})
-	handlePost(s, pathRecheck, "recheck", s.admin.Recheck)
 	handleChange(s, pathReleaseWrites, "release", s.admin.ReleaseWrites)
 	handleChange(s, pathPrepareRestore, "prepare-restore", s.admin.PrepareRestore)
 }
 
 func (c adminClient) Summary(ctx context.Context) (kv.ShardSummary, error) {
 	return callJSON[kv.ShardSummary](ctx, c.endpoint, http.MethodGet, pathSummary, nil)
-}
-
-func (c adminClient) Recheck(ctx context.Context, query kv.Recheck) (kv.Rechecked, error) {
-	query.Keys.Prefix = boundedPrefix(query.Keys.Prefix)
-	return callJSON[kv.Rechecked](ctx, c.endpoint, http.MethodPost, pathRecheck, query)
 }
 
 func (c adminClient) HoldWrites(ctx context.Context, hold kv.Hold) error {

@@ -55,6 +55,7 @@ func resultsFit(c *store.Command, results *store.TransactionResult) bool {
 
 func (s *replicaServer) proposeRoutes() {
 	s.handle(http.MethodPost, pathTransaction, "transaction", s.servePropose)
+	s.handle(http.MethodPost, pathInspect, "transaction", s.serveInspect)
 	s.handle(http.MethodPost, pathDeletePrefix, "delete-prefix", s.servePropose)
 }
 
@@ -84,7 +85,7 @@ func decodeProposal(body []byte) (store.Command, error) {
 	}
 	c := entry.Commands[0]
 	switch d := c.Deletion; {
-	case d == nil && c.Transaction == nil:
+	case d == nil && c.Transaction == nil && c.Kind != store.CommandTick:
 		return c, wire.Invalid("command %d is neither a step of a transaction nor a delete by prefix", c.Kind)
 	case d != nil && max(len(d.Prefix), len(d.Above)) > wire.MaxKeyBytes:
 		return c, wire.Invalid("a prefix has at most %d bytes", wire.MaxKeyBytes)

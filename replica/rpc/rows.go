@@ -18,6 +18,8 @@ const (
 	pathDump = "/v1/shard/dump"
 )
 
+const pathRecheck = "/v1/shard/recheck"
+
 func (s *replicaServer) rowRoutes() {
 	handleRows(s, pathScan, "rows", func(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
 		isKnown := query.Consistency == wire.Linearizable || query.Consistency == wire.Stale || query.Consistency == wire.Bounded && query.MaxStale > 0
@@ -27,11 +29,17 @@ func (s *replicaServer) rowRoutes() {
 		return s.replica.Scan(ctx, query)
 	})
 	handleRows(s, pathDump, "backup", s.replica.Dump)
+	handlePost(s, pathRecheck, "recheck", s.replica.Recheck)
 }
 
 func (c replicaClient) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
 	query.Prefix = boundedPrefix(query.Prefix)
 	return openRows[kv.ScanHeader](ctx, c.endpoint, pathScan, query)
+}
+
+func (c replicaClient) Recheck(ctx context.Context, query kv.Recheck) (kv.Rechecked, error) {
+	query.Keys.Prefix = boundedPrefix(query.Keys.Prefix)
+	return callJSON[kv.Rechecked](ctx, c.endpoint, http.MethodPost, pathRecheck, query)
 }
 
 // boundedPrefix cuts a prefix that matches no key, and may not fit into a request.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -47,7 +48,7 @@ func run(t *testing.T, name string, test func(*testing.T, *cluster)) {
 				c.shards[i] = &shard{number: i, hook: &c.hook, machine: store.New(), started: time.Now().Add(-time.Second)}
 				c.shards[i].apply(store.Command{Kind: store.CommandInit, Identity: &store.Identity{Cluster: "test", Shard: wire.Shard(i), ShardCount: 3, SlotFunction: store.LastByte, IdempotencyBytes: 1 << 20}})
 			}
-			c.coordinator = New(c, c, 10*time.Second)
+			c.coordinator = New(c, c, 10*time.Second, time.Second)
 			test(t, c)
 		})
 	})
@@ -64,6 +65,10 @@ func (c *cluster) AtKey(_ context.Context, key []byte, try func(wire.Shard) erro
 
 func (c *cluster) Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
 	return try(ctx, kv.Target{Replica: c.shards[shard]})
+}
+
+func (c *cluster) Read(ctx context.Context, shard wire.Shard, try kv.Attempt) error {
+	return c.Write(ctx, shard, try)
 }
 
 // transact returns the value and revision of each result, "replayed", or the code of the error.
@@ -137,6 +142,8 @@ type shard struct {
 	machine *store.StateMachine
 	started time.Time
 	mu      sync.Mutex
+
+	clockAhead time.Duration // of the wall clock
 }
 
 func (s *shard) Leading() bool     { return true }
@@ -146,10 +153,13 @@ func (s *shard) Age(since uint64) time.Duration {
 	return time.Since(s.started) - time.Duration(since)*time.Millisecond
 }
 
+func (s *shard) wallClock() uint64 { return uint64(time.Now().Add(s.clockAhead).UnixMilli()) }
+
 func (s *shard) apply(c store.Command) store.Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	entry := store.Entry{Stopwatch: store.Reading{Term: 1, Elapsed: uint64(s.Age(0).Milliseconds())}, Commands: []store.Command{c}}
+	entry.Time = s.wallClock()
 	results, err := s.machine.Apply(s.View().Index()+1, 1, store.AppendEntry(nil, entry))
 	if err != nil {
 		panic(err) // the coordinator has sent what would stop all replicas
@@ -161,9 +171,27 @@ func (s *shard) Propose(_ context.Context, c store.Command, _ kv.LockPolicy) (kv
 	if err := (*s.hook)(step{c, s.number, true}); err != nil {
 		return kv.Applied{}, err
 	}
-	applied := kv.Applied{Result: s.apply(c), CommitDeadline: s.View().CommitDeadline()}
+	applied := kv.Applied{Result: s.apply(c), CommitDeadline: s.View().CommitDeadline(), WallClock: s.wallClock()}
 	applied.Receipt = kv.Receipt{Shard: wire.Shard(s.number), Index: s.View().Index()}
 	return applied, (*s.hook)(step{c, s.number, false})
+}
+
+// Inspect is a step of the kind store.CommandGet for the hook. It does not wait for locks.
+func (s *shard) Inspect(_ context.Context, part *store.Transaction, since *store.Revision) (kv.Inspected, error) {
+	read := store.Command{Kind: store.CommandGet, Transaction: part}
+	if err := (*s.hook)(step{read, s.number, true}); err != nil {
+		return kv.Inspected{}, err
+	}
+	s.apply(store.Command{Kind: store.CommandTick})
+	view := s.View()
+	found := kv.Inspected{Result: part.Inspect(view), Revision: view.Revision()}
+	if since != nil {
+		found.Changed = slices.ContainsFunc(part.UsedKeys(), func(key []byte) bool {
+			changes, complete := view.ChangesSince(*since, store.Keys{Start: key}, view.Places())
+			return !complete || len(changes) > 0
+		})
+	}
+	return found, (*s.hook)(step{read, s.number, false})
 }
 
 // once sets a hook for the first step of a kind at a shard.
@@ -175,6 +203,17 @@ func (c *cluster) once(kind store.CommandKind, shard int, isBefore bool, hook fu
 		}
 		return hook(s.Transaction.ID)
 	}
+}
+
+// delayOnce delays the first step of a kind at shard 0. The result says whether there was one.
+func (c *cluster) delayOnce(kind store.CommandKind, delay time.Duration) (isDelayed *atomic.Bool) {
+	isDelayed = new(atomic.Bool)
+	c.once(kind, 0, before, func(store.TransactionID) error {
+		time.Sleep(delay)
+		isDelayed.Store(true)
+		return nil
+	})
+	return isDelayed
 }
 
 // runFor runs the coordinator's background work.

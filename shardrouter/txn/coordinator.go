@@ -15,6 +15,8 @@ import (
 type Shards interface {
 	// Write calls try at the leader. It never repeats an attempt that may have been applied.
 	Write(ctx context.Context, shard wire.Shard, try kv.Attempt) error
+	// Read calls try at any replica, and at the next one if that replica does not answer.
+	Read(ctx context.Context, shard wire.Shard, try kv.Attempt) error
 	// FollowMoves calls try again, with a newer slot table, while it finds that a slot has moved.
 	FollowMoves(ctx context.Context, try func() error) error
 	// AtKey is FollowMoves for the shard of one key.
@@ -34,9 +36,10 @@ type Coordinator struct {
 	timeout   time.Duration
 }
 
-// New returns a coordinator that gives each transaction at most timeout.
-func New(shards Shards, dir Directory, timeout time.Duration) *Coordinator {
-	s := &steps{shards: shards, dir: dir}
+// New returns a coordinator that gives each transaction at most timeout, and each read at one
+// replica at most readAttempt.
+func New(shards Shards, dir Directory, timeout, readAttempt time.Duration) *Coordinator {
+	s := &steps{shards: shards, dir: dir, readAttempt: readAttempt}
 	f := &forgetter{steps: s, timeout: timeout, finished: make(chan finishedTransaction, maxFinished)}
 	return &Coordinator{steps: s, forgetter: f, timeout: timeout}
 }

@@ -59,6 +59,7 @@ func commitOf(primary *participant, others []*participant, deadline uint64) (com
 		if !found.Holds {
 			commit.Decision = store.ExecuteElse
 		}
+		commit.FirstDeadlineElsewhere = store.EarlierDeadline(commit.FirstDeadlineElsewhere, found.FirstDeadline)
 		read += max(store.ReadBytes(found.Then), store.ReadBytes(found.Else))
 	}
 	commit.ReadElsewhere = uint32(read)

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/await"
@@ -14,6 +15,8 @@ type steps struct {
 	shards    Shards
 	dir       Directory
 	deadlines commitDeadlines
+
+	readAttempt time.Duration // of a read at one replica
 }
 
 // propose has the leader of a shard apply one command.

@@ -35,6 +35,9 @@ func newTransaction(s *steps, f *forgetter, request *kv.Transaction) *transactio
 // attempt tries once, by the present slot table.
 func (t *transaction) attempt(ctx context.Context) (kv.TransactionReply, error) {
 	participants := t.participants()
+	if t.readsWithoutLocks() {
+		return t.readWithoutLocks(ctx, participants)
+	}
 	if len(participants) == 1 {
 		return t.inOneShard(ctx, participants[0])
 	}

@@ -35,6 +35,9 @@ func (t *transaction) acrossShards(ctx context.Context, participants []*particip
 func (t *transaction) decideAndFinish(ctx context.Context, participants, called []*participant) (kv.TransactionReply, error) {
 	id := participants[0].ID
 	decision, refused := decide(called)
+	if err := t.checkRowDeadlines(ctx, called); err != nil {
+		refused = err
+	}
 	if refused == nil {
 		refused = t.storeDecision(ctx, participants[0].shard, id, decision)
 	}
@@ -51,6 +54,31 @@ func (t *transaction) decideAndFinish(ctx context.Context, participants, called 
 		return kv.TransactionReply{}, refused
 	}
 	return t.finish(ctx, participants, decision), nil
+}
+
+// checkRowDeadlines returns an error if a row that one shard has locked had reached its deadline
+// before the last shard locked its keys (rule T1). It does nothing unless all shards have locked.
+func (t *transaction) checkRowDeadlines(ctx context.Context, participants []*participant) error {
+	var lastLock uint64
+	for _, p := range participants {
+		if p.applied.Result.Transaction == nil {
+			return nil
+		}
+		lastLock = max(lastLock, p.applied.WallClock)
+	}
+	return await.All(participants, func(_ int, p *participant) error {
+		deadline := p.applied.Result.Transaction.FirstDeadline
+		if deadline == 0 || lastLock < deadline {
+			return nil
+		}
+		// The clock of another shard may be ahead, so the row's own shard decides (rule T2).
+		now, err := t.steps.propose(ctx, p.shard, store.Command{Kind: store.CommandTick}, kv.FailAtLocks)
+		if err == nil && now.WallClock < deadline {
+			return nil
+		}
+		return wire.Errorf(wire.CodeTransactionConflict,
+			"a key reached its expires_at during the transaction, and nothing was executed: try again")
+	})
 }
 
 // finish executes a durable decision in the shards that still have locks, and returns the reply.

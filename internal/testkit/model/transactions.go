@@ -171,6 +171,9 @@ func (s *Shard) commit(c *store.Command) store.Result {
 	if r, isRefused := s.refusal(c); isRefused {
 		return r
 	}
+	if end := c.Transaction.FirstDeadlineElsewhere; 0 < end && end <= s.wallClock {
+		return store.Result{Code: store.Aborted}
+	}
 	if r, _, _ := s.plan(c); r.Transaction.Decision == store.Abort {
 		return r
 	}
@@ -199,12 +202,16 @@ func (s *Shard) prepare(c *store.Command) store.Result {
 	if max(thenBytes, elseBytes) > maxReadBytes {
 		return store.Result{Code: store.ReadsTooMuch}
 	}
+	found := &store.TransactionResult{Holds: s.allHold(t.Compare), Then: ifThen, Else: ifElse}
 	for _, key := range UsedKeys(t) {
 		if !s.isLocked(string(key)) {
 			s.lock(key, c)
 		}
+		if end := s.Rows[string(key)].Deadline; end > 0 && (found.FirstDeadline == 0 || end < found.FirstDeadline) {
+			found.FirstDeadline = end
+		}
 	}
-	return store.Result{Code: store.OK, Transaction: &store.TransactionResult{Holds: s.allHold(t.Compare), Then: ifThen, Else: ifElse}}
+	return store.Result{Code: store.OK, Transaction: found}
 }
 
 func (s *Shard) lock(key []byte, c *store.Command) {
