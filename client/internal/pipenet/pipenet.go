@@ -6,7 +6,7 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"strconv"
+	"net/http/httptest"
 	"sync"
 	"syscall"
 	"testing"
@@ -25,20 +25,14 @@ func (n *Network) Serve(t testing.TB, handler http.Handler) string {
 	if n.listeners == nil {
 		n.listeners = map[string]*listener{}
 	}
-	address := "127.0.0.1:" + strconv.Itoa(1024+len(n.listeners))
-	l := &listener{waiting: make(chan net.Conn), closed: make(chan struct{})}
-	n.listeners[address] = l
+	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1024 + len(n.listeners)}
+	l := &listener{address: address, waiting: make(chan net.Conn), closed: make(chan struct{})}
+	n.listeners[address.String()] = l
 
-	server, ended := http.Server{Handler: handler}, make(chan struct{})
-	go func() {
-		defer close(ended)
-		_ = server.Serve(l)
-	}()
-	t.Cleanup(func() {
-		_ = server.Close()
-		<-ended
-	})
-	return "http://" + address
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler}}
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 // Dial is a function for client.Config.Dial.
@@ -58,6 +52,8 @@ func (n *Network) Dial(_ context.Context, address string) (net.Conn, error) {
 }
 
 type listener struct {
+	address net.Addr
+	closing sync.Once
 	waiting chan net.Conn
 	closed  chan struct{}
 }
@@ -71,10 +67,9 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close is called once, by the HTTP server.
 func (l *listener) Close() error {
-	close(l.closed)
+	l.closing.Do(func() { close(l.closed) })
 	return nil
 }
 
-func (l *listener) Addr() net.Addr { return &net.TCPAddr{} }
+func (l *listener) Addr() net.Addr { return l.address }
