@@ -64,12 +64,11 @@ const (
 
 var errNotKvorum = errors.New("the reply carries no " + wire.HeaderOutcome + ": no kvorum node, or a proxy that drops headers")
 
-// sender makes single HTTP requests, and keeps what their replies say about cluster and session.
+// sender makes single HTTP requests, and keeps what their replies say about the cluster.
 type sender struct {
 	config    *Config
 	transport *http.Transport
 	cluster   knownCluster
-	session   session
 	probes    *prober
 }
 
@@ -95,9 +94,6 @@ func (s *sender) attempt(ctx context.Context, r *request, endpoint *url.URL) (*r
 	s.probes.noteReply(endpoint, response.StatusCode)
 	if !s.cluster.accepts(response) {
 		return nil, r.noReply(ErrWrongCluster, endpoint, true)
-	}
-	if s.config.Session {
-		s.session.merge(response.Header.Get(wire.HeaderSession))
 	}
 	if response.StatusCode/100 != 2 {
 		return nil, r.problem(response, endpoint)
@@ -141,11 +137,6 @@ func (s *sender) newRequest(ctx context.Context, r *request, endpoint *url.URL) 
 	if r.query == wire.AutoBatchQuery && !r.write {
 		// Not sent. It lets http.Transport replace a kept connection that has died, as for a GET.
 		h[wire.HeaderIdempotencyKey] = nil
-	}
-	if s.config.Session {
-		if token := s.session.header(); token != "" {
-			h.Set(wire.HeaderSession, token)
-		}
 	}
 	request := &http.Request{Method: r.method, URL: target(endpoint, r.path, r.query), Host: endpoint.Host, Header: h, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}
 	if len(r.body) > 0 {

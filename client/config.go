@@ -59,8 +59,6 @@ type Config struct {
 	// executed once and yet can be repeated after any failure. Most applications want it. Servers
 	// keep these keys in a bounded store, which limits the lasting rate of writes: see README.md.
 	AutoIdempotency bool
-	// Session makes this client read its own writes also with bounded and stale reads, at any node.
-	Session bool
 	// DisableAutoBatch gives each call a request of its own. By default, calls on keys of one shard
 	// that are made at the same time share requests, with the same results. A call waits for that
 	// only while two such requests are under way, and for at most 10 ms. Values above 16 KiB,

@@ -20,7 +20,6 @@ var (
 	ErrIdempotencyMismatch = errors.New("idempotency key was used for another request")
 	ErrInvalidRequest      = errors.New("invalid request")
 	ErrTooLarge            = errors.New("key or value too large")
-	ErrSessionUnknown      = errors.New("session is not of this cluster's data")
 	ErrWrongCluster        = errors.New("another cluster answers than before")
 	ErrConflict            = errors.New("conflict with the state of the cluster")
 	ErrOverloaded          = errors.New("overloaded")
@@ -109,8 +108,6 @@ func (e *Error) Is(target error) bool {
 		return e.Status == http.StatusNotModified && e.Outcome == wire.Applied
 	case ErrIdempotencyMismatch:
 		return e.Code == wire.CodeIdempotencyMismatch
-	case ErrSessionUnknown:
-		return e.Code == wire.CodeSessionUnknown
 	case ErrTransactionConflict:
 		return e.Code == wire.CodeTransactionConflict
 	case ErrWatchGap:

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,34 +96,6 @@ func TestKeyOfADividedSlotGoesStraightToItsShard(t *testing.T) {
 		if got := c.routes.candidates(t.Context(), &request{key: key, receipted: true})[0].Host; got != want {
 			t.Errorf("%q goes to %s, want %s", key, got, want)
 		}
-	}
-}
-
-func TestSessionTokensAreMerged(t *testing.T) {
-	sealed := func(cluster, marks string) string {
-		return string(wire.SealSession([]byte(marks), 0, wire.FingerprintOf(cluster)))
-	}
-	say := func(token string, next http.HandlerFunc) http.HandlerFunc {
-		return func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set(wire.HeaderSession, token)
-			next(w, r)
-		}
-	}
-	c, s := serve(t, func(c *Config) { c.Session = true },
-		say(sealed("a", "2:9"), done(200)), say(sealed("a", "0:4,2:7"), value("v")), say("", absent), say(sealed("a", "0:99")[1:], value("v")), say(sealed("b", "1:1"), value("v")), value("v"))
-	_ = put(testContext(t), c)
-	for range 5 {
-		_ = get(testContext(t), c)
-	}
-	var tokens []string
-	for _, request := range s.requests() {
-		tokens = append(tokens, request.header.Get(wire.HeaderSession))
-	}
-	both := sealed("a", "0:4,2:9")
-	// damaged: left out; another cluster: started anew
-	want := []string{"", sealed("a", "2:9"), both, both, both, sealed("b", "1:1")}
-	if !slices.Equal(tokens, want) {
-		t.Fatalf("tokens sent: %q, want %q", tokens, want)
 	}
 }
 

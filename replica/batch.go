@@ -93,7 +93,7 @@ func (b *batchRun) runAtOnce(ctx context.Context) error {
 	}
 	r := b.replica
 	view, read, err := r.controller.Read(ctx, controller.ReadOptions{
-		Consistency: wire.Linearizable, MinIndex: b.options.Session.Index(r.shard), Timeout: b.options.AttemptTimeout,
+		Consistency: wire.Linearizable, Timeout: b.options.AttemptTimeout,
 	})
 	for _, at := range b.gets {
 		if err != nil {

@@ -23,7 +23,7 @@ func (r *Replica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error
 
 func (r *Replica) read(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
-		Consistency: req.Consistency, MaxStale: req.MaxStale, MinIndex: req.Session.Index(r.shard), Timeout: req.AttemptTimeout,
+		Consistency: req.Consistency, MaxStale: req.MaxStale, Timeout: req.AttemptTimeout,
 	}, func(key []byte) bool { return bytes.Equal(key, req.Key) }, req.Key)
 	if err != nil {
 		return kv.Reply{}, err
@@ -195,7 +195,7 @@ func (r *Replica) readReceipt(view *store.View, read controller.ReadReceipt) kv.
 }
 
 // writeReceipt says where the write was applied. For a repeated write that is where the first one
-// was; for a repeated increment it is not known, and a later entry is as good for a session.
+// was; for a repeated increment that entry is not known, and the receipt names the later entry.
 func (r *Replica) writeReceipt(applied controller.Applied) kv.Receipt {
 	receipt := kv.Receipt{Node: applied.Node, Shard: r.shard, Epoch: applied.Result.Epoch, Term: applied.Term, Index: applied.Index, Consistency: writeConsistency}
 	if applied.Result.Replayed && applied.Result.ReplayIndex > 0 {

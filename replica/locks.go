@@ -40,11 +40,11 @@ func (r *Replica) unlocked(ctx context.Context, view *store.View, isOfInterest f
 }
 
 // readUnlocked reads a view in which no key of interest may have been changed by a transaction that
-// was answered before. Only a stale read without a session does not need that. For a bounded read
+// was answered before. Only a stale read does not need that. For a bounded read
 // it is stricter than needed, but a lock does not say when the client got its reply.
 func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool) (*store.View, controller.ReadReceipt, error) {
 	view, read, err := r.controller.Read(ctx, o)
-	if err != nil || o.Consistency == wire.Stale && o.MinIndex == 0 || !view.HasLocks() {
+	if err != nil || o.Consistency == wire.Stale || !view.HasLocks() {
 		return view, read, err
 	}
 	if o.Timeout > 0 {

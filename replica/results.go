@@ -10,7 +10,6 @@ import (
 // results implements kv.ShardResults. Its values are shared with the store.
 type results struct {
 	requests   []*kv.Request
-	session    kv.Session
 	incomplete bool
 	reply      *slowReply // nil: there are no values
 
@@ -27,7 +26,6 @@ func newResults(requests []*kv.Request, all []kv.Result, slow *slowReplies, view
 	s.mu.all = all
 	for i := range all {
 		if reply := &all[i].Reply; all[i].Err == nil {
-			s.session = s.session.With(reply.Receipt.Shard, reply.Receipt.Index)
 			hasValues = hasValues || len(reply.Value) > 0
 		}
 		s.incomplete = s.incomplete || kv.IsForAnotherReplica(all[i].Err)
@@ -37,8 +35,6 @@ func newResults(requests []*kv.Request, all []kv.Result, slow *slowReplies, view
 	}
 	return s
 }
-
-func (s *results) Session() kv.Session { return s.session }
 
 func (s *results) Incomplete() bool { return s.incomplete }
 

@@ -38,7 +38,7 @@ const (
 func (r *Replica) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.ScanHeader, error) {
 	keys := query.Range()
 	view, read, err := r.readUnexpired(ctx, controller.ReadOptions{
-		Consistency: query.Consistency, MaxStale: query.MaxStale, MinIndex: query.MinIndex,
+		Consistency: query.Consistency, MaxStale: query.MaxStale,
 	}, func(key []byte) bool { return !query.NoWait && keys.Has(key) })
 	if err != nil {
 		return nil, kv.ScanHeader{}, err
@@ -56,7 +56,7 @@ func (r *Replica) Scan(ctx context.Context, query kv.ShardScan) (kv.Rows, kv.Sca
 // Recheck implements kv.Replica.
 func (r *Replica) Recheck(ctx context.Context, query kv.Recheck) (found kv.Rechecked, err error) {
 	keys := query.Keys.Range()
-	options := controller.ReadOptions{Consistency: wire.Linearizable, MinIndex: query.Since.Index}
+	options := controller.ReadOptions{Consistency: wire.Linearizable}
 	view, _, err := r.readUnexpired(ctx, options, func(key []byte) bool { return !query.NoWait && keys.Has(key) })
 	if err != nil {
 		return found, err

@@ -12,9 +12,6 @@ import (
 
 // Batch implements kv.Service.
 func (r *Router) Batch(ctx context.Context, items []kv.BatchItem, o kv.BatchOptions) (kv.Results, error) {
-	if err := r.checkSession(ctx, o.Session); err != nil {
-		return nil, err
-	}
 	o.AttemptTimeout = r.cfg.ReadAttempt
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
@@ -23,16 +20,15 @@ func (r *Router) Batch(ctx context.Context, items []kv.BatchItem, o kv.BatchOpti
 
 // batch implements kv.Results. It merges the results of several shards.
 type batch struct {
-	items   []kv.BatchItem
-	groups  []*shardBatch
-	owner   []*shardBatch // of each item; nil if it has an error
-	session kv.Session
-	next    int
+	items  []kv.BatchItem
+	groups []*shardBatch
+	owner  []*shardBatch // of each item; nil if it has an error
+	next   int
 }
 
 // runBatch groups the operations by shard, and runs the groups at the same time.
 func runBatch(ctx context.Context, shards *Shards, items []kv.BatchItem, o kv.BatchOptions) (kv.Results, error) {
-	b := &batch{items: items, owner: make([]*shardBatch, len(items)), session: o.Session}
+	b := &batch{items: items, owner: make([]*shardBatch, len(items))}
 	if err := b.group(shards.dir.Routing(), o); err != nil {
 		return nil, err
 	}
@@ -45,9 +41,6 @@ func runBatch(ctx context.Context, shards *Shards, items []kv.BatchItem, o kv.Ba
 		}
 	}
 	running.Wait()
-	for _, g := range b.groups {
-		b.session = b.session.Merge(g.session)
-	}
 	return b, nil
 }
 
@@ -90,8 +83,6 @@ func (b *batch) admitToAutoBatch(req *kv.Request, shard wire.Shard) error {
 	return nil
 }
 
-func (b *batch) Session() kv.Session { return b.session }
-
 func (b *batch) Next() (kv.Reply, error) {
 	item, g := &b.items[b.next], b.owner[b.next]
 	b.next++
@@ -118,7 +109,6 @@ type shardBatch struct {
 	shard    wire.Shard
 	options  kv.BatchOptions
 	requests []*kv.Request
-	session  kv.Session // covers the results
 
 	// After run, exactly one of these is set.
 	results kv.Results  // of one attempt; they go to the client as they come
@@ -160,7 +150,6 @@ func (g *shardBatch) attempt(ctx context.Context, to kv.Target) error {
 	if err != nil {
 		return err
 	}
-	g.session = g.session.Merge(results.Session())
 	if g.options.Auto || g.kept == nil && !results.Incomplete() {
 		g.results = results
 		return nil
@@ -204,7 +193,6 @@ func (g *shardBatch) resendMoved(ctx context.Context, shards *Shards) {
 		return // they stay refused
 	}
 	defer results.Close()
-	g.session = g.session.Merge(results.Session())
 	for _, i := range positions {
 		g.kept[i].Reply, g.kept[i].Err = results.Next()
 	}

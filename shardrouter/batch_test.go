@@ -81,9 +81,8 @@ func (s *scriptedBatches) Next() (_ kv.Reply, err error) {
 	return kv.Reply{}, err
 }
 
-func (s *scriptedBatches) Session() kv.Session { return nil }
-func (s *scriptedBatches) Incomplete() bool    { return s.incomplete }
-func (s *scriptedBatches) Close()              {}
+func (s *scriptedBatches) Incomplete() bool { return s.incomplete }
+func (s *scriptedBatches) Close()           {}
 
 // The batch puts a, b and c, and gets d.
 func TestBatchRepeatsOnlyWhatWasRefused(t *testing.T) {

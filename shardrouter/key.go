@@ -11,9 +11,6 @@ import (
 // Do implements kv.Service.
 func (r *Router) Do(ctx context.Context, req *kv.Request) (reply kv.Reply, err error) {
 	deadline := time.Now().Add(r.cfg.RequestTimeout)
-	if err := r.checkSession(ctx, req.Session); err != nil {
-		return reply, err
-	}
 	req.AttemptTimeout = r.cfg.ReadAttempt
 	err = r.shards.AtKey(ctx, req.Key, func(shard wire.Shard) (err error) {
 		local, has := r.dir.Local(shard)

@@ -15,16 +15,13 @@ import (
 // Scan implements kv.Service.
 func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, error) {
 	routing := r.dir.Routing()
-	page := &listing{scope: cursorScope{routing.Fingerprint, checksumOf(query.Selection)}, left: query.Limit, session: query.Session}
+	page := &listing{scope: cursorScope{routing.Fingerprint, checksumOf(query.Selection)}, left: query.Limit}
 	after, err := page.scope.parseCursor(query.Cursor)
 	if err != nil {
 		return nil, err
 	}
 	if len(routing.Table.Slots) == 0 {
 		return nil, kv.ErrNoTable
-	}
-	if err := r.checkSession(ctx, query.Session); err != nil {
-		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RequestTimeout)
 	defer cancel()
@@ -34,9 +31,9 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 	}
 	scan.After = after
 	if query.Snapshot {
-		page.rows, err = openSnapshot(ctx, r.shards, scan, !query.NoHold, query.Session)
+		page.rows, err = openSnapshot(ctx, r.shards, scan, !query.NoHold)
 	} else {
-		page.rows, err = openAllPlaces(ctx, r.shards, scan, query.Session)
+		page.rows, err = openAllPlaces(ctx, r.shards, scan)
 	}
 	if err != nil {
 		return nil, kv.ReadError(err)
@@ -45,9 +42,9 @@ func (r *Router) Scan(ctx context.Context, query kv.ScanQuery) (kv.Listing, erro
 }
 
 // openAllPlaces is openMerge for all shards. During a split it waits for the new one.
-func openAllPlaces(ctx context.Context, s *Shards, scan kv.ShardScan, session kv.Session) (rows *merge, err error) {
+func openAllPlaces(ctx context.Context, s *Shards, scan kv.ShardScan) (rows *merge, err error) {
 	err = s.WhileSplitting(ctx, func(shards []wire.Shard) (fits bool, err error) {
-		rows, err = openMerge(ctx, s, shards, scan, session)
+		rows, err = openMerge(ctx, s, shards, scan)
 		if err != nil || rows.coversAllPlaces() {
 			return true, err
 		}
@@ -59,11 +56,10 @@ func openAllPlaces(ctx context.Context, s *Shards, scan kv.ShardScan, session kv
 
 // listing implements kv.Listing.
 type listing struct {
-	rows    *merge
-	scope   cursorScope
-	session kv.Session // of the query
-	left    int        // how many more rows the page may have
-	last    []byte     // the last key that was returned; nil: no rows follow it
+	rows  *merge
+	scope cursorScope
+	left  int    // how many more rows the page may have
+	last  []byte // the last key that was returned; nil: no rows follow it
 }
 
 func (l *listing) Next() (wire.Entry, bool, error) {
@@ -82,14 +78,6 @@ func (l *listing) Cursor() string {
 		return ""
 	}
 	return l.scope.formatCursor(l.last)
-}
-
-func (l *listing) Session() kv.Session {
-	session := l.session
-	for _, source := range l.rows.sources {
-		session = session.With(source.shard, source.header.Index)
-	}
-	return session
 }
 
 func (l *listing) Count() (keys uint64) {
@@ -117,12 +105,12 @@ type rowSource struct {
 }
 
 // openMerge scans these shards at once, each at any replica, and reads the first row of each.
-func openMerge(ctx context.Context, s *Shards, shards []wire.Shard, scan kv.ShardScan, session kv.Session) (*merge, error) {
+func openMerge(ctx context.Context, s *Shards, shards []wire.Shard, scan kv.ShardScan) (*merge, error) {
 	m := &merge{sources: make([]rowSource, len(shards)), heads: sourceHeap{reverse: scan.Reverse}}
 	options := readOptions{spread: scan.Consistency != wire.Linearizable}
 	err := await.All(shards, func(i int, shard wire.Shard) error {
-		source, scan := &m.sources[i], scan
-		source.shard, scan.MinIndex = shard, session.Index(shard)
+		source := &m.sources[i]
+		source.shard = shard
 		return s.readWith(ctx, shard, options, func(ctx context.Context, to kv.Target) (err error) {
 			ctx, cancel := context.WithTimeout(ctx, s.readAttempt)
 			defer cancel()

@@ -15,9 +15,6 @@ import (
 // FindOperation implements kv.Service. It calls all shards, since an idempotency key does not tell
 // where it was used.
 func (r *Router) FindOperation(ctx context.Context, q kv.OperationQuery) (*kv.OperationRecord, error) {
-	if err := r.checkSession(ctx, q.Session); err != nil {
-		return nil, err
-	}
 	if len(r.dir.Routing().Table.Slots) == 0 {
 		return nil, kv.ErrNoTable
 	}

@@ -132,18 +132,3 @@ func (r *Router) NodeRouting() kv.NodeRouting { return r.search }
 func (r *Router) Transact(ctx context.Context, t *kv.Transaction) (kv.TransactionReply, error) {
 	return r.transactions.Transact(ctx, t)
 }
-
-// checkSession refuses a token that names a shard which does not exist. The index in it can only be
-// checked by the shard itself.
-func (r *Router) checkSession(ctx context.Context, session kv.Session) error {
-	routing := r.dir.Routing()
-	if len(routing.Table.Slots) == 0 {
-		return nil // the table is not known yet; the request fails later for that reason
-	}
-	for _, mark := range session {
-		if !r.dir.Await(ctx, func(t *kv.Routing) bool { return t.Has(mark.Shard) }) {
-			return wire.Errorf(wire.CodeSessionUnknown, "Kvorum-Session names shard %d, which this cluster does not have: the token is of another cluster, or was changed; leave it out and start a new one", mark.Shard)
-		}
-	}
-	return nil
-}

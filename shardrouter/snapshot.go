@@ -14,10 +14,10 @@ import (
 
 // openSnapshot is openAllPlaces with views of one moment. The rules L1 to L5 are in the README of
 // internal/collect.
-func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, mayHold bool, session kv.Session) (*merge, error) {
+func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, mayHold bool) (*merge, error) {
 	var views scanViews
 	err := collect.Retry(ctx, func(int) error {
-		views = scanViews{shards: s, scan: scan, session: session}
+		views = scanViews{shards: s, scan: scan}
 		if err := collect.Once(ctx, &views); !collect.IsDisturbed(err) { // L3
 			return err
 		}
@@ -34,19 +34,18 @@ func openSnapshot(ctx context.Context, s *Shards, scan kv.ShardScan, mayHold boo
 
 // scanViews implements collect.Views.
 type scanViews struct {
-	shards  *Shards
-	scan    kv.ShardScan
-	session kv.Session
-	rows    *merge // nil: not open
+	shards *Shards
+	scan   kv.ShardScan
+	rows   *merge // nil: not open
 }
 
 func (v *scanViews) Open(ctx context.Context) (err error) {
 	if !v.scan.NoWait {
-		v.rows, err = openAllPlaces(ctx, v.shards, v.scan, v.session)
+		v.rows, err = openAllPlaces(ctx, v.shards, v.scan)
 		return err
 	}
 	// A split needs writes to end, so it is not awaited during a hold.
-	v.rows, err = openMerge(ctx, v.shards, v.shards.dir.Routing().Shards(), v.scan, v.session)
+	v.rows, err = openMerge(ctx, v.shards, v.shards.dir.Routing().Shards(), v.scan)
 	if err == nil && !v.rows.coversAllPlaces() {
 		return errSnapshotDisturbed()
 	}

@@ -82,7 +82,7 @@ func (k *keyWatch) openRows() error {
 	}
 	return k.shards.WhileSplitting(ctx, func([]wire.Shard) (bool, error) {
 		shards := slices.Sorted(maps.Keys(k.shards.dir.Routing().PlacesByShard(k.places)))
-		rows, err := openMerge(ctx, k.shards, shards, scan, nil)
+		rows, err := openMerge(ctx, k.shards, shards, scan)
 		if err != nil {
 			return true, err
 		}

@@ -93,8 +93,6 @@ func (w *simulation) addWrongRead(f *traceviewer.Failure) {
 		f.Messages = w.Tap.Acknowledgement(wire.Shard(read.Receipt.Shard), committed)
 	case "bounded reads":
 		f.Summary = read.Node + " answered a read with a value that is older than its limit allows"
-	case "session reads":
-		f.Summary = read.Node + " answered a read with older data than its client had seen before"
 	case "stale reads":
 		f.Summary = read.Node + " answered a read with a value that does not match the committed log"
 	}

@@ -4,9 +4,8 @@ import (
 	"time"
 )
 
-// Header names of requests and replies. The receipt (Node to Session) is on every reply that one
-// replica executed. Listings and batches span shards: of these headers they carry Outcome and
-// Session only.
+// Header names of requests and replies. The receipt (Node to Consistency) is on every reply that one
+// replica executed. Listings and batches span shards: of these headers they carry Outcome only.
 const (
 	HeaderOutcome = "Kvorum-Outcome" // applied, not-applied or unknown
 	HeaderNode    = "Kvorum-Node"    // id of the replica that executed the operation
@@ -18,10 +17,8 @@ const (
 	// decimal
 	HeaderIndex = "Kvorum-Index"
 	// "linearizable; leader", "linearizable; follower", "bounded; follower", "stale; leader", ...
-	HeaderConsistency = "Kvorum-Consistency"
-	HeaderCluster     = "Kvorum-Cluster" // its id; in a request: no other may answer
-	// read-your-writes token: send back what the last reply carried
-	HeaderSession        = "Kvorum-Session"
+	HeaderConsistency    = "Kvorum-Consistency"
+	HeaderCluster        = "Kvorum-Cluster"  // its id; in a request: no other may answer
 	HeaderIdempotencyKey = "Idempotency-Key" // 1-255 visible ASCII characters, unquoted
 	// "true": first reply given again for a repeated Idempotency-Key
 	HeaderReplayed = "Kvorum-Replayed"

@@ -12,8 +12,8 @@ info:
     A write under an idempotency key that gets `overloaded`, `transaction-conflict`, 503 or 507 is `unknown`: this attempt had
     no effect, but an earlier one may have.
 
-    A reply that one replica executed carries a receipt: the headers `Kvorum-Node` to `Kvorum-Session`. Listings and batches
-    span shards: of these they carry `Kvorum-Session` only, besides `Kvorum-Outcome`.
+    A reply that one replica executed carries a receipt: the headers `Kvorum-Node` to `Kvorum-Consistency`. Listings and batches
+    span shards: they carry `Kvorum-Outcome`, but no receipt.
 
     Any request may carry the `Kvorum-Cluster` of an earlier reply. Another cluster then refuses it with 503 `wrong-cluster`.
 
@@ -45,7 +45,6 @@ paths:
     parameters:
       - $ref: '#/components/parameters/Key'
       - $ref: '#/components/parameters/RequestID'
-      - $ref: '#/components/parameters/Session'
     get:
       operationId: getKey
       tags: [keys]
@@ -77,7 +76,6 @@ paths:
               Kvorum-Term: {$ref: '#/components/headers/Term'}
               Kvorum-Index: {$ref: '#/components/headers/Index'}
               Kvorum-Consistency: {$ref: '#/components/headers/Consistency'}
-              Kvorum-Session: {$ref: '#/components/headers/Session'}
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
             Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
@@ -111,7 +109,6 @@ paths:
           content: &problem
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
-        '409': {$ref: '#/components/responses/SessionUnknown'}
         '412':
           description: The condition does not hold. The read was answered, so the outcome is applied. The problem's revision is the key's present one, absent when the key is
           headers: *receipt
@@ -153,7 +150,6 @@ paths:
         '404':
           description: The key is absent
           headers: *receipt
-        '409': {$ref: '#/components/responses/NoBody'}
         '412':
           description: The condition does not hold
           headers: *receipt
@@ -200,7 +196,6 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
-        '409': {$ref: '#/components/responses/SessionUnknown'}
         '411': {$ref: '#/components/responses/LengthRequired'}
         '412': &unmet
           description: The condition does not hold; nothing was changed. The problem's revision is the key's present one, absent when the key is
@@ -239,7 +234,6 @@ paths:
           description: The key is absent; there was nothing to delete
           headers: *refused
           content: *problem
-        '409': {$ref: '#/components/responses/SessionUnknown'}
         '412': *unmet
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '422': *reused
@@ -252,7 +246,6 @@ paths:
     parameters:
       - $ref: '#/components/parameters/Key'
       - $ref: '#/components/parameters/RequestID'
-      - $ref: '#/components/parameters/Session'
     post:
       operationId: incrementKey
       tags: [keys]
@@ -280,7 +273,7 @@ paths:
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
         '409':
-          description: The value is not a whole number (not-a-number), or the sum is beyond min, max or 64 bits (number-out-of-range); or session-unknown. Nothing was changed
+          description: The value is not a whole number (not-a-number), or the sum is beyond min, max or 64 bits (number-out-of-range). Nothing was changed
           headers: &mayBeRefused
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
@@ -291,7 +284,6 @@ paths:
             Kvorum-Term: *optional
             Kvorum-Index: *optional
             Kvorum-Consistency: *optional
-            Kvorum-Session: *optional
             Kvorum-Replayed: {$ref: '#/components/headers/Replayed'}
           content: *problem
         '412': *unmet
@@ -306,7 +298,6 @@ paths:
     parameters:
       - $ref: '#/components/parameters/Key'
       - $ref: '#/components/parameters/RequestID'
-      - $ref: '#/components/parameters/Session'
     post:
       operationId: setExpiry
       tags: [keys]
@@ -329,7 +320,6 @@ paths:
           description: The key is absent
           headers: *refused
           content: *problem
-        '409': {$ref: '#/components/responses/SessionUnknown'}
         '412': *unmet
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '422': *reused
@@ -351,7 +341,6 @@ paths:
         says `complete: false`, why, and has the `cursor` to go on with, from later moments.
       parameters:
         - $ref: '#/components/parameters/RequestID'
-        - $ref: '#/components/parameters/Session'
         - name: prefix
           in: query
           description: Only keys that begin with these bytes (percent-encoded)
@@ -404,7 +393,6 @@ paths:
             Kvorum-Outcome: {$ref: '#/components/headers/Outcome'}
             X-Request-Id: {$ref: '#/components/headers/RequestID'}
             Kvorum-Cluster: {$ref: '#/components/headers/Cluster'}
-            Kvorum-Session: {$ref: '#/components/headers/Session'}
           content:
             application/x-ndjson:
               schema:
@@ -417,7 +405,6 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
-        '409': {$ref: '#/components/responses/SessionUnknown'}
         '429': {$ref: '#/components/responses/Overloaded'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -575,7 +562,6 @@ paths:
             So do all after the first 1,024.
           schema: {type: boolean, default: false}
         - $ref: '#/components/parameters/RequestID'
-        - $ref: '#/components/parameters/Session'
       requestBody:
         required: true
         content:
@@ -594,7 +580,6 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/TokenNeeded'}
         '403': {$ref: '#/components/responses/Foreign'}
-        '409': {$ref: '#/components/responses/SessionUnknown'}
         '411': {$ref: '#/components/responses/LengthRequired'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/NotSupported'}
@@ -615,7 +600,6 @@ paths:
           in: query
           description: The slot of the key that the request was for, when the same Idempotency-Key was used in several slots
           schema: {type: integer, minimum: 0, maximum: 255}
-        - $ref: '#/components/parameters/Session'
         - $ref: '#/components/parameters/RequestID'
       responses:
         '200':
@@ -634,7 +618,7 @@ paths:
           headers: *plain
           content: *problem
         '409':
-          description: The key was used in several slots (say which with slot), or the Kvorum-Session is of another cluster
+          description: The key was used in several slots (say which with slot)
           headers: *plain
           content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
@@ -1291,14 +1275,6 @@ components:
       in: header
       description: Taken over into the reply and the logs if it is 1 to 128 visible ASCII characters
       schema: {type: string}
-    Session:
-      name: Kvorum-Session
-      in: header
-      description: |
-        What the last reply carried, unchanged; several are taken, too. The read sees at least what that reply had seen, at any node and any consistency. A token that
-        names a shard which does not exist, or for a read an index which the shard has not reached (it is of other data, then),
-        or that was given by another cluster gets 409 session-unknown, one that was cut or changed 400: leave it out and start a new one
-      schema: {type: string}
   headers:
     Cluster:
       description: The id of the cluster, once the server has one
@@ -1335,10 +1311,6 @@ components:
       description: What the replica really did, and as what
       required: true
       schema: {type: string, pattern: '^(linearizable|bounded|stale); (leader|follower)$'}
-    Session:
-      description: Read-your-writes token. Send it back with the next request
-      required: true
-      schema: {type: string, pattern: '^([0-9]+:[0-9]+(,[0-9]+:[0-9]+)*)?\.[A-Za-z0-9_-]{8}$'}
     ETag:
       description: The key's revision, quoted
       required: true
@@ -1362,10 +1334,6 @@ components:
   responses:
     BadRequest:
       description: The request is malformed; the detail says what to do
-      headers: *plain
-      content: *problem
-    SessionUnknown:
-      description: The Kvorum-Session is not of this cluster's data; leave it out. Nothing was done
       headers: *plain
       content: *problem
     KeyTooLong:
@@ -1454,7 +1422,6 @@ components:
             - precondition-failed
             - value-too-large
             - key-too-long
-            - session-unknown
             - wrong-cluster
             - idempotency-key-reused
             - idempotency-store-full

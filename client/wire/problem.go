@@ -23,7 +23,6 @@ const (
 	CodeKeyTooLong          Code = "key-too-long"
 	CodeMisdirected         Code = "misdirected"
 	CodeSlotMoved           Code = "slot-moved"
-	CodeSessionUnknown      Code = "session-unknown"
 	CodeIdempotencyMismatch Code = "idempotency-key-reused"
 	CodeIdempotencyFull     Code = "idempotency-store-full"
 	CodeIdempotencyPassed   Code = "idempotency-number-passed"
@@ -85,7 +84,6 @@ var Codes = map[Code]CodeRow{
 	CodeMisdirected:        {http.StatusMisdirectedRequest, NotApplied, "Another replica must answer this", 0},
 	// between nodes only: see Error.MovedTo
 	CodeSlotMoved:           {http.StatusMisdirectedRequest, NotApplied, "Another shard has the key now", 0},
-	CodeSessionUnknown:      {http.StatusConflict, NotApplied, "The session is not of this cluster's data", 0},
 	CodeIdempotencyMismatch: {http.StatusUnprocessableEntity, NotApplied, "The Idempotency-Key was used for another request", 0},
 	CodeIdempotencyFull:     {http.StatusTooManyRequests, NotApplied, "Too many recent writes under an Idempotency-Key", 10},
 	CodeIdempotencyPassed:   {http.StatusConflict, Unknown, "A write with a higher idempotency number was executed", 0},

@@ -106,39 +106,9 @@ func TestOperationLookUpInSeveralSlotsNeedsSlot(t *testing.T) {
 		t.Fatalf("the operation is %s (%v)", r.body, err)
 	}
 	for _, base := range c.bases() { // some of them execute it themselves, some forward it
-		r := c.do(t, request{method: "GET", base: base, path: fmt.Sprintf("/v1/operations/several?slot=%d", 'b'), header: map[string]string{wire.HeaderSession: sealed("0:1")}})
-		if session := r.header.Get(wire.HeaderSession); r.header.Get(wire.HeaderShard) != "2" || !strings.HasPrefix(session, "0:1,2:") {
-			t.Errorf("the receipt through %s is of shard %q, session %q", base, r.header.Get(wire.HeaderShard), session)
-		}
-	}
-}
-
-func TestSessionReadsItsWritesEverywhere(t *testing.T) {
-	c := sharedCluster(t)
-	session := ""
-	for round := range 20 {
-		for shard := range wire.Shard(3) {
-			key, value := fmt.Sprintf("session/%c", 'a'+(shard+2)%3), fmt.Sprint(round)
-			q := request{method: "PUT", base: c.front(), path: keyPath(key), body: []byte(value)}
-			if session != "" {
-				q.header = map[string]string{wire.HeaderSession: session}
-			}
-			w := c.do(t, q)
-			session = w.header.Get(wire.HeaderSession)
-			marks, err := kv.ParseSession(unsealed(session))
-			if err != nil || marks.Index(shard) == 0 || fmt.Sprint(marks.Index(shard)) != w.header.Get(wire.HeaderIndex) {
-				t.Fatalf("the session is %q after a write at %s (%v)", session, w.header.Get(wire.HeaderIndex), err)
-			}
-			if round > 0 && len(marks) != 3 {
-				t.Fatalf("the session %q forgot a shard", session)
-			}
-			for _, n := range c.shard(shard) {
-				// stale, at every replica: but not behind the session
-				r := c.do(t, request{method: "GET", base: c.base(n), path: keyPath(key) + "?consistency=stale", header: map[string]string{wire.HeaderSession: session}})
-				if string(r.body) != value || r.header.Get(wire.HeaderNode) != n.Controller().Node() || !strings.HasPrefix(r.header.Get(wire.HeaderConsistency), "stale; ") {
-					t.Fatalf("node %s answers %q (%v), want %q", n.Controller().Node(), r.body, r.header, value)
-				}
-			}
+		r := c.do(t, request{method: "GET", base: base, path: fmt.Sprintf("/v1/operations/several?slot=%d", 'b')})
+		if r.header.Get(wire.HeaderShard) != "2" {
+			t.Errorf("the receipt through %s is of shard %q", base, r.header.Get(wire.HeaderShard))
 		}
 	}
 }
@@ -267,4 +237,20 @@ func TestForwardedWriteWaitsForTransaction(t *testing.T) {
 		}
 		wantStatus(t, c.put(t, c.front(), string(key), "v"), http.StatusCreated, wire.Applied)
 	})
+}
+
+func TestEachReplicaAnswersStaleReadsItself(t *testing.T) {
+	c := sharedCluster(t)
+	const key, shard = "stale/b", 2
+	c.put(t, c.front(), key, "v")
+	for _, n := range c.shard(shard) {
+		// After a linearizable read, the replica has applied the write.
+		for _, consistency := range []string{"linearizable", "stale"} {
+			r := c.do(t, request{method: "GET", base: c.base(n), path: keyPath(key) + "?consistency=" + consistency})
+			node, served := r.header.Get(wire.HeaderNode), r.header.Get(wire.HeaderConsistency)
+			if string(r.body) != "v" || node != n.Controller().Node() || !strings.HasPrefix(served, consistency+"; ") {
+				t.Fatalf("node %s answers a %s read with %q (%v)", n.Controller().Node(), consistency, r.body, r.header)
+			}
+		}
+	}
 }

@@ -27,9 +27,6 @@ import (
 func (c *cluster) autoBatchCodes(t *testing.T, base, lines string) (codes []wire.Code) {
 	t.Helper()
 	r := c.do(t, request{method: "POST", base: base, path: "/v1/batch?" + wire.AutoBatchQuery, body: []byte(lines)})
-	if r.header.Get(wire.HeaderSession) == "" {
-		t.Errorf("no session with %d %s", r.status, r.body)
-	}
 	for line := range bytes.Lines(r.body) {
 		var result struct{ Problem wire.Problem }
 		if err := json.Unmarshal(line, &result); err != nil {

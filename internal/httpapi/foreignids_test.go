@@ -60,27 +60,6 @@ func TestCursorsAreChecked(t *testing.T) {
 	}
 }
 
-// TestSessionsOfOtherClustersAreRefused: also if their indexes exist here. Several tokens of this
-// cluster are merged.
-func TestSessionsOfOtherClustersAreRefused(t *testing.T) {
-	c := sharedCluster(t)
-	first, second := c.put(t, c.front(), "tokens/a", "v"), c.put(t, c.front(), "tokens/b", "v")
-	both := first.header.Get(wire.HeaderSession) + ", " + second.header.Get(wire.HeaderSession)
-	for _, base := range c.bases() {
-		q := request{method: "GET", base: base, path: keyPath("tokens/a"), header: map[string]string{wire.HeaderSession: sealedFor("production", "0:1")}}
-		r := c.do(t, q)
-		wantStatus(t, r, 409, wire.NotApplied)
-		if !strings.Contains(string(r.body), "another cluster") {
-			t.Errorf("%s", r.body)
-		}
-		q.header = map[string]string{wire.HeaderSession: both}
-		r = c.do(t, q)
-		if got := unsealed(r.header.Get(wire.HeaderSession)); r.status != 200 || !strings.HasPrefix(got, "1:") || !strings.Contains(got, ",2:") {
-			t.Errorf("with %q: %d, then %q", both, r.status, got)
-		}
-	}
-}
-
 // TestQuotedIdempotencyKeyIsTheSame: at every node, and when the operation is looked up.
 func TestQuotedIdempotencyKeyIsTheSame(t *testing.T) {
 	c := sharedCluster(t)
@@ -143,12 +122,12 @@ func TestConditionOnSeveralRevisionsIsAtomic(t *testing.T) {
 	}
 }
 
-// TestClustersOfOneNameAreDistinguished: cursors and sessions of another cluster with the same name
-// are refused, too.
+// TestClustersOfOneNameAreDistinguished: cursors of another cluster with the same name are
+// refused, too.
 func TestClustersOfOneNameAreDistinguished(t *testing.T) {
 	t.Parallel()
 	c, other := sharedCluster(t), ownCluster(t, 1, 1)
-	var token, cursor string
+	var cursor string
 	eventually(t, "all know their cluster's id", func() error { // before, they can't tell
 		ids := map[string]bool{}
 		for _, base := range append(c.bases(), other.bases()...) {
@@ -165,15 +144,14 @@ func TestClustersOfOneNameAreDistinguished(t *testing.T) {
 		return nil
 	})
 	for _, key := range []string{"same/1", "same/2"} {
-		token = other.put(t, other.front(), key, "v").header.Get(wire.HeaderSession)
+		other.put(t, other.front(), key, "v")
 	}
 	_, end := other.list(t, other.front(), "prefix=same/&limit=1")
 	cursor = end.Cursor
 	for _, base := range other.bases() {
-		wantStatus(t, other.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=same/&cursor=" + cursor, header: map[string]string{wire.HeaderSession: token}}), 200, wire.Applied)
+		wantStatus(t, other.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=same/&cursor=" + cursor}), 200, wire.Applied)
 	}
 	for _, base := range c.bases() {
-		wantStatus(t, c.do(t, request{method: "GET", base: base, path: keyPath("k"), header: map[string]string{wire.HeaderSession: token}}), 409, wire.NotApplied)
 		r := c.do(t, request{method: "GET", base: base, path: "/v1/kv?prefix=same/&cursor=" + cursor})
 		if r.status != 400 || !strings.Contains(string(r.body), "another cluster") {
 			t.Errorf("%s took the cursor: %d %.200s", base, r.status, r.body)

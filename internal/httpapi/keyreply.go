@@ -20,12 +20,12 @@ var (
 )
 
 // writeSuccess sets all headers of a reply that has no problem body.
-func writeSuccess(h http.Header, p *kv.Reply, req *kv.Request, cluster wire.ClusterFingerprint) {
+func writeSuccess(h http.Header, p *kv.Reply, req *kv.Request) {
 	op := req.Operation
 	h[wire.HeaderOutcome] = applied
 	var scratch [192]byte
 	var f headerValues
-	text := formatReceipt(p.Receipt, scratch[:0], &f, req.Session, cluster)
+	text := formatReceipt(p.Receipt, scratch[:0], &f)
 	if p.Revision != 0 && p.Status != kv.Deleted {
 		text = strconv.AppendUint(append(text, '"'), uint64(p.Revision), 10)
 		text = f.cut(append(text, '"'))

@@ -14,7 +14,7 @@ import (
 // keyMethods are the methods of a key's path, for the header Allow.
 const keyMethods = "GET, HEAD, PUT, DELETE, POST"
 
-// parseRequest reads everything but the value and the session. The path as it was sent must begin
+// parseRequest reads everything but the value. The path as it was sent must begin
 // with wire.PathKey. Errors are *wire.Error, with a detail that says what to do.
 func parseRequest(r *http.Request) (kv.Request, error) {
 	var req kv.Request

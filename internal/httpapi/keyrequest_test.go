@@ -133,8 +133,8 @@ func uintText(v uint64) string {
 func TestHeaderValuesAreIndependent(t *testing.T) {
 	w := httptest.NewRecorder()
 	reply := kv.Reply{Outcome: wire.Applied, Revision: 12, Size: httpio.BufferedBytes + 1, Receipt: kv.Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: "linearizable; leader"}}
-	writeSuccess(w.Header(), &reply, &kv.Request{}, "abcd")
-	want := map[string]string{wire.HeaderNode: "n", wire.HeaderShard: "1", wire.HeaderEpoch: "2", wire.HeaderTerm: "3", wire.HeaderIndex: "4", wire.HeaderSession: string(wire.SealSession([]byte("1:4"), 0, "abcd")),
+	writeSuccess(w.Header(), &reply, &kv.Request{})
+	want := map[string]string{wire.HeaderNode: "n", wire.HeaderShard: "1", wire.HeaderEpoch: "2", wire.HeaderTerm: "3", wire.HeaderIndex: "4",
 		wire.HeaderConsistency: "linearizable; leader", "Etag": `"12"`, "Content-Length": strconv.Itoa(httpio.BufferedBytes + 1), "Content-Type": "application/octet-stream"}
 	for name := range want {
 		w.Header().Add(name, "more")
@@ -145,7 +145,7 @@ func TestHeaderValuesAreIndependent(t *testing.T) {
 		}
 	}
 	again := http.Header{}
-	writeSuccess(again, &reply, &kv.Request{}, "abcd")
+	writeSuccess(again, &reply, &kv.Request{})
 	if again.Get("Content-Type") != "application/octet-stream" {
 		t.Errorf("a shared value was changed: %q", again)
 	}

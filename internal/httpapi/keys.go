@@ -15,7 +15,6 @@ import (
 type keyHandlers struct {
 	service  kv.Service
 	auth     *auth.Authorizer
-	sessions sessions
 	budget   *budget.Budget
 	maxValue int64
 	metrics  *metrics
@@ -35,9 +34,6 @@ func (h *keyHandlers) key(w http.ResponseWriter, httpReq *http.Request) error {
 	// The service checks this, too. But a caller without permission must not make a value take
 	// memory.
 	if err := h.auth.CheckRequest(httpReq.Context(), &req); err != nil {
-		return err
-	}
-	if req.Session, err = h.sessions.read(httpReq); err != nil {
 		return err
 	}
 	if req.Operation == kv.Put {
@@ -69,11 +65,11 @@ func (h *keyHandlers) writeReply(w http.ResponseWriter, httpReq *http.Request, r
 		w.Header()[wire.HeaderReplayed] = trueValue
 	}
 	if p.Code != "" {
-		h.sessions.writeReceipt(w, p.Receipt, req.Session)
+		writeReceipt(w, p.Receipt)
 		p.Problem().Write(w)
 		return nil
 	}
-	writeSuccess(w.Header(), p, req, h.sessions.fingerprint())
+	writeSuccess(w.Header(), p, req)
 	if selected, partial := req.Ranges.Select(p); partial {
 		return writeRanges(w, p, selected, httpReq.Header.Get("Range"))
 	}
@@ -85,9 +81,6 @@ func (h *keyHandlers) writeReply(w http.ResponseWriter, httpReq *http.Request, r
 func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error) {
 	var o kv.BatchOptions
 	if o.Auto, err = isAutoBatch(req.URL.RawQuery); err != nil {
-		return err
-	}
-	if o.Session, err = h.sessions.read(req); err != nil {
 		return err
 	}
 	held := h.budget.Holder()
@@ -102,7 +95,6 @@ func (h *keyHandlers) batch(w http.ResponseWriter, req *http.Request) (err error
 		return err
 	}
 	defer results.Close()
-	h.sessions.write(w, results.Session())
 	out, lines := h.streams.Get(w), resultLines{auto: o.Auto}
 	defer h.streams.Put(out)
 	for i := range items {

@@ -17,11 +17,10 @@ import (
 )
 
 type listingHandler struct {
-	service  kv.Service
-	auth     *auth.Authorizer
-	budget   *budget.Budget
-	sessions sessions
-	streams  *httpio.StreamPool
+	service kv.Service
+	auth    *auth.Authorizer
+	budget  *budget.Budget
+	streams *httpio.StreamPool
 }
 
 // serve sends a page of rows. A failure before the first line is an ordinary reply; a later one is
@@ -31,11 +30,8 @@ func (h listingHandler) serve(w http.ResponseWriter, req *http.Request) error {
 	if err != nil {
 		return err
 	}
-	// Early, since the listing takes memory, and an error of the session may name the cluster.
+	// Early, since the listing takes memory.
 	if err := h.auth.CheckRead(req.Context(), query.Prefix); err != nil {
-		return err
-	}
-	if query.Session, err = h.sessions.read(req); err != nil {
 		return err
 	}
 	held := h.budget.Holder()
@@ -48,7 +44,6 @@ func (h listingHandler) serve(w http.ResponseWriter, req *http.Request) error {
 		return err
 	}
 	defer listing.Close()
-	h.sessions.write(w, listing.Session())
 	stream := h.streams.Get(w)
 	defer h.streams.Put(stream)
 	w.Header().Add("Vary", "Accept")

@@ -37,7 +37,7 @@ func newOriginRule(names []string) (originRule, error) {
 
 // crossOriginHeaders are the request headers of the API. headerConsole must not be among them.
 const crossOriginHeaders = "Authorization, Cache-Control, Content-Type, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, " +
-	wire.HeaderIdempotencyKey + ", " + wire.HeaderSession + ", " + wire.HeaderRequestID + ", " + wire.HeaderCluster
+	wire.HeaderIdempotencyKey + ", " + wire.HeaderRequestID + ", " + wire.HeaderCluster
 
 // shareReply lets a page of a named origin read the reply (WHATWG, Fetch, "CORS protocol"). It
 // allows no cookies, so the page needs a token of its own.

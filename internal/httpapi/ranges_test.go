@@ -24,7 +24,7 @@ func (oneValue) ClusterID() string { return "" }
 func (v oneValue) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	req := &kv.Request{Ranges: parseRanges(r.Header)}
 	reply := kv.ReadReply(req, store.Row{Value: v.value, Revision: 7}, true, kv.Receipt{})
-	_ = (&keyHandlers{sessions: newSessions(v, "")}).writeReply(w, r, req, &reply)
+	_ = (&keyHandlers{}).writeReply(w, r, req, &reply)
 }
 
 // FuzzRanges: ranges that are served are served as net/http does it, which is wrong for "-0".

@@ -66,10 +66,10 @@ type route struct {
 // routes lists all operations. If several have the same path, the last one also gets the methods
 // that none of them has.
 func (s *Server) routes() []route {
-	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics, httpio.StreamPool{}}
+	keys := &keyHandlers{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.cfg.MaxValueBytes, s.metrics, httpio.StreamPool{}}
 	tokens := tokenHandlers{s.cfg.Auth, s.bodies}
-	transactions := transactionHandlers{s.cfg.Service, s.sessions, s.cfg.Budget, s.cfg.MaxValueBytes}
-	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.sessions, &keys.streams}
+	transactions := transactionHandlers{s.cfg.Service, s.cfg.Budget, s.cfg.MaxValueBytes}
+	listing := listingHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, &keys.streams}
 	watch := watchHandler{s.cfg.Service, s.cfg.Auth, s.cfg.Budget, s.metrics.watches, s.stopping}
 	backups := backupHandlers{s.cfg.Backup, s.cfg.Auth, s.cfg.Budget, s.bodies}
 	status := statusHandlers{s.cfg.Manager, s.cfg.Service, s.cfg.Auth, s.cfg.RequestTimeout, s.stopping}

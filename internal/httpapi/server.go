@@ -25,7 +25,7 @@ type Config struct {
 	Cluster Cluster
 	Health  Health
 
-	ClusterName, Node string
+	Node string
 
 	RequestTimeout time.Duration  // of one request, until its reply begins
 	MaxValueBytes  int64          // largest value
@@ -54,17 +54,16 @@ type Cluster interface {
 
 // Server is the http.Handler of the public API.
 type Server struct {
-	cfg      Config
-	mux      http.Handler
-	hosts    hostRule
-	origins  originRule
-	cluster  clusterRule
-	limiter  *httpio.Limiter
-	ids      *httpio.RequestIDs
-	metrics  *metrics
-	bodies   jsonBodies
-	sessions sessions
-	audit    auditLog
+	cfg     Config
+	mux     http.Handler
+	hosts   hostRule
+	origins originRule
+	cluster clusterRule
+	limiter *httpio.Limiter
+	ids     *httpio.RequestIDs
+	metrics *metrics
+	bodies  jsonBodies
+	audit   auditLog
 
 	stopping context.Context // ends with EndStreams
 	stop     context.CancelFunc
@@ -73,14 +72,13 @@ type Server struct {
 // New returns a server and registers its metrics.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg:      cfg,
-		hosts:    newHostRule(cfg.AllowedHosts, cfg.OwnHosts, cfg.HostsEverywhere),
-		cluster:  clusterRule{cluster: cfg.Cluster},
-		limiter:  httpio.NewLimiter(cfg.MaxRequests),
-		ids:      httpio.NewRequestIDs(),
-		bodies:   jsonBodies{cfg.Auth, cfg.Budget},
-		sessions: newSessions(cfg.Cluster, cfg.ClusterName),
-		audit:    auditLog{cfg.Auth, cfg.Logger},
+		cfg:     cfg,
+		hosts:   newHostRule(cfg.AllowedHosts, cfg.OwnHosts, cfg.HostsEverywhere),
+		cluster: clusterRule{cluster: cfg.Cluster},
+		limiter: httpio.NewLimiter(cfg.MaxRequests),
+		ids:     httpio.NewRequestIDs(),
+		bodies:  jsonBodies{cfg.Auth, cfg.Budget},
+		audit:   auditLog{cfg.Auth, cfg.Logger},
 	}
 	// the caller has checked the names; an invalid one allows nothing
 	s.origins, _ = newOriginRule(cfg.AllowedHosts)

@@ -99,8 +99,8 @@ func TestTransactionRunsOnceUnderItsKey(t *testing.T) {
 }
 
 // TestLockOfFailedNodeIsEnded: nobody waits long for a transaction whose node has failed, before or
-// after the decision. The client may have got its reply, so bounded reads and those of its session
-// have to wait, too.
+// after the decision. The client may have got its reply, so bounded reads have
+// to wait, too.
 func TestLockOfFailedNodeIsEnded(t *testing.T) { memnet.Test(t, testLockOfFailedNodeIsEnded) }
 
 func testLockOfFailedNodeIsEnded(t *testing.T) {
@@ -127,11 +127,10 @@ func testLockOfFailedNodeIsEnded(t *testing.T) {
 		if txn.Decision = decision; decision != store.Undecided {
 			step(store.CommandDecide, a, txn)
 		}
-		session := map[string]string{wire.HeaderSession: c.put(t, c.front(), "later-b", "x").header.Get(wire.HeaderSession)}
 		start := time.Now()
 		var reading sync.WaitGroup
 		for _, q := range []request{
-			{path: keyPath(a)}, {path: keyPath(b)}, {path: keyPath(b) + "?consistency=bounded&max_stale=1ms"}, {path: keyPath(b) + "?consistency=stale", header: session},
+			{path: keyPath(a)}, {path: keyPath(b)}, {path: keyPath(b) + "?consistency=bounded&max_stale=1ms"},
 		} {
 			reading.Go(func() {
 				q.method, q.base = "GET", c.front()

@@ -16,7 +16,6 @@ import (
 // transactionHandlers serves the writes of many keys, and the look-up of idempotency keys.
 type transactionHandlers struct {
 	service       kv.Service
-	sessions      sessions
 	budget        *budget.Budget
 	maxValueBytes int64
 }
@@ -39,7 +38,6 @@ func (h transactionHandlers) transact(w http.ResponseWriter, req *http.Request) 
 	if err := httpio.TakeMemory(held, size); err != nil && request.OnlyReads() { // else the client must get it
 		return err
 	}
-	h.sessions.write(w, reply.Session)
 	return httpio.WriteJSON(w, body)
 }
 
@@ -92,9 +90,6 @@ func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Requ
 	if q.Slot, err = slotOf(req); err != nil {
 		return err
 	}
-	if q.Session, err = h.sessions.read(req); err != nil {
-		return err
-	}
 	found, err := h.service.FindOperation(req.Context(), q)
 	if err != nil {
 		return err
@@ -103,7 +98,7 @@ func (h transactionHandlers) findOperation(w http.ResponseWriter, req *http.Requ
 		wire.NewProblem(wire.CodeNoSuchOperation, "the request may still be on its way, or be forgotten: this does not mean that it was not applied; read the key, or repeat the request under the same Idempotency-Key").Write(w)
 		return nil
 	}
-	h.sessions.writeReceipt(w, found.Receipt, q.Session)
+	writeReceipt(w, found.Receipt)
 	return httpio.WriteJSON(w, operationBody(q.IdempotencyKey, found))
 }
 

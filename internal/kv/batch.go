@@ -34,8 +34,7 @@ type BatchOptions struct {
 	// Auto says that a client library has collected the requests of different callers. They have no
 	// order, and one that would make the others wait gets wire.CodeSendAlone. Otherwise requests
 	// for the same key take effect in their order.
-	Auto    bool
-	Session Session
+	Auto bool
 	// AttemptTimeout is that of Request, for the reads of an auto-batch.
 	AttemptTimeout time.Duration
 }
@@ -46,8 +45,6 @@ type Results interface {
 	// Next is called at most once for each request. An error is about that request only. The reply
 	// has no Body.
 	Next() (Reply, error)
-	// Session covers all results. It is known before the first one is read.
-	Session() Session
 	// Close must be called, and may be called twice.
 	Close()
 }

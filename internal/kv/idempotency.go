@@ -8,7 +8,6 @@ import (
 type OperationQuery struct {
 	IdempotencyKey string
 	Slot           *store.Slot // nil: any. Each slot has idempotency keys of its own.
-	Session        Session
 }
 
 // OperationRecord is what a shard remembers of a request under an idempotency key.

@@ -58,7 +58,6 @@ type Request struct {
 	Consistency    wire.Consistency // reads
 	MaxStale       time.Duration    // with Bounded, > 0
 	AttemptTimeout time.Duration    // reads: how long this replica may take; 0: as long as the context
-	Session        Session
 
 	// The state machine cannot check the Conditions of this write. Whoever carries it out must read
 	// the key first and evaluate them.

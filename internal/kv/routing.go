@@ -15,7 +15,7 @@ type Routing struct {
 	Table       wire.Table                   // as shard 0 published it; Version 0: derived from the flags
 	Members     map[wire.Shard][]wire.Member // where to reach each shard
 	Moved       []Move                       // since the table was made, in the order in which they became known
-	Fingerprint wire.ClusterFingerprint      // of the sessions that are handed out
+	Fingerprint wire.ClusterFingerprint      // in the cursors and event ids that clients get
 }
 
 // NewRouting returns a Routing without members.

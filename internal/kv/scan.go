@@ -18,7 +18,6 @@ type ScanQuery struct {
 	Limit           int    // rows at most; at least 1
 	Consistency     wire.Consistency
 	MaxStale        time.Duration
-	Session         Session
 }
 
 // Rows iterates over rows in order. The context of the call that returned it does not limit the
@@ -37,8 +36,6 @@ type Listing interface {
 	// Cursor continues after the last row that Next has returned, also after an error. It is "" if
 	// no rows are left.
 	Cursor() string
-	// Session is that of the query, with the views of this page added.
-	Session() Session
 	// Count is the number of selected keys if the query has CountOnly.
 	Count() uint64
 }
@@ -51,7 +48,6 @@ type ShardScan struct {
 	Limit       int              `json:"limit"` // rows at most
 	Consistency wire.Consistency `json:"consistency"`
 	MaxStale    time.Duration    `json:"max_stale,omitempty"`
-	MinIndex    uint64           `json:"min_index,omitempty"` // the view must contain this log entry
 	// NoWait takes the view as it is, with locks and with rows that have just become due. While
 	// writes are held, these may stay. A Recheck must follow.
 	NoWait bool `json:"no_wait,omitempty"`

@@ -53,7 +53,6 @@ type TransactionReply struct {
 	Succeeded bool    // all comparisons held, so Then was executed, and not Else
 	Replayed  bool    // it was executed before under its idempotency key; there are no results
 	Results   []Reply // of the operations that were executed, without receipts
-	Session   Session // a read in this session sees the transaction
 }
 
 // LockPolicy says what store.CommandPrepare does if other transactions hold its keys.

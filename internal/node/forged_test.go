@@ -47,7 +47,7 @@ func TestClientsCannotForgeLogLinesOrHeaders(t *testing.T) {
 		log.Set(slog.LevelDebug, inJSON)
 		for _, path := range []string{"/v1/kv/" + forged, "/v1/operations/" + forged, "/v1/kv/k?consistency=" + forged, "/v1/kv?prefix=" + forged, "/v1/kv?cursor=" + forged, "/" + forged, "/v1/cluster/shards/" + forged} {
 			for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodPost, "time=2000"} {
-				for _, header := range []string{"", "X-Request-Id: a\tb", "X-Request-Id: \xff", "X-Request-Id: a\rEvil: 1", "X-Request-Id: a\x00", "X-Request-Id: " + forged, "Idempotency-Key: " + forged, "Kvorum-Session: " + forged, "If-Match: " + forged} {
+				for _, header := range []string{"", "X-Request-Id: a\tb", "X-Request-Id: \xff", "X-Request-Id: a\rEvil: 1", "X-Request-Id: a\x00", "X-Request-Id: " + forged, "Idempotency-Key: " + forged, "If-Match: " + forged} {
 					if n.askForged(t, method, path, header) >= http.StatusInternalServerError {
 						failed++
 					}

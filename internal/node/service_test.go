@@ -51,7 +51,7 @@ func TestServiceWorksWithoutHTTP(t *testing.T) {
 		for _, key := range []string{"k0", "k1"} { // one in each shard
 			both.Then = append(both.Then, kv.Request{Operation: kv.Put, Key: []byte(key), Value: []byte("txn")})
 		}
-		if reply, err := service.Transact(ctx, &both); err != nil || !reply.Succeeded || len(reply.Session) != 2 {
+		if reply, err := service.Transact(ctx, &both); err != nil || !reply.Succeeded {
 			t.Fatalf("the transaction: %+v, %v", reply, err)
 		}
 

@@ -78,7 +78,7 @@ func NewStack(cfg StackConfig) *Stack {
 	api.Service, api.Auth, api.Cluster, api.Health = s.Service, s.auth, s.Router.Directory(), health
 	api.Backup = &backup.Coordinator{Shards: s.Router.Shards(), Directory: s.Router.Directory(), RequestTimeout: routing.RequestTimeout, ReadAttempt: routing.ReadAttempt}
 	api.Manager, api.Observe = s.manager, s.history.Observe
-	api.ClusterName, api.Node = routing.Cluster, routing.Node
+	api.Node = routing.Node
 	api.RequestTimeout, api.MaxValueBytes, api.MaxRequests = routing.RequestTimeout, maxValueBytes, maxRequests(api.MaxRequests)
 	api.Budget, api.Registerer, api.Logger = routing.Budget, routing.Registerer, logger
 	if api.Gatherer == nil {

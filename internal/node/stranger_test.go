@@ -72,7 +72,7 @@ func addStrangerSeeds(f *testing.F) {
 	for _, header := range []string{
 		"Authorization: Bearer kvt_$ID_guess", "Authorization: Bearer kvt_cluster_00", "Authorization: Basic Omt2dF9hX2I=", "Cookie: a=b",
 		"Origin: http://localhost\r\nSec-Fetch-Site: cross-site", "Content-Type: multipart/form-data; a=b\r\nContent-Encoding: identity",
-		"If-Match: \"1\"\r\nIdempotency-Key: a\r\nKvorum-Session: 0:1\r\nX-Request-Id: a", "Expect: 100-continue",
+		"If-Match: \"1\"\r\nIdempotency-Key: a\r\nX-Request-Id: a", "Expect: 100-continue",
 	} {
 		text := "\r\nGET /v1/kv/app:1 HTTP/1.1\r\nHost: localhost\r\n" + header + "\r\n\r\n" +
 			"PUT /v1/kv/%41?ttl=1m HTTP/1.1\r\nHost: [::1]:80\r\n" + header + "\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n"

@@ -58,7 +58,7 @@ func TestCommitWithoutQuorumIsCaughtInTime(t *testing.T) {
 // reads, also those of whole lists at the end, and of applications that check themselves.
 func findingsBesides(findings []string) []string {
 	return slices.DeleteFunc(slices.Clone(findings), func(f string) bool {
-		return strings.HasPrefix(f, "session reads: ") || strings.HasPrefix(f, "bounded reads: ") || strings.HasPrefix(f, "stale reads: ") || strings.HasPrefix(f, "list ") || strings.HasPrefix(f, "applications: ") || strings.HasPrefix(f, "set: ")
+		return strings.HasPrefix(f, "bounded reads: ") || strings.HasPrefix(f, "stale reads: ") || strings.HasPrefix(f, "list ") || strings.HasPrefix(f, "applications: ") || strings.HasPrefix(f, "set: ")
 	})
 }
 

@@ -32,25 +32,6 @@ func TestFollowerReadsAtOnceWhatWasWritten(t *testing.T) {
 	})
 }
 
-// TestSessionReadsAtOnceWhatItWrote: the same for a stale read that must show the session's own
-// write.
-func TestSessionReadsAtOnceWhatItWrote(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := newTestShard(t, 3, silentWhenIdle)
-		s.allReady()
-		for i := range 5 {
-			want := strconv.Itoa(i)
-			a := s.mustPut("x", want)
-			for n, c := range s.nodes {
-				v, _, err := c.Read(t.Context(), ReadOptions{Consistency: wire.Stale, MinIndex: a.Index, Timeout: 10 * time.Second})
-				if err != nil || value(v, "x") != want {
-					t.Fatalf("n%d: %v after %q was written", n, err, want)
-				}
-			}
-		}
-	})
-}
-
 // TestFollowerReadWaitsForMissingEntry: the follower hears that an entry is committed before it has
 // stored it.
 func TestFollowerReadWaitsForMissingEntry(t *testing.T) {

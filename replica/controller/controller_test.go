@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -81,23 +82,22 @@ func TestFailedNodeAnswersNoRead(t *testing.T) {
 	})
 }
 
-// TestWaitingReadFailsWithItsNode: the node fails while a read waits for its index.
+// TestWaitingReadFailsWithItsNode: the node fails while a read waits for a majority.
 func TestWaitingReadFailsWithItsNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := shardWithOneSuccessor(t)
-		s.cutBoth(2, 0, 1) // nobody tells it that the index is not there yet
-		c := s.nodes[2]
+		c := s.nodes[0]
+		s.links[0][1].hold(back)
+		s.links[0][2].hold(back)
 		ended := make(chan error, 1)
-		target := c.View().Index() + 2 // a failed state machine still publishes what it had applied
 		go func() {
-			_, _, err := c.Read(context.Background(), ReadOptions{Consistency: wire.Stale, MinIndex: target})
+			_, _, err := c.Read(context.Background(), ReadOptions{Consistency: wire.Linearizable})
 			ended <- err
 		}()
-		s.mustPut("one", "1")
+		synctest.Wait()
 		c.life.fail(errors.New("injected"))
-		c.fsm.machine.Advance(target, 1)
-		c.fsm.machine.Publish()
-		c.fsm.changed.Fire()
+		s.links[0][1].release(back)
+		s.links[0][2].release(back)
 		if err := <-ended; !errors.Is(err, newError(wire.CodeNotReady, "")) {
 			t.Fatalf("the read ended with %v", err)
 		}

@@ -123,14 +123,11 @@ func TestRemovedReplicaRefusesReadsAtOnce(t *testing.T) {
 		must(t, s.nodes[0].ChangeMember(t.Context(), kv.RemoveMember, removed.ID(), s.nodes[0].View().Configuration().Index))
 		for leader := range 2 { // the removed replica does not hear of the second one
 			must(t, s.nodes[0].TransferLeadership(t.Context(), s.nodes[leader].Node()))
-			session := s.mustPutAt(leader, "a", "2").Index
-			for _, options := range []ReadOptions{{Consistency: wire.Linearizable}, {Consistency: wire.Stale, MinIndex: session}} {
-				options.Timeout = 3 * time.Second
-				began := time.Now()
-				_, _, err := removed.Read(t.Context(), options)
-				if took := time.Since(began); !errors.Is(err, newError(wire.CodeNotReady, "")) || took > 100*time.Millisecond {
-					t.Errorf("n%d leads, %s, after %s: %v", leader, options.Consistency, took, err)
-				}
+			s.mustPutAt(leader, "a", "2")
+			began := time.Now()
+			_, _, err := removed.Read(t.Context(), ReadOptions{Consistency: wire.Linearizable, Timeout: 3 * time.Second})
+			if took := time.Since(began); !errors.Is(err, newError(wire.CodeNotReady, "")) || took > 100*time.Millisecond {
+				t.Errorf("n%d leads, after %s: %v", leader, took, err)
 			}
 		}
 	})

@@ -2,8 +2,6 @@ package controller
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,9 +16,6 @@ import (
 type ReadOptions struct {
 	Consistency wire.Consistency // "" is linearizable
 	MaxStale    time.Duration    // bounded only
-	// the index in Kvorum-Session: the read waits until this replica has applied it. Above what is
-	// committed: session-unknown
-	MinIndex uint64
 	// Timeout limits the whole read: waiting for a majority, and until this replica has applied
 	// what is committed. 0: only the context limits it.
 	Timeout time.Duration
@@ -73,13 +68,9 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadRece
 		rd.renewal.request(o.MaxStale)
 	}
 	if consistency == wire.Stale || (consistency == wire.Bounded && rd.freshWithin(o.MaxStale)) {
-		v, err := rd.waitSession(ctx, end, o.MinIndex)
-		if err != nil {
-			return nil, ReadReceipt{}, err
-		}
-		return rd.receipt(v, 0, consistency)
+		return rd.receipt(rd.fsm.view(), 0, consistency)
 	}
-	v, term, err := rd.confirmedView(ctx, end, o.MinIndex)
+	v, term, err := rd.confirmedView(ctx, end)
 	if err != nil {
 		return nil, ReadReceipt{}, err
 	}
@@ -87,13 +78,10 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadRece
 }
 
 // confirmedView joins a round. It returns a view that has applied its index, and its term.
-func (rd *reads) confirmedView(ctx context.Context, end time.Time, mark uint64) (*store.View, uint64, *Error) {
+func (rd *reads) confirmedView(ctx context.Context, end time.Time) (*store.View, uint64, *Error) {
 	point, err := rd.readIndex.await(ctx, end)
 	if err != nil {
 		return nil, 0, err
-	}
-	if mark > point.index {
-		return nil, 0, rd.sessionUnknown(mark, point.index)
 	}
 	v, err := rd.waitIndex(ctx, end, point.index)
 	if err != nil {
@@ -136,40 +124,6 @@ func until(ctx context.Context, end time.Time) (context.Context, context.CancelF
 		return ctx, func() {}
 	}
 	return context.WithDeadline(ctx, end)
-}
-
-// sessionUnknown refuses a session index above the read point. The round began after the request
-// came, so no earlier reply can have told a higher index.
-func (rd *reads) sessionUnknown(mark, committed uint64) *Error {
-	return newError(wire.CodeSessionUnknown, fmt.Sprintf(
-		"Kvorum-Session says that index %d of shard %s was seen, but it goes only to %d: the token is of other data (was it wiped or restored?), or was changed; leave it out and start a new one", mark, rd.shardText, committed))
-}
-
-// waitSession waits until the index of a session is applied. The client may have made that index
-// up. So if it is above the present view, a ReadIndex round finds out whether it exists. Waiting
-// for the view goes on at the same time: without a leader there is no round, but the index may
-// still arrive. It ends if the last leader says that it sends no entries here.
-func (rd *reads) waitSession(ctx context.Context, end time.Time, mark uint64) (*store.View, *Error) {
-	if v := rd.fsm.view(); v.Index() >= mark {
-		return v, nil
-	}
-	ctx, stop := until(ctx, end)
-	defer stop()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	go func() { // ends with the round or ctx
-		switch point, err := rd.readIndex.await(ctx, time.Time{}); {
-		case err == nil && mark > point.index:
-			cancel(rd.sessionUnknown(mark, point.index))
-		case err != nil && err.Code == wire.CodeNotReady:
-			cancel(err)
-		}
-	}()
-	v, err := rd.waitIndex(ctx, time.Time{}, mark)
-	if refusal := (*Error)(nil); err != nil && errors.As(context.Cause(ctx), &refusal) {
-		return nil, refusal
-	}
-	return v, err
 }
 
 // waitIndex returns a view that has applied index. It waits until end at most; the zero time: until

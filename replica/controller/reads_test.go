@@ -110,59 +110,6 @@ func TestFreshnessIsThatOfNewestRound(t *testing.T) {
 	}
 }
 
-// TestSessionReadWaits: a read with a session's index waits for it.
-// TestSessionIndexBeyondLogIsRefused has those that wait in vain.
-func TestSessionReadWaits(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := newTestShard(t, 3, nil)
-		leader := s.leader()
-		a := s.mustPut("x", "1")
-		other := (leader + 1) % 3
-		eventually(t, "the follower to be ready", func() bool { return len(s.nodes[other].NotReady()) == 0 })
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		v, receipt, err := s.nodes[other].Read(ctx, ReadOptions{Consistency: wire.Stale, MinIndex: a.Index})
-		if err != nil || value(v, "x") != "1" || receipt.Index < a.Index || receipt.Consistency != "stale; follower" {
-			t.Fatalf("%+v, %v", receipt, err)
-		}
-	})
-}
-
-// TestSessionIndexBeyondLogIsRefused: without a leader nobody can say whether a mark is true, and
-// the read waits; once there is one it is refused at once, at the leader and at followers. A mark
-// that comes true meanwhile is served.
-func TestSessionIndexBeyondLogIsRefused(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		s := shardWithOneSuccessor(t)
-		s.mustPut("x", "1")
-		future := s.nodes[0].View().Index() + 1
-		read := func(i int, consistency wire.Consistency, limit time.Duration) error {
-			ctx, cancel := context.WithTimeout(context.Background(), limit)
-			defer cancel()
-			_, _, err := s.nodes[i].Read(ctx, ReadOptions{Consistency: consistency, MaxStale: time.Hour, MinIndex: future})
-			return err
-		}
-		for i := range s.nodes {
-			for _, consistency := range []wire.Consistency{wire.Linearizable, wire.Stale, wire.Bounded} {
-				if err := read(i, consistency, time.Minute); !errors.Is(err, newError(wire.CodeSessionUnknown, "")) {
-					t.Errorf("node %d, %s: %v", i, consistency, err)
-				}
-			}
-		}
-		s.cutBoth(2, 0, 1)
-		if err := read(2, wire.Stale, 100*time.Millisecond); !errors.Is(err, newError(wire.CodeReadTimeout, "")) {
-			t.Errorf("cut off: %v", err)
-		}
-		waiting := make(chan error, 1)
-		go func() { waiting <- read(2, wire.Stale, time.Minute) }()
-		s.mustPut("x", "2")
-		s.heal()
-		if err := <-waiting; err != nil {
-			t.Errorf("the mark has come true: %v", err)
-		}
-	})
-}
-
 // TestTimeoutLimitsWholeRead: what the round takes is not given again to the wait for the
 // index.
 func TestTimeoutLimitsWholeRead(t *testing.T) {
@@ -205,7 +152,6 @@ func TestReadGivesUpAfterTimeout(t *testing.T) {
 		eventually(t, "the leader to have caught up", func() bool { return len(s.nodes[0].NotReady()) == 0 })
 		s.links[0][1].hold(back)
 		s.links[0][2].hold(back)
-		refused("a mark that nobody can refuse", ReadOptions{Consistency: wire.Stale, MinIndex: 1 << 40, Timeout: timeout})
 		refused("silent voters", ReadOptions{Timeout: timeout})
 		s.links[0][1].release(back)
 		s.links[0][2].release(back)

@@ -56,7 +56,7 @@ func (rd *reads) renew() {
 			if age >= period {
 				tried = time.Now()
 				// After an error the reads run rounds of their own, and report theirs.
-				_, _, _ = rd.confirmedView(rd.ctx, tried.Add(rd.cfg.Tuning.ConfirmTimeout), 0)
+				_, _, _ = rd.confirmedView(rd.ctx, tried.Add(rd.cfg.Tuning.ConfirmTimeout))
 				continue
 			}
 			due = time.After(period - age)

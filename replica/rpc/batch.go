@@ -31,7 +31,7 @@ func (c replicaClient) ExecuteBatch(ctx context.Context, requests []*kv.Request,
 	if err != nil {
 		return nil, err
 	}
-	header := batchHeader{session: o.Session, auto: o.Auto}
+	header := batchHeader{auto: o.Auto}
 	k := call{method: http.MethodPost, url: url.URL{Path: pathBatch}, body: encodeRequests(header.encode(), requests...)}
 	if o.Auto && !kv.HasWrites(requests) {
 		k.headerTimeout = o.AttemptTimeout
@@ -65,8 +65,6 @@ type remoteResults struct {
 	// valueBytes is the part of held that is for the last value.
 	valueBytes int64
 }
-
-func (r *remoteResults) Session() kv.Session { return r.header.session }
 
 func (r *remoteResults) Incomplete() bool { return r.header.incomplete }
 
@@ -125,7 +123,7 @@ func (s *replicaServer) serveBatch(w http.ResponseWriter, req *http.Request) err
 	}
 	ctx, cancel := s.bounded(req)
 	defer cancel()
-	results, err := s.replica.ExecuteBatch(ctx, requests, kv.BatchOptions{Auto: header.auto, Session: header.session})
+	results, err := s.replica.ExecuteBatch(ctx, requests, kv.BatchOptions{Auto: header.auto})
 	if err != nil {
 		return err
 	}
@@ -165,7 +163,7 @@ func decodeBatch(frames []byte, maxValue int64, held *budget.Holder) (requests [
 
 func writeResults(to io.Writer, results kv.ShardResults, count int) error {
 	out := bufio.NewWriterSize(to, resultsBuffer) // it returns its first error again and again
-	_, _ = out.Write(batchHeader{session: results.Session(), incomplete: results.Incomplete()}.encode())
+	_, _ = out.Write(batchHeader{incomplete: results.Incomplete()}.encode())
 	for id := range uint64(count) {
 		reply, refusal := results.Next()
 		_, _ = out.Write(appendReply(out.AvailableBuffer(), id, &reply, refusal))

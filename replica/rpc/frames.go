@@ -23,7 +23,6 @@ func (c *codec) request(id *uint64, r *kv.Request) {
 		text(c, &r.Consistency)
 		number(c, &r.MaxStale)
 		number(c, &r.AttemptTimeout)
-		c.session(&r.Session)
 		c.ranges(&r.Ranges)
 		return
 	}
@@ -77,15 +76,6 @@ func (c *codec) ranges(field **kv.Ranges) {
 	}
 }
 
-func (c *codec) session(field *kv.Session) {
-	for i := range list(c, field) {
-		marks := *field
-		number(c, &marks[i].Shard)
-		number(c, &marks[i].Index)
-		c.failed = c.failed || i > 0 && marks[i-1].Shard >= marks[i].Shard
-	}
-}
-
 // appendRequest appends a frame up to the request's value, which must follow.
 func appendRequest(dst []byte, id uint64, req *kv.Request) []byte {
 	c := encoder(dst)
@@ -107,13 +97,11 @@ func decodeRequest(content []byte, maxValue int64) (id uint64, req kv.Request, e
 
 // batchHeader is the first frame of a batch, and of its results.
 type batchHeader struct {
-	session    kv.Session
 	auto       bool // of a batch
 	incomplete bool // of results
 }
 
 func (c *codec) batchHeader(h *batchHeader) {
-	c.session(&h.session)
 	c.flag(&h.auto)
 	c.flag(&h.incomplete)
 }

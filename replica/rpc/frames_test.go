@@ -22,8 +22,6 @@ func fill(t *rapid.T, v reflect.Value, except ...string) {
 	switch {
 	case v.Type() == reflect.TypeFor[time.Time]():
 		v.Set(reflect.ValueOf(wire.DeadlineAt(rapid.Uint64Max(1<<47).Draw(t, "time"))))
-	case v.Type() == reflect.TypeFor[kv.Session]():
-		v.Set(reflect.ValueOf(kv.Session{}.With(7, 1).With(rapid.Make[wire.Shard]().Draw(t, "shard"), 9)))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
 			if !slices.Contains(except, v.Type().Field(i).Name) {
@@ -52,7 +50,7 @@ func fill(t *rapid.T, v reflect.Value, except ...string) {
 func TestRequestsSurviveARoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := kv.Request{Operation: kv.Operation(rapid.IntRange(0, int(kv.Operations)-1).Draw(t, "operation")), Consistency: wire.Linearizable}
-		unused := "Consistency MaxStale AttemptTimeout Session Ranges"
+		unused := "Consistency MaxStale AttemptTimeout Ranges"
 		if want.Operation.Reads() {
 			unused = "Condition Revision BaseRevision NeedsRead TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
 		}

@@ -23,7 +23,7 @@ const (
 	streamIdle = 10 * time.Second
 	// maxPending writes of a stream wait for the log at most. The next requests are not read yet.
 	maxPending = 4096
-	// maxStreamedBytes bounds value, conditions and session, so that a request does not delay the
+	// maxStreamedBytes bounds the value and the conditions, so that a request does not delay the
 	// others.
 	maxStreamedBytes = 8 << 10
 	// maxStreamedValueBytes does the same for the value that a get returns.
@@ -31,7 +31,7 @@ const (
 )
 
 func fitsStream(req *kv.Request) bool {
-	size := len(req.Value) + len(req.Session)*2*binary.MaxVarintLen64
+	size := len(req.Value)
 	for _, tags := range []*kv.Tags{req.Conditions.Match, req.Conditions.NoneMatch} {
 		if tags != nil {
 			size += len(tags.Revisions) * binary.MaxVarintLen64

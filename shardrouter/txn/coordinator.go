@@ -86,6 +86,5 @@ func (c *Coordinator) Transact(ctx context.Context, request *kv.Transaction) (re
 			t.hadConflict, pause = true, min(2*pause, lastPause)
 		}
 	})
-	reply.Session = t.session
 	return reply, err
 }

@@ -167,8 +167,8 @@ func TestDecisionIsKeptWhileKeysAreLocked(t *testing.T) {
 	run(t, "and no longer", func(t *testing.T, c *cluster) {
 		c.once(store.CommandFinish, 1, before, lose)
 		for _, txn := range []kv.Transaction{incrementBoth(), all(kv.Put, "x0", "x1")} {
-			if reply, err := c.coordinator.Transact(t.Context(), &txn); err != nil || len(reply.Session) != 2 {
-				t.Errorf("session %v, %v; want one of both shards", reply.Session, err)
+			if _, err := c.coordinator.Transact(t.Context(), &txn); err != nil {
+				t.Error(err)
 			}
 		}
 		c.runFor(2 * forgetDelay)

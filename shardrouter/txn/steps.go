@@ -61,15 +61,12 @@ func (s *steps) resolve(ctx context.Context, id store.TransactionID, primary []b
 }
 
 // finishedKeys are the results of the operations of finished keys.
-type finishedKeys struct {
-	results map[string]store.OperationResult
-	session kv.Session
-}
+type finishedKeys map[string]store.OperationResult
 
 // finish executes the decision for all keys, and unlocks them. After a split it goes on with the
 // keys that are left. It can be repeated.
 func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Decision, keys [][]byte) (finishedKeys, error) {
-	done := finishedKeys{results: map[string]store.OperationResult{}}
+	done := finishedKeys{}
 	err := s.shards.FollowMoves(ctx, func() error {
 		shards, byShard, err := done.left(s.dir.Routing(), keys)
 		if err != nil {
@@ -92,10 +89,10 @@ func (s *steps) finish(ctx context.Context, id store.TransactionID, d store.Deci
 }
 
 // left groups the keys that are not finished by their shards.
-func (f *finishedKeys) left(routing *kv.Routing, keys [][]byte) (shards []wire.Shard, byShard map[wire.Shard][][]byte, err error) {
+func (f finishedKeys) left(routing *kv.Routing, keys [][]byte) (shards []wire.Shard, byShard map[wire.Shard][][]byte, err error) {
 	byShard = map[wire.Shard][][]byte{}
 	for _, key := range keys {
-		if _, isFinished := f.results[string(key)]; isFinished {
+		if _, isFinished := f[string(key)]; isFinished {
 			continue
 		}
 		shard, err := routing.ShardOf(key)
@@ -110,11 +107,10 @@ func (f *finishedKeys) left(routing *kv.Routing, keys [][]byte) (shards []wire.S
 	return shards, byShard, nil
 }
 
-func (f *finishedKeys) add(keys [][]byte, applied kv.Applied) {
+func (f finishedKeys) add(keys [][]byte, applied kv.Applied) {
 	for i, key := range keys {
-		f.results[string(key)] = applied.Result.Transaction.Finished[i]
+		f[string(key)] = applied.Result.Transaction.Finished[i]
 	}
-	f.session = f.session.With(applied.Receipt.Shard, applied.Receipt.Index)
 }
 
 // forget removes a decision. If that fails, repairLoop finds it.

@@ -16,7 +16,6 @@ type transaction struct {
 	request     *kv.Transaction
 	keys        [][]byte          // the first one is the primary key
 	whole       store.Transaction // its comparisons and operations
-	session     kv.Session        // after it
 	hadConflict bool              // another transaction held a key in an earlier attempt
 }
 
@@ -101,7 +100,6 @@ func (t *transaction) inOneShard(ctx context.Context, in *participant) (kv.Trans
 	if err != nil {
 		return kv.TransactionReply{}, err
 	}
-	t.session = t.session.With(applied.Receipt.Shard, applied.Receipt.Index)
 	result := applied.Result
 	if result.Transaction == nil || !result.Code.Applied() {
 		return t.withoutResults(result)

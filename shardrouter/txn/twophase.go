@@ -88,10 +88,6 @@ func (t *transaction) finish(ctx context.Context, participants []*participant, d
 	if err == nil {
 		t.forgetter.add(id, t.keys[0])
 	}
-	for _, p := range participants { // where a key is not finished, a read in this session sees at least the lock
-		t.session = t.session.With(p.applied.Receipt.Shard, p.applied.Receipt.Index)
-	}
-	t.session = t.session.Merge(finished.session)
 	return t.reply(t.merge(participants, decision, finished))
 }
 
@@ -232,7 +228,7 @@ func (t *transaction) merge(participants []*participant, d store.Decision, finis
 			from, at, list = p.applied.Result.Transaction.Else, p.elseAt, p.Else
 		}
 		for i, o := range from {
-			if result := finished.results[string(list[i].Key)]; result.Code != 0 && result.Code != store.OK {
+			if result := finished[string(list[i].Key)]; result.Code != 0 && result.Code != store.OK {
 				o = result
 			} else if !p.hasCommitted {
 				o.Revision = 0 // it was only read, or others finish it and its revision is not known

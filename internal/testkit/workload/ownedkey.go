@@ -73,9 +73,8 @@ type ownedKey struct {
 	name       string
 	clockError float64 // see Applications
 	// versions begins with the absent key. An expiry that nobody has seen yet follows current.
-	versions  []version
-	current   int
-	inSession int // the newest version that the owner's session must show
+	versions []version
+	current  int
 	// isUnknown: a write may or may not have changed the key. Nothing is checked any more.
 	isUnknown bool
 }

@@ -24,15 +24,15 @@ type ownerStyle struct {
 	expiresIn  int    // one write in so many gives an expiry
 	onceIn     int    // one write in so many has an idempotency key
 
-	session, direct, noAutoBatch, autoIdempotency, staleByDefault bool
-	attemptTimeout                                                time.Duration
+	direct, noAutoBatch, autoIdempotency, staleByDefault bool
+	attemptTimeout                                       time.Duration
 }
 
 func drawStyle(random *rand.Rand) ownerStyle {
 	s := ownerStyle{
 		keys: oneOf(random, 4, 6, 10, 16), valueBytes: oneOf(random, 20, 20, 20, 300, 300, 5000, wire.MaxAutoBatchValueBytes+1, 70_000),
 		expiresIn: oneOf(random, 2, 2, 4, 10), onceIn: oneOf(random, 1, 2, 3),
-		session: random.IntN(3) > 0, direct: random.IntN(4) == 0, noAutoBatch: random.IntN(8) == 0, autoIdempotency: random.IntN(5) == 0, staleByDefault: random.IntN(4) == 0,
+		direct: random.IntN(4) == 0, noAutoBatch: random.IntN(8) == 0, autoIdempotency: random.IntN(5) == 0, staleByDefault: random.IntN(4) == 0,
 		attemptTimeout: oneOf(random, 150*time.Millisecond, 600*time.Millisecond, 2*time.Second),
 	}
 	// Neighbors are in different shards, and a split separates more of them.
@@ -44,7 +44,7 @@ func drawStyle(random *rand.Rand) ownerStyle {
 }
 
 func (s ownerStyle) configure(c *client.Config) {
-	c.Session, c.DirectRouting, c.DisableAutoBatch, c.AutoIdempotency, c.AttemptTimeout = s.session, s.direct, s.noAutoBatch, s.autoIdempotency, s.attemptTimeout
+	c.DirectRouting, c.DisableAutoBatch, c.AutoIdempotency, c.AttemptTimeout = s.direct, s.noAutoBatch, s.autoIdempotency, s.attemptTimeout
 	if s.staleByDefault {
 		c.Consistency = wire.Stale
 	}

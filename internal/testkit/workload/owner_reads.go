@@ -23,11 +23,8 @@ func (o *owner) read(k *ownedKey) {
 
 // oldest returns the oldest version of a key that a read of the owner may show.
 func (o *owner) oldest(k *ownedKey, c wire.Consistency) int {
-	switch {
-	case c == wire.Linearizable:
+	if c == wire.Linearizable {
 		return k.current
-	case o.style.session:
-		return k.inSession
 	}
 	return 0
 }
@@ -36,10 +33,10 @@ func (o *owner) oldest(k *ownedKey, c wire.Consistency) int {
 func (o *owner) readWeakly() {
 	k := o.drawKeys(1)[0]
 	o.execute(WriteResult, oneOf[sender](o.random, sendAsCalls, sendAsBatch), o.drawCall(k, false))
-	o.readInSession(k)
+	o.readStaleOrBounded(k)
 }
 
-func (o *owner) readInSession(k *ownedKey) {
+func (o *owner) readStaleOrBounded(k *ownedKey) {
 	c := oneOf(o.random, wire.Stale, wire.Bounded)
 	if o.random.IntN(2) == 0 {
 		o.check(o.checkListing(client.ListOptions{Prefix: k.name, Consistency: c, MaxStale: MaxStale}))

@@ -38,12 +38,7 @@ func (o *owner) transact() {
 	if t.idempotencyKey != "" {
 		o.repeats = append(o.repeats, repeat{t.called, t.repeat})
 	}
-	for _, k := range keys {
-		if !t.reply.Replayed && k.now().earliest.Equal(t.called) {
-			k.inSession = k.current
-		}
-	}
-	read := oneOf(o.random, o.read, o.readInSession)
+	read := oneOf(o.random, o.read, o.readStaleOrBounded)
 	for _, k := range keys[max(0, len(keys)-2):] { // they may still be locked
 		read(k)
 	}

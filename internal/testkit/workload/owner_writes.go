@@ -98,9 +98,6 @@ func (o *owner) execute(promise Promise, send sender, operations ...wire.BatchOp
 			continue
 		}
 		o.succeededIf(!k.isUnknown, Modeled)
-		if r.code == "" && !k.isUnknown && op.Op != "get" {
-			k.inSession = k.current
-		}
 		if op.IdempotencyKey != "" {
 			o.repeats = append(o.repeats, repeat{called, func() { o.repeatWrite(op, r) }})
 		}

@@ -77,7 +77,7 @@ func Promises() map[Promise]string {
 		HTTPReply:             "each reply has its outcome and the id of its request, and each error a matching body",
 		WriteResult:           "a write is executed exactly if its condition holds, and its reply has the right status, revision, sum and expiry",
 		ReadResult:            "a linearizable read returns the value and revision of the last write",
-		WeakRead:              "a stale or bounded read or listing shows versions that the keys had; with a session, none before its own writes",
+		WeakRead:              "a stale or bounded read or listing shows versions that the keys had",
 		BoundedRead:           "a bounded read shows a write that is just older than its bound, unless a clock has stood still",
 		AutoBatchResult:       "calls that share a request get the same results as alone",
 		ListingExact:          "a listing has exactly the present keys with its prefix, once and in order, over all pages and up to its limit",

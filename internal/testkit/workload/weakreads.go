@@ -43,9 +43,8 @@ type Violation struct {
 
 // CheckWeakReads checks the reads with a weaker consistency than linearizable, which the search for
 // a linearization ignores. A stale read must return the state at the index in its receipt. A
-// bounded read must not return an older state than its bound allows. A read in a session must not
-// return an older state than the client has already seen. The order comes from the commit log, the
-// times from the clients' clock; it must have the shards by number. judged is the number of reads
+// bounded read must not return an older state than its bound allows. The order comes from the
+// commit log, the times from the clients' clock; it must have the shards by number. judged is the number of reads
 // checked, which are those with a reply.
 func CheckWeakReads(order []lin.Commit, operations []lin.Operation) (judged int, broken []Violation) {
 	for i := range operations {
@@ -92,7 +91,6 @@ func keyLogs(all []lin.Commit) map[string]*keyLog {
 }
 
 func weakReads(logs map[string]*keyLog, ops []lin.Operation) (failures []Violation) {
-	floors := sessionFloors(ops)
 	byKey := map[string][]*lin.Operation{}
 	for i := range ops {
 		byKey[ops[i].Key] = append(byKey[ops[i].Key], &ops[i])
@@ -102,43 +100,16 @@ func weakReads(logs map[string]*keyLog, ops []lin.Operation) (failures []Violati
 		if l == nil {
 			l = newKeyLog()
 		}
-		failures = append(failures, l.check(byKey[key], floors)...)
+		failures = append(failures, l.check(byKey[key])...)
 	}
 	return failures
-}
-
-// sessionFloors returns, for each read in a session, the highest log index of each shard in earlier
-// replies to the same client. The read must not show anything older.
-func sessionFloors(ops []lin.Operation) map[*lin.Operation]map[wire.Shard]uint64 {
-	byClient := map[int][]*lin.Operation{}
-	for i := range ops {
-		if o := &ops[i]; HasSession(o.Client) {
-			byClient[o.Client] = append(byClient[o.Client], o)
-		}
-	}
-	floors := map[*lin.Operation]map[wire.Shard]uint64{}
-	for _, list := range byClient {
-		slices.SortStableFunc(list, func(a, b *lin.Operation) int { return cmp.Compare(a.Call, b.Call) })
-		told := map[wire.Shard]uint64{} // a client has only one operation at a time, so all earlier ones have returned
-		for _, o := range list {
-			if o.Receipt == nil {
-				continue // no reply, so it shows no index
-			}
-			floors[o] = told
-			if o.Receipt.Index > told[wire.Shard(o.Receipt.Shard)] {
-				told = maps.Clone(told)
-				told[wire.Shard(o.Receipt.Shard)] = o.Receipt.Index
-			}
-		}
-	}
-	return floors
 }
 
 // Slack is added to the bound of reads, for clocks that drift by up to 10 % and for the time of a
 // request on the network.
 const Slack = MaxStale / 8
 
-func (l *keyLog) check(ops []*lin.Operation, floors map[*lin.Operation]map[wire.Shard]uint64) (failures []Violation) {
+func (l *keyLog) check(ops []*lin.Operation) (failures []Violation) {
 	for _, o := range ops {
 		if !canCheck(o) {
 			continue
@@ -157,9 +128,6 @@ func (l *keyLog) check(ops []*lin.Operation, floors map[*lin.Operation]map[wire.
 			continue
 		}
 		newest := places[len(places)-1]
-		if floor := l.floor(o, floors[o]); newest < l.stateAt(floor) || o.Receipt != nil && (position{wire.Shard(o.Receipt.Shard), o.Receipt.Index}).compare(floor) < 0 {
-			failures = append(failures, Violation{"session reads", fmt.Sprintf("%s: of a time before index %d of shard %d, which this client had been told of", o, floor.index, floor.shard), o.Return})
-		}
 		// The read must show at least the state when its bound began, which includes all writes
 		// acknowledged before.
 		if wire.Consistency(o.Input.Consistency) == wire.Bounded && newest < l.acknowledgedBefore(ops, o.Call-int64(MaxStale+Slack)) {
@@ -167,18 +135,6 @@ func (l *keyLog) check(ops []*lin.Operation, floors map[*lin.Operation]map[wire.
 		}
 	}
 	return failures
-}
-
-// floor returns the newest position in the history of this key that a client was told of before a
-// read. Other shards than that of the reply count if they have ever changed the key.
-func (l *keyLog) floor(read *lin.Operation, told map[wire.Shard]uint64) (newest position) {
-	for shard, index := range told {
-		holds := read.Receipt != nil && read.Receipt.Shard == uint32(shard) || slices.ContainsFunc(l.at[1:], func(p position) bool { return p.shard == shard })
-		if p := (position{shard, index}); holds && p.compare(newest) > 0 {
-			newest = p
-		}
-	}
-	return newest
 }
 
 // stateAt returns the state after the entry at a position.

@@ -20,13 +20,9 @@ func TestTooOldWeakReadsAreFound(t *testing.T) {
 		at := int64(i) * int64(time.Second)
 		writes = append(writes, lin.Operation{Kind: lin.Put, Key: "k", Input: lin.Input{Value: value}, Output: lin.Output{Result: lin.OK}, Outcome: lin.Applied, Call: at, Return: at + 1})
 	}
-	const plain, session = 1, 3
-	if HasSession(plain) || !HasSession(session) {
-		t.Fatal("other clients have sessions")
-	}
 	late := int64(time.Minute)
-	read := func(client int, consistency, value string, index uint64, call int64) lin.Operation {
-		o := lin.Operation{Kind: lin.Get, Key: "k", Client: client, Input: lin.Input{Consistency: consistency}, Output: lin.Output{Result: lin.OK, Value: value}, Outcome: lin.Applied, Call: call, Return: call + 1, Receipt: &lin.Receipt{Index: index}}
+	read := func(consistency, value string, index uint64, call int64) lin.Operation {
+		o := lin.Operation{Kind: lin.Get, Key: "k", Client: 1, Input: lin.Input{Consistency: consistency}, Output: lin.Output{Result: lin.OK, Value: value}, Outcome: lin.Applied, Call: call, Return: call + 1, Receipt: &lin.Receipt{Index: index}}
 		if value == "" {
 			o.Output = lin.Output{Result: lin.Absent}
 		} else if _, err := fmt.Sscanf(value, "v%d", &o.Output.Revision); err != nil {
@@ -43,31 +39,25 @@ func TestTooOldWeakReadsAreFound(t *testing.T) {
 		o.Key = key
 		return o
 	}
-	elsewhere := lin.Operation{Kind: lin.Put, Key: "other", Client: session, Outcome: lin.NotApplied, Call: late - 10, Return: late - 9, Receipt: &lin.Receipt{Index: 8}}
 	for name, c := range map[string]struct {
 		reads []lin.Operation
 		want  string
 	}{
-		"stale, of long ago":                {[]lin.Operation{read(plain, "stale", "v5", 5, late)}, ""},
-		"stale, before any write":           {[]lin.Operation{read(plain, "stale", "", 3, late)}, ""},
-		"stale, of a key never written":     {[]lin.Operation{of("never", read(plain, "stale", "v5", 5, late))}, "stale reads"},
-		"absent, of a key never written":    {[]lin.Operation{of("never", read(plain, "bounded", "", 5, late))}, ""},
-		"stale, of another index":           {[]lin.Operation{read(plain, "stale", "v5", 7, late)}, "stale reads"},
-		"bounded, absent at its index":      {[]lin.Operation{read(plain, "bounded", "", 9, late)}, "stale reads"},
-		"stale, of no index":                {[]lin.Operation{read(plain, "stale", "v5", 0, late)}, ""},
-		"stale, never so":                   {[]lin.Operation{read(plain, "stale", "v6", 5, late)}, "stale reads"},
-		"stale, with the next revision":     {[]lin.Operation{ofRevision(6, read(plain, "stale", "v5", 5, late))}, "stale reads"},
-		"bounded, with another's revision":  {[]lin.Operation{ofRevision(9, read(plain, "bounded", "v7", 7, int64(3*time.Second)))}, "stale reads"},
-		"bounded, new":                      {[]lin.Operation{read(plain, "bounded", "v9", 9, late)}, ""},
-		"bounded, of long ago":              {[]lin.Operation{read(plain, "bounded", "v7", 7, late)}, "bounded reads"},
-		"bounded, just overwritten":         {[]lin.Operation{read(plain, "bounded", "v7", 7, int64(3*time.Second))}, ""},
-		"session, first read":               {[]lin.Operation{read(session, "stale", "v5", 5, late)}, ""},
-		"session, goes back":                {[]lin.Operation{read(session, "stale", "v9", 9, late), read(session, "stale", "v7", 7, late+10)}, "session reads"},
-		"session, told of 8 by another key": {[]lin.Operation{elsewhere, read(session, "stale", "v7", 8, late)}, ""},
-		"session, behind another key":       {[]lin.Operation{elsewhere, read(session, "stale", "v5", 6, late)}, "session reads"},
-		"session, of before another key":    {[]lin.Operation{elsewhere, read(session, "stale", "v7", 7, late)}, "session reads"},
-		"no session, goes back":             {[]lin.Operation{read(plain, "stale", "v9", 9, late), read(plain, "stale", "v7", 7, late+10)}, ""},
-		"linearizable reads are for others": {[]lin.Operation{read(session, "", "v9", 9, late), read(session, "", "v5", 5, late+10)}, ""},
+		"stale, of long ago":                {[]lin.Operation{read("stale", "v5", 5, late)}, ""},
+		"stale, before any write":           {[]lin.Operation{read("stale", "", 3, late)}, ""},
+		"stale, of a key never written":     {[]lin.Operation{of("never", read("stale", "v5", 5, late))}, "stale reads"},
+		"absent, of a key never written":    {[]lin.Operation{of("never", read("bounded", "", 5, late))}, ""},
+		"stale, of another index":           {[]lin.Operation{read("stale", "v5", 7, late)}, "stale reads"},
+		"bounded, absent at its index":      {[]lin.Operation{read("bounded", "", 9, late)}, "stale reads"},
+		"stale, of no index":                {[]lin.Operation{read("stale", "v5", 0, late)}, ""},
+		"stale, never so":                   {[]lin.Operation{read("stale", "v6", 5, late)}, "stale reads"},
+		"stale, with the next revision":     {[]lin.Operation{ofRevision(6, read("stale", "v5", 5, late))}, "stale reads"},
+		"bounded, with another's revision":  {[]lin.Operation{ofRevision(9, read("bounded", "v7", 7, int64(3*time.Second)))}, "stale reads"},
+		"bounded, new":                      {[]lin.Operation{read("bounded", "v9", 9, late)}, ""},
+		"bounded, of long ago":              {[]lin.Operation{read("bounded", "v7", 7, late)}, "bounded reads"},
+		"bounded, just overwritten":         {[]lin.Operation{read("bounded", "v7", 7, int64(3*time.Second))}, ""},
+		"stale, goes back":                  {[]lin.Operation{read("stale", "v9", 9, late), read("stale", "v7", 7, late+10)}, ""},
+		"linearizable reads are for others": {[]lin.Operation{read("", "v9", 9, late), read("", "v5", 5, late+10)}, ""},
 	} {
 		judged, failures := CheckWeakReads(all, slices.Concat(writes, c.reads))
 		got := ""

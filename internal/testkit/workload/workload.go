@@ -205,7 +205,7 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 		c.Zone = ""
 	}
 	cl, err := client.New(client.Config{
-		Endpoints: turned, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: isDirect, Zone: c.Zone, Session: HasSession(number) || c.Shared,
+		Endpoints: turned, Dial: network.Dial, Token: c.Token, TLS: c.TLS, Timeout: c.OperationTimeout, AttemptTimeout: c.AttemptTimeout, DirectRouting: isDirect, Zone: c.Zone,
 		Retry: client.RetryPolicy{Base: 20 * time.Millisecond, Max: 500 * time.Millisecond},
 	})
 	if err != nil {
@@ -217,9 +217,6 @@ func newWorker(c Config, number int, bound bool, r Recorder) (*worker, error) {
 	}
 	return w, nil
 }
-
-// HasSession reports whether the client sees its own writes even in bounded and stale reads.
-func HasSession(number int) bool { return number%4 == 3 }
 
 func (w *worker) run(ctx context.Context) {
 	for ctx.Err() == nil && (w.budget == nil || w.budget.Add(-1) >= 0) {

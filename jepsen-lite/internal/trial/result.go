@@ -55,7 +55,7 @@ type Result struct {
 	Set        workload.SetCounts  `json:"set"`
 	// how often each program succeeded: transfers, locks, watches and others
 	Applications workload.ApplicationsReport `json:"applications"`
-	// bounded, stale and session reads; they are checked against the commit order, so 0 without it
+	// bounded and stale reads; they are checked against the commit order, so 0 without it
 	WeakReads int              `json:"weak_reads_judged"`
 	Nemeses   map[string]Fired `json:"nemeses"`
 	Longest   Gap              `json:"longest_without_service"` // on the clients' way

@@ -54,7 +54,7 @@ func (r *Result) details() string {
 	if r.NoReplay != "" {
 		fmt.Fprintf(&text, "Not judged by the order of the commits: %s.\n", r.NoReplay)
 	} else {
-		fmt.Fprintf(&text, "%d weak reads (bounded, stale, of sessions) judged by the order of the commits.\n", r.WeakReads)
+		fmt.Fprintf(&text, "%d weak reads (bounded and stale) judged by the order of the commits.\n", r.WeakReads)
 	}
 	for _, s := range r.faults {
 		fmt.Fprintf(&text, "%7.1f s to %.1f s  %s: %s", s.Began, s.Ended, s.Nemesis, strings.Join(s.Victims, ", "))

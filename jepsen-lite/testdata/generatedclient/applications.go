@@ -11,7 +11,7 @@ import (
 
 // applications uses counters, keys that expire, transactions and watches.
 func (d *driver) applications() {
-	long, foreign := strings.Repeat("k", 1025), to("9:1.rVW1R9ny")
+	long := strings.Repeat("k", 1025)
 	d.increment("count:a", kvorum.IncrementKeyParams{}, want{status: 200}, "1")
 	d.increment("count:a", kvorum.IncrementKeyParams{By: to(int64(-4)), IdempotencyKey: to("count")}, want{status: 200}, "-3")
 	d.increment("count:a", kvorum.IncrementKeyParams{By: to(int64(5)), IdempotencyKey: to("count")}, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused}, "")
@@ -23,7 +23,6 @@ func (d *driver) applications() {
 	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), IdempotencyKey: to("expire")}, want{status: 200})
 	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("2h"), IdempotencyKey: to("expire")}, want{status: 422, code: kvorum.ProblemCodeIdempotencyKeyReused})
 	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), IfMatch: to(`"999999"`)}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed})
-	d.expire("count:a", kvorum.SetExpiryParams{Ttl: to("1h"), KvorumSession: foreign}, want{status: 409, code: kvorum.ProblemCodeSessionUnknown})
 	d.expire("none:a", kvorum.SetExpiryParams{Ttl: to("1h")}, want{status: 404, code: kvorum.ProblemCodeNotFound})
 	d.expire(long, kvorum.SetExpiryParams{Ttl: to("1h")}, want{status: 414, code: kvorum.ProblemCodeKeyTooLong})
 

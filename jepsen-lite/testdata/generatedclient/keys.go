@@ -78,39 +78,36 @@ func (d *driver) values() {
 		etag := d.put(key, value, kvorum.PutKeyParams{}, want{status: 201})
 		d.get(key, kvorum.GetKeyParams{}, want{status: 200}, value, etag)
 	}
-	d.sessions()
+	d.weakReads()
 }
 
-// sessions checks that bounded and stale reads return at least the state that an earlier reply has
-// shown.
-func (d *driver) sessions() {
-	r, err := d.c.PutKeyWithBodyWithResponse(d.ctx, "session:a", &kvorum.PutKeyParams{XRequestId: to("generated-1")}, octets, strings.NewReader("mine"))
+// weakReads checks that bounded and stale reads are accepted. A bound of 1 ns makes a read see the
+// write before it.
+func (d *driver) weakReads() {
+	r, err := d.c.PutKeyWithBodyWithResponse(d.ctx, "weak:a", &kvorum.PutKeyParams{XRequestId: to("generated-1")}, octets, strings.NewReader("mine"))
 	d.got("putKey", r, err, want{status: 201, check: func() error { return equal("the request id", r.Headers201.XRequestId, "generated-1") }})
 	if err != nil || r.Headers201 == nil {
 		return
 	}
-	mark, etag := r.Headers201.KvorumSession, r.Headers201.ETag
-	d.get("session:a", kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistencyStale), KvorumSession: &mark}, want{status: 200}, "mine", etag)
-	d.get("session:a", kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistencyBounded), MaxStale: to("1s"), KvorumSession: &mark}, want{status: 200}, "mine", etag)
+	bounded := kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistencyBounded), MaxStale: to("1ns")}
+	d.get("weak:a", bounded, want{status: 200}, "mine", r.Headers201.ETag)
+	stale := kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistencyStale)}
+	d.get("never:a", stale, want{status: 404, code: kvorum.ProblemCodeNotFound, outcome: kvorum.OutcomeApplied}, "", "")
 }
 
 // refusals sends requests for one key that a healthy cluster refuses.
 func (d *driver) refusals() {
 	long, large := strings.Repeat("k", 1025), string(bytes.Repeat([]byte{'x'}, 1<<20+1))
-	foreign, malformed := to("9:1.rVW1R9ny"), to("12")
-	bad, tooLong, unknown := kvorum.ProblemCodeInvalidRequest, kvorum.ProblemCodeKeyTooLong, kvorum.ProblemCodeSessionUnknown
+	malformed := to("12")
+	bad, tooLong := kvorum.ProblemCodeInvalidRequest, kvorum.ProblemCodeKeyTooLong
 	d.put("r:a", "v", kvorum.PutKeyParams{IfMatch: malformed}, want{status: 400, code: bad})
-	d.put("r:a", "v", kvorum.PutKeyParams{KvorumSession: foreign}, want{status: 409, code: unknown})
 	d.put("r:a", large, kvorum.PutKeyParams{}, want{status: 413, code: kvorum.ProblemCodeValueTooLarge})
 	d.put(long, "v", kvorum.PutKeyParams{}, want{status: 414, code: tooLong})
 	d.get("r:a", kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistency("eventual"))}, want{status: 400, code: bad}, "", "")
-	d.get("r:a", kvorum.GetKeyParams{KvorumSession: foreign}, want{status: 409, code: unknown}, "", "")
 	d.get(long, kvorum.GetKeyParams{}, want{status: 414, code: tooLong}, "", "")
 	d.head("r:a", kvorum.HeadKeyParams{Consistency: to(kvorum.HeadKeyParamsConsistency("eventual"))}, want{status: 400})
-	d.head("r:a", kvorum.HeadKeyParams{KvorumSession: foreign}, want{status: 409})
 	d.head(long, kvorum.HeadKeyParams{}, want{status: 414})
 	d.delete("r:a", kvorum.DeleteKeyParams{IfMatch: malformed}, want{status: 400, code: bad})
-	d.delete("r:a", kvorum.DeleteKeyParams{KvorumSession: foreign}, want{status: 409, code: unknown})
 	d.delete(long, kvorum.DeleteKeyParams{}, want{status: 414, code: tooLong})
 }
 

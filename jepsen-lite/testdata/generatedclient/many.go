@@ -85,8 +85,6 @@ func (d *driver) many() {
 	expect := "0:201 applied, 1:201 applied, 2:201 applied, 3:201 applied, 4:201 applied, 5:201 applied, 6:200 applied 1, 7:412 not-applied precondition-failed, " +
 		"8:412 not-applied precondition-failed, 9:412 not-applied precondition-failed, 10:400 not-applied invalid-request"
 	d.same("batch", have.String(), expect)
-	d.batch("", kvorum.BatchParams{KvorumSession: to("9:1.rVW1R9ny")}, want{status: 409, code: kvorum.ProblemCodeSessionUnknown})
-	d.batch(lines(put("many:f", "x")), kvorum.BatchParams{KvorumSession: to("nonsense")}, want{status: 400, code: kvorum.ProblemCodeInvalidRequest})
 	d.batch(strings.Repeat(lines(kvorum.BatchOperation{Op: kvorum.Get, Key: to("many:a")}), 10001), kvorum.BatchParams{}, want{status: 413, code: kvorum.ProblemCodeValueTooLarge})
 	d.list()
 }
@@ -132,8 +130,6 @@ func (d *driver) list() {
 	d.same("listKeys", strings.Join(found, " "), "many:a=1 many:b=2 many:c=3 many:d=4 many\xff:e=\x00\xff")
 	r, err := d.c.ListKeysWithResponse(d.ctx, &kvorum.ListKeysParams{Limit: to(0)})
 	d.got("listKeys", r, err, want{status: 400, code: kvorum.ProblemCodeInvalidRequest})
-	r, err = d.c.ListKeysWithResponse(d.ctx, &kvorum.ListKeysParams{KvorumSession: to("9:1.rVW1R9ny")})
-	d.got("listKeys", r, err, want{status: 409, code: kvorum.ProblemCodeSessionUnknown})
 	h, err := d.c.HeadListWithResponse(d.ctx)
 	d.got("headList", h, err, want{status: 200})
 }

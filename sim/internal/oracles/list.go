@@ -49,7 +49,6 @@ func All() []Oracle {
 		{"bounded reads", "a bounded read returns no value that was overwritten earlier than its limit of staleness allows"},
 		{"applied index", "the applied index that a replica reports to readers never goes down while the process runs (I3)"},
 		{"read index", "a replica answers a linearizable read only after it has applied every entry that a leader had reported as committed before the read began. For a bounded read, the same holds for the time that its limit allows"},
-		{"session reads", "a read with a session returns nothing older than what the session has already seen"},
 		{"one cluster", "once a shard has had a leader, no node creates another cluster"},
 		{"damaged record", "a node whose node.json has a wrong bit does not start to serve"},
 		{"damaged journal", "a node whose journal is damaged or gone starts no replica, and does not change the file"},

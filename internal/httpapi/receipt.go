@@ -1,0 +1,73 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/kv"
+)
+
+// headerValues formats several header values into one text, which costs two allocations for all of
+// them. The text is passed to each method instead of being a field, so that it can stay on the
+// stack.
+type headerValues struct {
+	ends [8]int
+	n    int
+}
+
+func (f *headerValues) uint(text []byte, v uint64) []byte {
+	return f.cut(strconv.AppendUint(text, v, 10))
+}
+
+// cut marks the end of a value.
+func (f *headerValues) cut(text []byte) []byte {
+	f.ends[f.n] = len(text)
+	f.n++
+	return text
+}
+
+// values returns the formatted values in order, with capacity for extra more.
+func (f *headerValues) values(text []byte, extra int) []string {
+	all := string(text)
+	values := make([]string, f.n+extra)
+	from := 0
+	for i, end := range f.ends[:f.n] {
+		values[i] = all[from:end]
+		from = end
+	}
+	return values
+}
+
+// single makes a header's value list of the i-th value. Its capacity ends there, so that appending
+// to it does not overwrite the next value.
+func single(values []string, i int) []string { return values[i : i+1 : i+1] }
+
+// writeReceipt sets the receipt's headers.
+func writeReceipt(w http.ResponseWriter, c kv.Receipt) {
+	var scratch [160]byte
+	var f headerValues
+	text := formatReceipt(c, scratch[:0], &f)
+	setReceipt(w.Header(), c, f.values(text, 2))
+}
+
+const receiptValues = 4
+
+func formatReceipt(c kv.Receipt, text []byte, f *headerValues) []byte {
+	text = f.uint(text, uint64(c.Shard))
+	text = f.uint(text, uint64(c.Epoch))
+	text = f.uint(text, c.Term)
+	return f.uint(text, c.Index)
+}
+
+// setReceipt sets the headers from the values of formatReceipt. values has capacity for two more.
+func setReceipt(h http.Header, c kv.Receipt, values []string) {
+	h[wire.HeaderShard] = single(values, 0)
+	h[wire.HeaderEpoch] = single(values, 1)
+	h[wire.HeaderTerm] = single(values, 2)
+	h[wire.HeaderIndex] = single(values, 3)
+	last := len(values) - 2
+	values[last], values[last+1] = c.Node, c.Consistency
+	h[wire.HeaderNode] = single(values, last)
+	h[wire.HeaderConsistency] = single(values, last+1)
+}
