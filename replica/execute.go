@@ -12,11 +12,8 @@ import (
 
 // Execute implements kv.Replica.
 func (r *Replica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, error) {
-	switch {
-	case req.Operation.Reads():
+	if req.Operation.Reads() {
 		return r.read(ctx, req)
-	case req.NeedsRead:
-		return r.readThenWrite(ctx, req)
 	}
 	return r.write(ctx, req, req.Command())
 }
@@ -106,41 +103,12 @@ func (r *Replica) write(ctx context.Context, req *kv.Request, command store.Comm
 	return r.answerWrite(req, applied)
 }
 
-// readThenWrite executes a write whose condition the state machine cannot check, such as "at one of
-// these revisions". It reads the key, evaluates the condition, and writes if the key is still at
-// the same revision. Otherwise another client has written, and it tries again.
-func (r *Replica) readThenWrite(ctx context.Context, req *kv.Request) (kv.Reply, error) {
-	if !r.Leads() {
-		return kv.Reply{}, r.notLeading()
-	}
-	last, err := r.read(ctx, &kv.Request{Operation: kv.Head, Key: req.Key, Consistency: wire.Linearizable})
-	if err != nil {
-		return kv.Reply{}, err
-	}
-	for ctx.Err() == nil {
-		if !req.Conditions.Hold(last.Revision) {
-			reply := kv.WriteReply(req, store.Result{Code: store.PreconditionFailed, Revision: last.Revision})
-			reply.Receipt = last.Receipt
-			return reply, nil
-		}
-		exact := req.Command()
-		exact.Condition, exact.Revision = store.IfRevision, last.Revision
-		if last.Revision == 0 {
-			exact.Condition = store.IfAbsent
-		}
-		if last, err = r.write(ctx, req, exact); last.Code != wire.CodePreconditionFailed {
-			return last, err
-		}
-	}
-	return kv.Reply{}, wire.Errorf(wire.CodeOverloaded, "others changed the key again and again while the condition was checked, and nothing was written: try again")
-}
-
 var _ kv.WriteStarter = (*Replica)(nil)
 
 // StartWrite implements kv.WriteStarter.
 func (r *Replica) StartWrite(req *kv.Request) kv.PendingWrite {
 	command := req.Command()
-	if req.NeedsRead || r.controller.IsNoOp(&command) {
+	if r.controller.IsNoOp(&command) {
 		return nil
 	}
 	return pendingWrite{r, req, r.controller.Start(command)}

@@ -54,14 +54,6 @@ paths:
         - $ref: '#/components/parameters/MaxStale'
         - $ref: '#/components/parameters/ReadIfMatch'
         - $ref: '#/components/parameters/ReadIfNoneMatch'
-        - name: Range
-          in: header
-          description: '`bytes=0-99`: only this part of the value. GET only'
-          schema: {type: string}
-        - name: If-Range
-          in: header
-          description: 'The part if the key is still at this revision, else the whole value'
-          schema: {type: string}
       responses: &readResponses
         '200':
           description: The value, byte for byte
@@ -79,17 +71,6 @@ paths:
             ETag: {$ref: '#/components/headers/ETag'}
             Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
             Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
-          content:
-            application/octet-stream:
-              schema: {type: string, format: binary}
-        '206':
-          description: The part of the value that Range asks for; several parts come as multipart/byteranges
-          headers:
-            <<: *receipt
-            ETag: {$ref: '#/components/headers/ETag'}
-            Kvorum-Expires-In: {$ref: '#/components/headers/ExpiresIn'}
-            Kvorum-Expires-At: {$ref: '#/components/headers/ExpiresAt'}
-            Content-Range: {description: 'Which part, and the length of the value: `bytes 0-99/1234`', schema: {type: string}}
           content:
             application/octet-stream:
               schema: {type: string, format: binary}
@@ -114,10 +95,6 @@ paths:
           headers: *receipt
           content: *problem
         '414': {$ref: '#/components/responses/KeyTooLong'}
-        '416':
-          description: The value has no such part
-          headers: *receipt
-          content: *problem
         '429': {$ref: '#/components/responses/Overloaded'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -1252,12 +1229,12 @@ components:
     IfMatch:
       name: If-Match
       in: header
-      description: '`*`: only if the key is there. Quoted revisions, such as `"12"`: only if the key is at one of them. With an Idempotency-Key give one'
+      description: '`*`: only if the key is there. One quoted revision, such as `"12"`: only if the key is at that revision. A list of revisions, or a second condition, gets 400'
       schema: {type: string}
     IfNoneMatch:
       name: If-None-Match
       in: header
-      description: '`*`: only if the key is absent. Quoted revisions: only if it is at none of them'
+      description: '`*`: only if the key is absent. Any other value gets 400'
       schema: {type: string}
     IdempotencyKey:
       name: Idempotency-Key
@@ -1446,7 +1423,6 @@ components:
             - watch-too-slow
             - foreign-page
             - foreign-host
-            - range-not-satisfiable
             - content-not-supported
             - method-unknown
             - length-required

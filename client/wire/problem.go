@@ -40,7 +40,6 @@ const (
 	CodeDiskFull            Code = "disk-full"
 	CodeForeignPage         Code = "foreign-page"
 	CodeForeignHost         Code = "foreign-host"
-	CodeRange               Code = "range-not-satisfiable"
 	CodeContent             Code = "content-not-supported"
 	CodeNotImplemented      Code = "method-unknown"
 	CodeLengthRequired      Code = "length-required"
@@ -102,7 +101,6 @@ var Codes = map[Code]CodeRow{
 	CodeForeignPage:         {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
 	CodeForeignHost:         {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
 	// a read: says applied
-	CodeRange:             {http.StatusRequestedRangeNotSatisfiable, NotApplied, "The value has no such part", 0},
 	CodeContent:           {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not taken", 0},
 	CodeLengthRequired:    {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
 	CodeNotImplemented:    {http.StatusNotImplemented, NotApplied, "There is no such method", 0},

@@ -13,31 +13,55 @@ import (
 
 // parseConditions reads If-Match and If-None-Match.
 func parseConditions(h http.Header, req *kv.Request) (err error) {
-	match, none := h["If-Match"], h["If-None-Match"]
-	if len(match) == 0 && len(none) == 0 {
-		return nil
+	match, noneMatch := h["If-Match"], h["If-None-Match"]
+	if !req.Operation.Reads() {
+		req.Condition, req.Revision, err = parseWriteCondition(match, noneMatch)
+		return err
 	}
-	c := &req.Conditions
-	if len(match) > 0 { // tags are compared strongly: a weak one matches nothing
-		if c.Match, err = parseTags("If-Match", match, false); err != nil {
+	if len(match) > 0 { // tags are compared strongly: a weak tag matches nothing
+		if req.ReadConditions.Match, err = parseTags("If-Match", match, false); err != nil {
 			return err
 		}
 	}
-	if len(none) > 0 {
-		if c.NoneMatch, err = parseTags("If-None-Match", none, true); err != nil {
-			return err
-		}
+	if len(noneMatch) > 0 {
+		req.ReadConditions.NoneMatch, err = parseTags("If-None-Match", noneMatch, true)
 	}
-	if req.Operation.Reads() {
-		return nil
+	return err
+}
+
+// writeConditions tells a client which conditions a write can have.
+const writeConditions = `a write takes one condition: If-Match with one revision in double quotes, such as "12"; ` +
+	`If-Match: * (the key is present); or If-None-Match: * (the key is absent)`
+
+// parseWriteCondition turns the header lines of a write into the one condition that the state
+// machine checks. It refuses everything else, so that no part of a condition is ignored.
+func parseWriteCondition(match, noneMatch []string) (store.Condition, store.Revision, error) {
+	switch {
+	case len(match)+len(noneMatch) == 0:
+		return store.Always, 0, nil
+	case len(match)+len(noneMatch) > 1:
+		return 0, 0, wire.Invalid("there is more than one If-Match or If-None-Match header: %s", writeConditions)
+	case len(noneMatch) == 1 && noneMatch[0] == "*":
+		return store.IfAbsent, 0, nil
+	case len(noneMatch) == 1:
+		return 0, 0, wire.Invalid("If-None-Match is %s, and not *: %s", kv.Quote(noneMatch[0]), writeConditions)
+	case match[0] == "*":
+		return store.IfPresent, 0, nil
+	case match[0] == "":
+		return 0, 0, wire.Invalid("If-Match names no tag: %s", writeConditions)
 	}
-	if c.NoneMatch != nil && c.NoneMatch.Impossible {
-		return wire.Invalid("If-None-Match names a tag that no key can have, so the write would depend on nothing: %s", kv.TagForms)
+	tag, isWeak, rest, ok := cutTag(match[0])
+	if !ok {
+		return 0, 0, wire.Invalid("If-Match: %s is not understood: %s", kv.Quote(match[0]), writeConditions)
 	}
-	var single bool
-	req.Condition, req.Revision, single = c.ForStateMachine()
-	req.NeedsRead = !single
-	return nil
+	if rest != "" {
+		return 0, 0, wire.Invalid("If-Match: %s is a list of tags: %s", kv.Quote(match[0]), writeConditions)
+	}
+	revision, known := revisionOf(tag)
+	if isWeak || !known { // such a tag matches nothing: RFC 9110, 13.1.1
+		revision = kv.NoRevision
+	}
+	return store.IfRevision, revision, nil
 }
 
 // parseTags reads * or a list of entity tags, on one line or more. With weak, weak tags (W/) count
@@ -64,8 +88,7 @@ func parseTags(name string, lines []string, weak bool) (*kv.Tags, error) {
 			return nil, wire.Invalid("%s: %s is not understood: %s", name, kv.Quote(text), kv.TagForms)
 		}
 		text = rest
-		revision, known := revisionOf(tag)
-		if tags.Impossible = tags.Impossible || !known; known && (weak || !isWeak) {
+		if revision, known := revisionOf(tag); known && (weak || !isWeak) {
 			tags.Revisions = append(tags.Revisions, revision)
 		}
 	}

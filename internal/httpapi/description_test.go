@@ -72,7 +72,7 @@ func (d *description) check(t *testing.T, q request, r reply) {
 		t.Errorf("%s %s: reply %d with outcome %q, request id %q, leader %q", q.method, q.path, r.status, outcome, r.header.Get(wire.HeaderRequestID), r.header.Get(wire.HeaderLeader))
 	}
 	kind := r.header.Get("Content-Type")
-	isValue := kind == "application/octet-stream" || strings.HasPrefix(kind, "multipart/")
+	isValue := kind == "application/octet-stream"
 	if kind != "" && !isValue && !strings.Contains(kind, "charset=utf-8") {
 		t.Errorf("%s %s: %s names no charset", q.method, q.path, kind)
 	}

@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -84,41 +82,6 @@ func TestAllowedHostNamesAreChecked(t *testing.T) {
 		if err := httpapi.CheckHostNames([]string{name}); (err == nil) != ok {
 			t.Errorf("%q: %v", name, err)
 		}
-	}
-}
-
-// TestConditionOnSeveralRevisionsIsAtomic: the machine cannot check such a condition in one step.
-// Still no two concurrent writes replace the same revision.
-func TestConditionOnSeveralRevisionsIsAtomic(t *testing.T) {
-	c := sharedCluster(t)
-	path := keyPath("several-revisions")
-	c.put(t, c.front(), "several-revisions", "0")
-	const writers, each = 4, 5
-	var writing sync.WaitGroup
-	for w := range writers {
-		writing.Go(func() {
-			for done := 0; done < each; {
-				read, err := c.try(request{method: "GET", base: c.bases()[w], path: path})
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				count, _ := strconv.Atoi(string(read.body))
-				r, err := c.try(request{method: "PUT", base: c.bases()[w+1], path: path, body: []byte(strconv.Itoa(count + 1)),
-					header: map[string]string{"If-Match": `"18446744073709551614", ` + read.header.Get("ETag")}})
-				switch {
-				case err != nil || r.status != 200 && r.status != 412:
-					t.Errorf("%d %s, %v", r.status, r.body, err)
-					return
-				case r.status == 200:
-					done++
-				}
-			}
-		})
-	}
-	writing.Wait()
-	if r := c.get(t, c.front(), "several-revisions"); string(r.body) != strconv.Itoa(writers*each) {
-		t.Errorf("%d writes counted to %s", writers*each, r.body)
 	}
 }
 

@@ -15,7 +15,6 @@ var (
 	plainText   = []string{"text/plain" + wire.CharsetUTF8}
 	zeroLength  = []string{"0"}
 	trueValue   = []string{"true"}
-	bytesUnit   = []string{"bytes"}
 	applied     = []string{string(wire.Applied)}
 )
 
@@ -32,7 +31,7 @@ func writeSuccess(h http.Header, p *kv.Reply, req *kv.Request) {
 	}
 	tag := f.n
 	// net/http gives the length of what it holds back, without a header here
-	long := !req.WantsWholeValue() || p.Size > httpio.BufferedBytes
+	long := op == kv.Head || p.Size > httpio.BufferedBytes
 	if long {
 		text = f.uint(text, uint64(p.Size))
 	}
@@ -51,7 +50,6 @@ func writeSuccess(h http.Header, p *kv.Reply, req *kv.Request) {
 	case op.Reads() && p.Status == kv.OK:
 		h["Content-Type"] = octetStream
 		if long {
-			h["Accept-Ranges"] = bytesUnit
 			h["Content-Length"] = single(values, tag)
 		}
 	case op == kv.Increment:

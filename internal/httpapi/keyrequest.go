@@ -50,16 +50,10 @@ func parseRequest(r *http.Request) (kv.Request, error) {
 	if err := parseConditions(r.Header, &req); err != nil {
 		return req, err
 	}
-	if req.Operation == kv.Get {
-		req.Ranges = parseRanges(r.Header)
-	}
 	if req.Operation.Reads() {
 		return req, nil
 	}
 	req.IdempotencyKey, err = idempotencyKeyOf(r.Header)
-	if err == nil && req.NeedsRead && req.IdempotencyKey != "" {
-		return req, wire.Invalid("with an Idempotency-Key a condition names one revision, or *: what decides among several is not remembered")
-	}
 	return req, err
 }
 

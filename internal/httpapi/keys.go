@@ -51,7 +51,7 @@ func (h *keyHandlers) key(w http.ResponseWriter, httpReq *http.Request) error {
 		defer reply.Body.Close()
 	}
 	h.metrics.countKey(req.Operation, reply.Outcome, reply.Code, start)
-	if h.writeReply(w, httpReq, &req, &reply) != nil && reply.Body != nil {
+	if writeReply(w, &req, &reply) != nil && reply.Body != nil {
 		// The reply has a Content-Length: from a closed connection the client knows that the value
 		// is not complete.
 		panic(http.ErrAbortHandler)
@@ -60,7 +60,7 @@ func (h *keyHandlers) key(w http.ResponseWriter, httpReq *http.Request) error {
 }
 
 // writeReply fails if the client, or the node that has the value, disconnects.
-func (h *keyHandlers) writeReply(w http.ResponseWriter, httpReq *http.Request, req *kv.Request, p *kv.Reply) error {
+func writeReply(w http.ResponseWriter, req *kv.Request, p *kv.Reply) error {
 	if p.Replayed {
 		w.Header()[wire.HeaderReplayed] = trueValue
 	}
@@ -70,9 +70,6 @@ func (h *keyHandlers) writeReply(w http.ResponseWriter, httpReq *http.Request, r
 		return nil
 	}
 	writeSuccess(w.Header(), p, req)
-	if selected, partial := req.Ranges.Select(p); partial {
-		return writeRanges(w, p, selected, httpReq.Header.Get("Range"))
-	}
 	w.WriteHeader(statusOf(p))
 	return httpio.WriteValue(w, p, p.Length(req))
 }

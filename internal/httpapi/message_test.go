@@ -29,7 +29,7 @@ func TestRefusalsSayWhatIsWrong(t *testing.T) {
 		{request{method: "PUT", path: there, header: condition("If-None-Match", "*")}, wire.CodePreconditionFailed, "condition", "the key is at revision " + revision + ", and was to be created only if absent"},
 		{request{method: "PUT", path: there, header: condition("If-Match", `"999999"`)}, wire.CodePreconditionFailed, "condition", "the key is at revision " + revision + ", not at revision 999999: read it"},
 		{request{method: "DELETE", path: there, header: condition("If-Match", `"999999"`)}, wire.CodePreconditionFailed, "condition", "at revision " + revision + ", not at revision 999999"},
-		{request{method: "GET", path: there, header: condition("If-Match", `"999999"`)}, wire.CodePreconditionFailed, "condition", "at revision " + revision + ", not at revision 999999"},
+		{request{method: "GET", path: there, header: condition("If-Match", `"999999"`)}, wire.CodePreconditionFailed, "condition", "at revision " + revision + ", so If-Match does not hold"},
 		{request{method: "PUT", path: absent, header: condition("If-Match", "*")}, wire.CodePreconditionFailed, "condition", "the key is absent, and was to be updated only if present"},
 		{request{method: "PUT", path: absent, header: condition("If-Match", `"7"`)}, wire.CodePreconditionFailed, "condition", "the key is absent, not at revision 7"},
 		{request{method: "DELETE", path: absent, header: condition("If-Match", "*")}, wire.CodePreconditionFailed, "condition", "the key is absent"},

@@ -36,7 +36,7 @@ func newOriginRule(names []string) (originRule, error) {
 }
 
 // crossOriginHeaders are the request headers of the API. headerConsole must not be among them.
-const crossOriginHeaders = "Authorization, Cache-Control, Content-Type, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, " +
+const crossOriginHeaders = "Authorization, Cache-Control, Content-Type, If-Match, If-None-Match, Last-Event-ID, " +
 	wire.HeaderIdempotencyKey + ", " + wire.HeaderRequestID + ", " + wire.HeaderCluster
 
 // shareReply lets a page of a named origin read the reply (WHATWG, Fetch, "CORS protocol"). It

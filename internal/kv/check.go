@@ -30,8 +30,6 @@ func (r *Request) Check(maxValue int64) error {
 		field = "idempotency key"
 	case r.Operation.Reads() && !r.hasValidConsistency():
 		field = "consistency"
-	case !r.Ranges.isValid(), r.Ranges != nil && r.Operation != Get:
-		field = "range"
 	default:
 		return nil
 	}
@@ -39,12 +37,15 @@ func (r *Request) Check(maxValue int64) error {
 }
 
 func (r *Request) hasValidCondition() bool {
+	if !r.Operation.Reads() && r.ReadConditions != (ReadConditions{}) { // a write would ignore them
+		return false
+	}
 	if r.Operation == Restore {
-		return r.Condition == store.Always && !r.NeedsRead && r.Revision > 0 && r.Revision <= r.BaseRevision
+		return r.Condition == store.Always && r.Revision > 0 && r.Revision <= r.BaseRevision
 	}
 	switch r.Condition {
 	case store.Always, store.IfAbsent, store.IfPresent:
-		return r.Revision == 0 && !r.NeedsRead
+		return r.Revision == 0
 	case store.IfRevision:
 		return r.Revision != 0
 	}
@@ -62,7 +63,7 @@ func (r *Request) hasValidIdempotency() bool {
 	if r.IdempotencyKey == "" {
 		return r.IdempotencyNumber == 0
 	}
-	return r.Operation != Restore && !r.NeedsRead &&
+	return r.Operation != Restore &&
 		r.IdempotencyNumber <= wire.MaxIdempotencyNumber && wire.CheckIdempotencyKey(r.IdempotencyKey) == nil
 }
 

@@ -17,7 +17,7 @@ const (
 	OK          Status = iota
 	Created            // the key was absent before
 	Deleted            // the key was removed
-	NotModified        // a read's Conditions.NoneMatch names the key's revision
+	NotModified        // a read's ReadConditions.NoneMatch names the key's revision
 )
 
 // Reply is the result of a Request that a replica has carried out or refused for good.
@@ -30,8 +30,8 @@ type Reply struct {
 	// Value is that of a get, or the sum of an increment. It may be shared with the store: read
 	// only.
 	Value []byte
-	// Body, if not nil, replaces Value and must be closed. It has byte ranges, one after the other,
-	// or a value that is still arriving from another node. See Length.
+	// Body, if not nil, replaces Value and must be closed. It has a value that is still arriving
+	// from another node. See Length.
 	Body io.ReadCloser
 	Size int64 // of the whole value, in bytes; also for a head
 	// ExpiresIn is how long the key lives, if it expires and the reply says that it is there; else
@@ -44,6 +44,22 @@ type Reply struct {
 	// TrackValue, if not nil, is called before a large value is sent, and what it returns
 	// afterwards.
 	TrackValue func(to Connection, size int64) (sent func())
+}
+
+// setValue puts a value into the reply, without a copy. The reply to a head gets only the size.
+func (p *Reply) setValue(req *Request, value []byte) {
+	p.Size = int64(len(value))
+	if req.Operation != Head {
+		p.Value = value
+	}
+}
+
+// Length is the number of bytes in the Value or Body of the reply to req.
+func (p *Reply) Length(req *Request) int64 {
+	if req.Operation == Head {
+		return 0
+	}
+	return p.Size
 }
 
 // Problem is the reply's problem body. The outcome is that of the reply and not that of the code: a
@@ -77,11 +93,11 @@ type Receipt struct {
 func ReadReply(req *Request, row store.Row, found bool, receipt Receipt) Reply {
 	reply := Reply{Outcome: wire.Applied, Revision: row.Revision, Receipt: receipt}
 	switch {
-	case !req.Conditions.MatchHolds(row.Revision):
+	case !req.ReadConditions.MatchHolds(row.Revision):
 		reply.Code, reply.Detail = wire.CodePreconditionFailed, req.UnmetCondition(row.Revision)
 	case !found:
 		reply.Code, reply.Detail = wire.CodeNotFound, "the key is absent"
-	case !req.Conditions.NoneMatchHolds(row.Revision):
+	case !req.ReadConditions.NoneMatchHolds(row.Revision):
 		reply.Status = NotModified
 	default:
 		reply.setValue(req, row.Value)

@@ -42,15 +42,13 @@ type Request struct {
 	Step      int64         // increment
 	Bounds    *store.Bounds // increment; nil: none
 
-	Conditions Conditions // of the headers; lines of a batch have none
-	// Condition and Revision are what the state machine checks when it writes: the Conditions of
-	// the headers if it can check them (see NeedsRead), or the condition of a line.
+	ReadConditions ReadConditions // get, head; lines of a batch have none
+
+	// Condition and Revision are what the state machine checks when it writes.
 	Condition store.Condition
 	Revision  store.Revision // with IfRevision; restore: of the key
 	// restore: see store.Command
 	BaseRevision store.Revision
-
-	Ranges *Ranges // get; nil: the whole value
 
 	IdempotencyKey    string // writes; "" = none
 	IdempotencyNumber uint64 // writes that share a key; 0 = none
@@ -58,10 +56,6 @@ type Request struct {
 	Consistency    wire.Consistency // reads
 	MaxStale       time.Duration    // with Bounded, > 0
 	AttemptTimeout time.Duration    // reads: how long this replica may take; 0: as long as the context
-
-	// The state machine cannot check the Conditions of this write. Whoever carries it out must read
-	// the key first and evaluate them.
-	NeedsRead bool
 }
 
 // Command returns the command of the state machine for the request.

@@ -11,7 +11,7 @@ type Service interface {
 	// a Code, and no error.
 	Do(ctx context.Context, req *Request) (Reply, error)
 	// Batch executes at most wire.MaxBatchOperations requests, each with an outcome of its own.
-	// None of them has Conditions or Ranges, or is a Head. An error means that nothing was started.
+	// None of them has ReadConditions or is a Head. An error means that nothing was started.
 	Batch(ctx context.Context, items []BatchItem, o BatchOptions) (Results, error)
 
 	// Transact executes a transaction over any keys, as a whole or not at all. It goes on if ctx is

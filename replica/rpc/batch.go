@@ -153,7 +153,7 @@ func decodeBatch(frames []byte, maxValue int64, held *budget.Holder) (requests [
 		if _, all[i], err = decodeRequest(bytes.Clone(content), maxValue); err != nil {
 			return nil, err
 		}
-		if all[i].NeedsRead || !all[i].WantsWholeValue() {
+		if all[i].Operation == kv.Head {
 			return nil, wire.Invalid("request %d cannot be in a batch", i)
 		}
 		requests[i] = &all[i]

@@ -17,19 +17,17 @@ func (c *codec) request(id *uint64, r *kv.Request) {
 	number(c, id)
 	number(c, &r.Operation)
 	c.bytes(&r.Key)
-	c.tags(&r.Conditions.Match)
-	c.tags(&r.Conditions.NoneMatch)
 	if r.Operation.Reads() {
 		text(c, &r.Consistency)
 		number(c, &r.MaxStale)
 		number(c, &r.AttemptTimeout)
-		c.ranges(&r.Ranges)
+		c.tags(&r.ReadConditions.Match)
+		c.tags(&r.ReadConditions.NoneMatch)
 		return
 	}
 	number(c, &r.Condition)
 	number(c, &r.Revision)
 	number(c, &r.BaseRevision)
-	c.flag(&r.NeedsRead)
 	number(c, &r.TTL)
 	c.deadline(&r.ExpiresAt)
 	number(c, &r.Step)
@@ -58,21 +56,8 @@ func (c *codec) tags(field **kv.Tags) {
 	}
 	tags := *field
 	c.flag(&tags.Any)
-	c.flag(&tags.Impossible)
 	for i := range list(c, &tags.Revisions) {
 		number(c, &tags.Revisions[i])
-	}
-}
-
-func (c *codec) ranges(field **kv.Ranges) {
-	if !optional(c, field) {
-		return
-	}
-	ranges := *field
-	number(c, &ranges.IfRevision)
-	for i := range list(c, &ranges.List) {
-		number(c, &ranges.List[i].First)
-		number(c, &ranges.List[i].Last)
 	}
 }
 

@@ -50,9 +50,9 @@ func fill(t *rapid.T, v reflect.Value, except ...string) {
 func TestRequestsSurviveARoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := kv.Request{Operation: kv.Operation(rapid.IntRange(0, int(kv.Operations)-1).Draw(t, "operation")), Consistency: wire.Linearizable}
-		unused := "Consistency MaxStale AttemptTimeout Ranges"
+		unused := "Consistency MaxStale AttemptTimeout ReadConditions"
 		if want.Operation.Reads() {
-			unused = "Condition Revision BaseRevision NeedsRead TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
+			unused = "Condition Revision BaseRevision TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
 		}
 		if want.Operation == kv.Increment {
 			unused, want.Value = unused+" Value", []byte{}

@@ -57,7 +57,7 @@ func (c replicaClient) callKey(ctx context.Context, req *kv.Request) (kv.Reply, 
 		body.Close()
 		return kv.Reply{}, c.lost(err)
 	}
-	if reply := replies.last.reply; reply.Size > smallValueBytes || reply.Size > 0 && !req.WantsWholeValue() {
+	if reply := replies.last.reply; reply.Size > smallValueBytes || (reply.Size > 0 && req.Operation == kv.Head) {
 		reply.Body = body
 		return reply, nil
 	}

@@ -110,7 +110,7 @@ func smallWrites() []*kv.Request {
 		{Operation: kv.SetExpiry, Key: key},
 		{Operation: kv.Restore, Key: key, Revision: 1, BaseRevision: 2},
 		{Operation: kv.Put, Key: make([]byte, wire.MaxKeyBytes), Value: make([]byte, maxStreamedBytes)},
-		{Operation: kv.Delete, Key: key, NeedsRead: true, Condition: store.IfRevision, Revision: kv.NoRevision, Conditions: kv.Conditions{Match: &kv.Tags{Revisions: []store.Revision{1, 2}}}},
+		{Operation: kv.Delete, Key: key, Condition: store.IfRevision, Revision: kv.NoRevision},
 	}
 }
 
@@ -232,11 +232,10 @@ func TestStreamThatBreaksAtOnceDelaysNoWrite(t *testing.T) {
 	})
 }
 
-func TestOnlyTheWantedBytesOfAValueAreSent(t *testing.T) {
+func TestLargeValueIsStreamedExceptForHead(t *testing.T) {
 	withKeyLink(t, func(t *testing.T, l *keyLink) {
 		l.value = bytes.Repeat([]byte("0123456789"), 1<<20) // more than the budget
-		ranges := &kv.Ranges{List: []kv.ByteRange{{First: -1, Last: 2}, {First: 1, Last: 3}}}
-		for want, req := range map[string]kv.Request{"": {Operation: kv.Head}, "89123": {Ranges: ranges}, string(l.value): {}} {
+		for want, req := range map[string]kv.Request{"": {Operation: kv.Head}, string(l.value): {}} {
 			req.Key = []byte("k")
 			reply, err := l.Execute(t.Context(), &req)
 			if err != nil {

@@ -32,12 +32,12 @@ const (
 
 func fitsStream(req *kv.Request) bool {
 	size := len(req.Value)
-	for _, tags := range []*kv.Tags{req.Conditions.Match, req.Conditions.NoneMatch} {
+	for _, tags := range []*kv.Tags{req.ReadConditions.Match, req.ReadConditions.NoneMatch} {
 		if tags != nil {
 			size += len(tags.Revisions) * binary.MaxVarintLen64
 		}
 	}
-	return req.WantsWholeValue() && size <= maxStreamedBytes
+	return req.Operation != kv.Head && size <= maxStreamedBytes
 }
 
 func isRefusal(err error, code wire.Code) bool {

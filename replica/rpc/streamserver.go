@@ -69,8 +69,8 @@ func (s *servedStream) start(ctx context.Context, content []byte, pending chan<-
 	w.id, w.request, err = decodeRequest(content, s.server.cfg.MaxValueBytes)
 	switch {
 	case err != nil:
-	case !w.request.WantsWholeValue():
-		err = wire.Invalid("the key stream takes no HEAD and no byte ranges")
+	case w.request.Operation == kv.Head:
+		err = wire.Invalid("the key stream takes no HEAD")
 	case s.server.isRemoved.Load(): // it would answer stale reads for as long as the stream lasts
 		err = wire.Errorf(wire.CodeDraining, "the replica of shard %d was removed from this node: ask another node", s.server.shard)
 	}

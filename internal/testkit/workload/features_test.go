@@ -59,7 +59,7 @@ func TestWrongRepliesBreakTheirPromise(t *testing.T) {
 		{"races", `"succeeded":false`, `"succeeded":true `, TransactionIsolation},
 		{"events", "event: deleted", "event: expired", WatchEvent},
 		{"events", "event: deleted", "other: deleted", WatchOrder},
-		{"http", "Content-Range:", "Content-Other:", ConditionalRead},
+		{"http", "Etag:", "Atag:", ConditionalRead},
 		{FeatureTokens, "", "", AccessPermissions}, // without a secret everybody may do everything
 	} {
 		memnet.Run(t, string(test.promise), func(t *testing.T) {

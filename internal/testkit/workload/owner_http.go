@@ -21,33 +21,22 @@ func tagOf(revision uint64) string { return fmt.Sprintf(`"%d"`, revision) }
 
 // httpRead is the headers of a read, with the reply that they must get.
 type httpRead struct {
-	header             []string
-	status             int
-	body, contentRange string
+	header []string
+	status int
+	body   string
 }
 
-func (o *owner) drawRead(v version, method string) httpRead {
+func (o *owner) drawRead(v version) httpRead {
 	value, tag, other := string(v.value), tagOf(v.revision), tagOf(v.revision+1)
 	if !v.isPresent() {
 		return oneOf(o.random, httpRead{header: []string{"If-Match", "*"}, status: 412}, httpRead{header: []string{"If-None-Match", "*"}, status: 404})
 	}
 	reads := []httpRead{
-		{[]string{"If-Match", other + ", " + tag}, 200, value, ""},
-		{[]string{"If-Match", other + ", W/" + tag}, 412, "", ""},
-		{[]string{"If-None-Match", other + ", W/" + tag}, 304, "", ""},
-		{[]string{"If-None-Match", other}, 200, value, ""},
-		{[]string{"If-Match", other, "If-None-Match", tag}, 412, "", ""},
-	}
-	if size := len(value); size > 1 && method == http.MethodGet {
-		from := 1 + o.random.IntN(size-1)
-		to := from + o.random.IntN(size-from)
-		part, rest := fmt.Sprintf("bytes=%d-%d", from, to), fmt.Sprintf("bytes %d-%d/%d", from, size-1, size)
-		reads = append(reads,
-			httpRead{[]string{"Range", part, "If-Range", tag}, 206, value[from : to+1], fmt.Sprintf("bytes %d-%d/%d", from, to, size)},
-			httpRead{[]string{"Range", part, "If-Range", other}, 200, value, ""},
-			httpRead{[]string{"Range", fmt.Sprintf("bytes=-%d", size-from)}, 206, value[from:], rest},
-			httpRead{[]string{"Range", fmt.Sprintf("bytes=%d-%s", from, oneOf(o.random, "", strconv.Itoa(size)))}, 206, value[from:], rest},
-			httpRead{[]string{"Range", fmt.Sprintf("bytes=%d-", size)}, 416, "", fmt.Sprintf("bytes */%d", size)})
+		{[]string{"If-Match", other + ", " + tag}, 200, value},
+		{[]string{"If-Match", other + ", W/" + tag}, 412, ""},
+		{[]string{"If-None-Match", other + ", W/" + tag}, 304, ""},
+		{[]string{"If-None-Match", other}, 200, value},
+		{[]string{"If-Match", other, "If-None-Match", tag}, 412, ""},
 	}
 	return oneOf(o.random, reads...)
 }
@@ -55,7 +44,7 @@ func (o *owner) drawRead(v version, method string) httpRead {
 func (o *owner) readByHTTP() {
 	k, method := o.drawKeys(1)[0], oneOf(o.random, "GET", "GET", "GET", "HEAD")
 	v := k.now()
-	want := o.drawRead(v, method)
+	want := o.drawRead(v)
 	request := httpRequest{method: method, target: pathOf(k.name), header: want.header}
 	got := o.request(request)
 	if !got.isFinal() || k.mayExpireBy(time.Now()) || v.isPresent() && v.revision == 0 {
@@ -63,12 +52,13 @@ func (o *owner) readByHTTP() {
 	}
 	o.succeeded(ReadByHTTP)
 	hasBody := got.body == want.body || method == http.MethodHead && got.header.Get("Content-Length") == strconv.Itoa(len(want.body))
-	if got.status != want.status || got.header.Get("Content-Range") != want.contentRange || got.status < 400 && (!hasBody || got.header.Get("ETag") != tagOf(v.revision)) {
+	if got.status != want.status || (got.status < 400 && (!hasBody || got.header.Get("ETag") != tagOf(v.revision))) {
 		o.Broken(ConditionalRead.errorf("%s got %s with %v; the key is %s, so want %d %.30q", request, got, got.header, v, want.status, want.body))
 	}
 }
 
-// writeByHTTP has conditions with several tags, and with tags that the key must not have.
+// writeByHTTP sends each kind of write with a condition in a header. Unlike the Go client it makes
+// only one attempt.
 func (o *owner) writeByHTTP() {
 	k, called := o.drawKeys(1)[0], time.Now()
 	op, revision := wire.BatchOperation{Op: "put", Key: []byte(k.name), Value: o.drawValue()}, o.drawRevision(k)
@@ -81,11 +71,10 @@ func (o *owner) writeByHTTP() {
 	case 2:
 		op.Op, request = "expiry", httpRequest{method: "POST", target: request.target + "/expiry?ttl=none"}
 	}
-	tags := tagOf(unusedRevision-1) + ", " + tagOf(revision)
-	if o.random.IntN(2) == 0 {
-		request.header, op.IfRevision = []string{"If-Match", tags}, revision
+	if o.random.IntN(3) > 0 {
+		request.header, op.IfRevision = []string{"If-Match", tagOf(revision)}, revision
 	} else {
-		request.header, op.IfAbsent = []string{"If-None-Match", tags}, revision == k.now().revision
+		request.header, op.IfAbsent = []string{"If-None-Match", "*"}, true
 	}
 	got := o.request(request)
 	r := result{outcome: wire.Outcome(got.header.Get(wire.HeaderOutcome)), status: got.status, code: got.problem.Code}
@@ -164,7 +153,8 @@ func (o *owner) sendInvalid() {
 	request := oneOf(o.random,
 		httpRequest{method: "PUT", target: pathOf(o.prefix + strings.Repeat("k", wire.MaxKeyBytes+1-len(o.prefix)))},
 		httpRequest{method: "PUT", target: path + oneOf(o.random, "?ttl=0s", "?ttl=-1s", "?ttl=1h&expires_at=2100-01-01T00:00:00Z", "?tll=1h")},
-		httpRequest{method: "PUT", target: path, header: []string{"If-Match", oneOf(o.random, "", "4")}},
+		httpRequest{method: "PUT", target: path, header: []string{"If-Match", oneOf(o.random, "", "4", `"1", "2"`)}},
+		httpRequest{method: "PUT", target: path, header: []string{"If-None-Match", `"1"`}},
 		httpRequest{method: "PUT", target: path, header: []string{wire.HeaderCluster, "0123456789abcdef0123456789abcdef"}},
 		httpRequest{method: "PUT", target: path, header: []string{"Origin", "https://other.example", "Sec-Fetch-Site", "cross-site"}},
 		httpRequest{method: "POST", target: path + oneOf(o.random, "/increment?by=1.5", "/expiry")},

@@ -55,7 +55,7 @@ func Promises() map[Promise]string {
 	return map[Promise]string{
 		ValidRequest:          "no node refuses a valid request as invalid, or with an internal error",
 		FeatureProgress:       "after the last fault, the programs of each feature succeed",
-		ConditionalRead:       "a read with a condition or a range returns what these select",
+		ConditionalRead:       "a read with a condition returns what the condition selects",
 		BatchOrder:            "the operations of a batch on one key take effect in their order, each with its own result",
 		BackupContents:        "a backup is intact, and has each key with its value, revision and expiry",
 		RestoreOnce:           "an empty cluster accepts a restore, and a late copy of it brings no key back",

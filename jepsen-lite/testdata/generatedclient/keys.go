@@ -61,8 +61,6 @@ func (d *driver) values() {
 		d.get(key, kvorum.GetKeyParams{Consistency: to(kvorum.GetKeyParamsConsistencyLinearizable)}, want{status: 200}, "fourth", updated)
 		d.get(key, kvorum.GetKeyParams{IfMatch: &updated}, want{status: 200}, "fourth", updated)
 		d.get(key, kvorum.GetKeyParams{IfNoneMatch: &updated}, want{status: 304}, "", "")
-		d.get(key, kvorum.GetKeyParams{Range: to("bytes=1-2"), IfRange: &updated}, want{status: 206}, "", "")
-		d.get(key, kvorum.GetKeyParams{Range: to("bytes=99-")}, want{status: 416, code: kvorum.ProblemCodeRangeNotSatisfiable, outcome: kvorum.OutcomeApplied}, "", "")
 		d.get(key, kvorum.GetKeyParams{IfMatch: &created}, want{status: 412, code: kvorum.ProblemCodePreconditionFailed, outcome: kvorum.OutcomeApplied}, "", "")
 		d.head(key, kvorum.HeadKeyParams{}, want{status: 200})
 		d.head(key, kvorum.HeadKeyParams{IfNoneMatch: &updated}, want{status: 304})
