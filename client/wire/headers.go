@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// Header names of requests and replies. The receipt (Node to Consistency) is on every reply that one
-// replica executed. Listings and batches span shards: of these headers they carry Outcome only.
+// Header names of requests and replies. The receipt (Node to Consistency) is on every reply that
+// one replica executed. Listings and batches span shards: of these headers they carry Outcome only.
 const (
 	HeaderOutcome = "Kvorum-Outcome" // applied, not-applied or unknown
 	HeaderNode    = "Kvorum-Node"    // id of the replica that executed the operation

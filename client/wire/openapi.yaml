@@ -5,10 +5,10 @@ info:
   description: |
     A sharded, replicated, linearizable key-value store. Any node answers for any key.
 
-    Every reply carries `Kvorum-Outcome`. `applied`: a write took effect and is durable on a majority, or a read was
+    Every reply to a well-formed HTTP request carries `Kvorum-Outcome`. `applied`: a write took effect and is durable on a majority, or a read was
     answered (also with "absent"). `not-applied`: the request had no effect and never will have; it is safe to send it
     again. `unknown`: it may or may not take effect; read the key, ask `GET /v1/operations/{idempotency-key}`, or repeat the
-    write under its `Idempotency-Key`. A reply without the header comes from something in between, and means unknown.
+    write under its `Idempotency-Key`. A reply without the header means unknown: it comes from a proxy, or the request was malformed.
     A write under an idempotency key that gets `overloaded`, `transaction-conflict`, 503 or 507 is `unknown`: this attempt had
     no effect, but an earlier one may have.
 

@@ -23,7 +23,6 @@ func readOnlyTables() map[string]string {
 		"internal/httpapi.plainText":                  "a header value that many replies share",
 		"internal/httpapi.zeroLength":                 "a header value that many replies share",
 		"internal/httpapi.trueValue":                  "a header value that many replies share",
-		"internal/httpapi.bytesUnit":                  "a header value that many replies share",
 		"internal/httpapi.applied":                    "header values that many replies share",
 		"replica/raftstore.castagnoli":                "a CRC table",
 		"replica/raftstore.keyTerm":                   "a byte string constant: Go has none",

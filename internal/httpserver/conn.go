@@ -63,15 +63,12 @@ type conn struct {
 	maySend    atomic.Bool  // the client has a reply, and may still be sending
 	closed     atomic.Bool
 
-	expecting    bool // a request, or the rest of its head
-	head         head
-	ignoredReset bool  // ignoresReset held for the last request, and nothing was read since
-	reused       bool  // a request was answered before
-	refused      error // why nothing more is read
+	expecting bool // a request, or the rest of its head
+	head      head
+	refused   error // why nothing more is read
 
 	readDeadline atomic.Int64 // the point in time that net/http set; 0: none
 	wholeRequest atomic.Bool  // net/http has read the request to its end
-	replyBegun   atomic.Bool  // something was written for this request
 	bodyBytes    atomic.Int64 // of this request, as far as they did not come with its head
 	bodySince    atomic.Int64 // the point in time when the first of them was waited for; 0: not yet
 	writesSince  atomic.Int64 // the point in time when the present Write began; 0: none is under way
@@ -96,7 +93,6 @@ func (c *conn) enter(state http.ConnState) {
 		if c.givenUp.Load() { // too late: another has the place
 			_ = c.Conn.Close()
 		}
-		c.ignoredReset, c.reused = c.ignoresReset(), true
 		c.place.forgetHead()
 		c.expectRequest()
 	}
@@ -106,7 +102,6 @@ func (c *conn) expectRequest() {
 	c.expecting = true
 	c.head = head{}
 	c.wholeRequest.Store(false)
-	c.replyBegun.Store(false)
 	if c.waitsSince.Load() != evicted {
 		c.waitsSince.Store(now())
 	}
@@ -126,7 +121,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if !c.expecting && c.bodySince.Load() == 0 {
 		c.bodySince.Store(now())
 	}
-	n, err := c.readAndNoteSending(p)
+	n, err := c.Conn.Read(p)
 	if err != nil && c.speaksPlainHTTP(err) {
 		c.refused = err
 		return 0, err
@@ -157,26 +152,10 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readAndNoteSending reads. After a request for which awaitDisconnect did not find out whether the
-// client sends more, this read does.
-func (c *conn) readAndNoteSending(p []byte) (int, error) {
-	if !c.ignoredReset {
-		return c.Conn.Read(p)
-	}
-	c.ignoredReset = false
-	c.maySend.Store(false)
-	n, err := c.Conn.Read(p)
-	c.maySend.Store(n > 0)
-	return n, err
-}
-
 // awaitDisconnect waits, while a request is carried out, for more data or for the client to
 // disconnect. A client that has closed only its sending half still wants the reply: net/http would
 // take this for a disconnected client, and cancel the request.
 func (c *conn) awaitDisconnect(p []byte) (int, error) {
-	if c.ignoresReset() {
-		return 0, nil
-	}
 	n, err := c.Conn.Read(p)
 	for n > 0 && err == nil && c.head.atEnd && len(withoutEmptyLines(p[:n])) == 0 { // before the next request
 		n, err = c.Conn.Read(p)
@@ -189,12 +168,6 @@ func (c *conn) awaitDisconnect(p []byte) (int, error) {
 	}
 	return n, err
 }
-
-// ignoresReset reports whether this request goes on after a reset of its connection. To wait for
-// one takes a system call and a goroutine, which must be woken after the reply: about 6 % of the
-// time of a request for one key. Such a request soon ends by its own timeout. The first request of
-// a connection is often its last, and awaitDisconnect then lets Close end at once.
-func (c *conn) ignoresReset() bool { return c.reused && c.head.isForKey }
 
 // readHead checks a piece of a request's head before net/http parses it.
 func (c *conn) readHead(got []byte) error {
@@ -272,13 +245,6 @@ func (c *conn) Write(p []byte) (int, error) {
 	}
 	c.writesSince.Store(now())
 	defer c.writesSince.Store(0)
-	// Only the first piece of a reply is net/http's own: later ones may be any bytes of a value.
-	if !c.replyBegun.Swap(true) && !c.wholeRequest.Load() {
-		if better := explain(p); better != nil {
-			_, err := c.Conn.Write(better)
-			return len(p), err
-		}
-	}
 	return c.Conn.Write(p)
 }
 

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -103,7 +102,12 @@ func TestResetCancelsTheRequest(t *testing.T) {
 	address := serve(t, Options{Handler: h})
 	for _, halfClosed := range []bool{false, true} {
 		c := dial(t, address)
-		c.send(put(3))
+		const request = "PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\nx"
+		h.may <- struct{}{}
+		c.send(request) // the connection is then one that is reused
+		<-h.asked
+		c.reply()
+		c.send(request)
 		<-h.asked
 		if halfClosed {
 			if err := c.CloseWrite(); err != nil {
@@ -115,49 +119,6 @@ func TestResetCancelsTheRequest(t *testing.T) {
 		}
 		c.Close()
 		<-h.ended
-	}
-}
-
-// countedReads counts the reads with which the server waits for a client to disconnect.
-type countedReads struct {
-	net.Conn
-	reads int
-}
-
-func (c *countedReads) Read([]byte) (int, error) {
-	c.reads++
-	return 0, os.ErrDeadlineExceeded
-}
-
-func TestOnlyLaterRequestsForAKeyIgnoreAReset(t *testing.T) {
-	inner := &countedReads{}
-	c := &conn{Conn: inner, server: &Server{}}
-	c.expectRequest()
-	for i, request := range []struct {
-		line        string
-		awaitsReset bool
-	}{
-		{"PUT /v1/kv/a HTTP/1.1", true},
-		{"PUT /v1/kv/a HTTP/1.1", false},
-		{"GET /v1/watch?prefix=/v1/kv/ HTTP/1.1", true},
-		{"GET /v1/kv/a HTTP/1.1", false},
-		{"GET /v1/kv?prefix=a HTTP/1.1", true},
-		{"POST /v1/batch HTTP/1.1", true},
-	} {
-		inner.reads = 0
-		c.head.add([]byte(request.line + "\r\nHost: h\r\n\r\n"))
-		c.enter(http.StateActive)
-		c.wholeRequest.Store(true)
-		c.maySend.Store(true)
-		if n, _ := c.Read(make([]byte, 1)); n != 0 || (inner.reads > 0) != request.awaitsReset {
-			t.Errorf("request %d, %s: %d reads gave %d bytes", i, request.line, inner.reads, n)
-		}
-		if c.enter(http.StateIdle); c.maySend.Load() == request.awaitsReset {
-			t.Errorf("after request %d, Close waits for the client: %v", i, c.maySend.Load())
-		}
-		if _, _ = c.Read(make([]byte, readAhead)); c.maySend.Load() {
-			t.Errorf("after request %d, Close waits for a client that has sent nothing", i)
-		}
 	}
 }
 
@@ -186,21 +147,20 @@ func TestKeyRequestsFollowEachOther(t *testing.T) {
 	c.ended()
 }
 
-func TestCloseCancelsARequestThatIgnoresAReset(t *testing.T) {
+func TestCloseCancelsARequestWithAnUnreadBody(t *testing.T) {
 	h := newWorking()
+	readsNothing := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		h.asked <- r.Method
+		<-r.Context().Done()
+		h.ended <- struct{}{}
+	})
 	l, err := network.Listen(t.Context(), "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Handler: h, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, IdleTimeout: time.Minute})
+	s := New(Options{Handler: readsNothing, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, IdleTimeout: time.Minute})
 	go func() { _ = s.Serve(l) }() // ends with Close
-	const request = "GET /v1/kv/a HTTP/1.1\r\nHost: h\r\n\r\n"
-	c := dial(t, l.Addr().String())
-	h.may <- struct{}{}
-	c.send(request)
-	c.reply()
-	c.send(request)
-	<-h.asked
+	dial(t, l.Addr().String()).send(put(3))
 	<-h.asked
 	if err := s.Close(); err != nil {
 		t.Error(err)

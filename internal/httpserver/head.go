@@ -1,10 +1,6 @@
 package httpserver
 
-import (
-	"bytes"
-
-	"github.com/kvorum/kvorum/client/wire"
-)
+import "bytes"
 
 // maxHeaderLines bounds the lines of a request's head, the first line included. Browsers and
 // proxies together send about 40; Apache accepts 100.
@@ -30,8 +26,6 @@ type head struct {
 	whole  bool // the empty line was seen
 	atEnd  bool // nothing has arrived after that line
 	column int  // bytes of the present line so far, carriage returns left out
-	// the first piece shows that the request is for one key
-	isForKey bool
 	// that net/http has set: one to wait for a request, the second when it has some of it
 	deadlines int
 	carried   bool // the head began in what was read with the request before it
@@ -54,10 +48,6 @@ func (h *head) add(piece []byte) {
 	// When net/http reads on after an empty line, that line stood before the request: it has
 	// skipped it.
 	h.whole, h.atEnd = false, false
-	if h.bytes == 0 && !h.carried {
-		_, target, _ := bytes.Cut(piece, []byte(" "))
-		h.isForKey = bytes.HasPrefix(target, []byte(wire.PathKey))
-	}
 	h.bytes += len(piece)
 	for len(piece) > 0 && h.lines <= maxHeaderLines {
 		end := bytes.IndexByte(piece, '\n')

@@ -35,7 +35,8 @@ func TestHeaderLinesAreBounded(t *testing.T) {
 			if status != test.want {
 				t.Errorf("status %d, want %d: %.200s", status, test.want, body)
 			}
-			if status != http.StatusOK && !strings.Contains(body, `"outcome":"not-applied"`) {
+			isOurs := status != http.StatusOK && name != "too many bytes" // net/http counts the bytes
+			if isOurs && !strings.Contains(body, `"outcome":"not-applied"`) {
 				t.Errorf("the refusal does not tell the outcome: %s", body)
 			}
 		})

@@ -76,21 +76,15 @@ func TestUnwantedBodyIsNotAskedFor(t *testing.T) {
 	}
 }
 
-// TestMalformedRequestGetsProblemBody: replies that net/http itself makes have an outcome and a
-// reason like all others.
-func TestMalformedRequestGetsProblemBody(t *testing.T) {
+// TestOtherProtocolGetsProblemBody: a client that speaks TLS or HTTP/2 is told what to change.
+func TestOtherProtocolGetsProblemBody(t *testing.T) {
 	address := serve(t, Options{Handler: echo})
 	for sent, want := range map[string]struct {
 		status int
 		detail string
 	}{
-		"\x16\x03\x01\x02\x00\x01":                          {400, "http://"},
-		"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n":                  {505, "HTTP/1.1 only"},
-		"GET / HTTP/3.0\r\nHost: h\r\n\r\n":                 {505, "unsupported protocol version"},
-		"GET / HTTP/1.1\r\n\r\n":                            {400, "missing required Host header"},
-		"nonsense\r\n\r\n":                                  {400, "no HTTP/1.1 request"},
-		"GET /v1/kv/100% HTTP/1.1\r\nHost: h\r\n\r\n":       {400, "written %25"},
-		"GET / HTTP/1.1\r\nHost: h\r\nExpect: more\r\n\r\n": {417, "100-continue"},
+		"\x16\x03\x01\x02\x00\x01":         {400, "http://"},
+		"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n": {505, "HTTP/1.1 only"},
 	} {
 		c := dial(t, address)
 		c.send(sent)

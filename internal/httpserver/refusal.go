@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
@@ -59,34 +57,6 @@ func problem(status int, code wire.Code, detail string) []byte {
 	}
 	return fmt.Appendf(nil, "HTTP/1.1 %d %s\r\nDate: %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n%s: %s\r\n%sConnection: close\r\n\r\n%s",
 		status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat), wire.ContentTypeProblem, len(body), wire.HeaderOutcome, p.Outcome, retry, body)
-}
-
-// bareHeaders are in the replies that net/http itself sends to malformed requests. Replies of
-// handlers have more headers.
-const bareHeaders = "\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n"
-
-// explain turns a reply of net/http itself into one with a problem body, which all other errors
-// have. It returns nil for any other text.
-func explain(reply []byte) []byte {
-	const begin = "HTTP/1.1 "
-	if len(reply) < len(begin)+3 || len(reply) > 1000 || string(reply[:len(begin)]) != begin || reply[len(begin)] < '4' {
-		return nil
-	}
-	_, text, bare := strings.Cut(string(reply), bareHeaders)
-	status, err := strconv.Atoi(string(reply[len(begin):][:3]))
-	if err != nil || !bare && status != http.StatusExpectationFailed { // no handler sends that one
-		return nil
-	}
-	detail := strings.TrimPrefix(strings.TrimPrefix(text, fmt.Sprintf("%d %s", status, http.StatusText(status))), ": ")
-	switch {
-	case status == http.StatusExpectationFailed:
-		detail = "the only expectation that is met is 100-continue: leave the header Expect out"
-	case status == http.StatusRequestHeaderFieldsTooLarge:
-		detail = fmt.Sprintf("the headers of the request have more than %d bytes: send less", maxHeaderBytes)
-	case detail == "":
-		detail = "this is no HTTP/1.1 request: look at its first line and its headers. In a path, a percent sign is written %25 and a space %20"
-	}
-	return problem(status, wire.CodeInvalidRequest, detail)
 }
 
 // refuse replies to a request whose head is not read to its end.

@@ -120,7 +120,7 @@ func (s *Server) OnShutdown(f func()) { s.http.RegisterOnShutdown(f) }
 func (s *Server) Close() error {
 	s.linger.stop(time.Unix(1, 0))
 	err := s.http.Close()
-	s.cancel() // not all requests notice that their connection is closed: see conn.ignoresReset
+	s.cancel() // net/http does not notice a closed connection while the request has unread data
 	s.linger.wait()
 	return err
 }

@@ -27,7 +27,6 @@ func (t *transaction) readWithoutLocks(ctx context.Context, participants []*part
 	}
 	for i, p := range participants {
 		p.applied = kv.Applied{Result: first[i].Result, Receipt: first[i].Receipt}
-		t.session = t.session.With(p.applied.Receipt.Shard, p.applied.Receipt.Index)
 	}
 	decision, err := decide(participants)
 	if err != nil {

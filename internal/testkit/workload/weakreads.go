@@ -44,8 +44,8 @@ type Violation struct {
 // CheckWeakReads checks the reads with a weaker consistency than linearizable, which the search for
 // a linearization ignores. A stale read must return the state at the index in its receipt. A
 // bounded read must not return an older state than its bound allows. The order comes from the
-// commit log, the times from the clients' clock; it must have the shards by number. judged is the number of reads
-// checked, which are those with a reply.
+// commit log, the times from the clients' clock; it must have the shards by number. judged is the
+// number of reads checked, which are those with a reply.
 func CheckWeakReads(order []lin.Commit, operations []lin.Operation) (judged int, broken []Violation) {
 	for i := range operations {
 		if canCheck(&operations[i]) {
