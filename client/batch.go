@@ -30,7 +30,7 @@ func (c *Client) Batch(ctx context.Context, operations []wire.BatchOperation, li
 	if e := o.checkForSeveralKeys(name); e != nil {
 		return nil, e
 	}
-	if o.idempotencyKey != "" {
+	if o.idempotencyKey != "" || o.emptyIdempotencyKey {
 		return nil, refuse(name, "", wire.CodeInvalidRequest, "it takes no idempotency key as an option: give one to each operation, or set Config.AutoIdempotency")
 	}
 	given := operations

@@ -16,9 +16,6 @@ import (
 // ten minutes at the earliest.
 func (c *Client) Operation(ctx context.Context, idempotencyKey string) (wire.IdempotencyResult, error) {
 	const name = "look up operation"
-	if idempotencyKey == "" {
-		return wire.IdempotencyResult{}, refuse(name, "", wire.CodeInvalidRequest, "the idempotency key is empty")
-	}
 	if e := checkIdempotencyKey(name, idempotencyKey, idempotencyKey); e != nil {
 		return wire.IdempotencyResult{}, e
 	}

@@ -61,9 +61,6 @@ func checkKey(operation, key string) *Error {
 }
 
 func checkIdempotencyKey(operation, key, idempotencyKey string) *Error {
-	if idempotencyKey == "" { // none
-		return nil
-	}
 	if err := wire.CheckIdempotencyKey(idempotencyKey); err != nil {
 		return refuse(operation, key, wire.CodeInvalidRequest, err.Error())
 	}

@@ -143,7 +143,8 @@ func (w keyWrite) line(o options) wire.BatchOperation {
 	line := wire.BatchOperation{Key: []byte(w.key), Value: w.value, By: w.by, Min: o.min, Max: o.max, TTL: uint64(o.ttl.Milliseconds()), ExpiresAt: o.deadline,
 		IfAbsent: o.condition == ifAbsent, IfPresent: o.condition == ifPresent, IdempotencyKey: o.idempotencyKey}
 	if o.condition == ifRevision {
-		line.IfRevision = o.revision
+		revision := o.revision
+		line.IfRevision = &revision
 	}
 	switch {
 	case len(w.value) > wire.MaxAutoBatchValueBytes, o.ttl%time.Millisecond != 0:
@@ -162,7 +163,7 @@ func (w keyWrite) check(o options) *Error {
 	if e := checkKey(w.operation, w.key); e != nil {
 		return e
 	}
-	if e := checkIdempotencyKey(w.operation, w.key, o.idempotencyKey); e != nil {
+	if e := o.checkIdempotencyKey(w.operation, w.key); e != nil {
 		return e
 	}
 	isDelete := w.method == http.MethodDelete

@@ -16,17 +16,18 @@ import (
 type Option func(*options)
 
 type options struct {
-	condition      condition
-	revision       uint64
-	idempotencyKey string
-	onlyThisCall   bool
-	consistency    wire.Consistency
-	maxStale       time.Duration
-	hasTTL         bool
-	ttl            time.Duration
-	hasDeadline    bool
-	deadline       time.Time
-	min, max       *int64
+	condition           condition
+	revision            uint64
+	idempotencyKey      string
+	emptyIdempotencyKey bool
+	onlyThisCall        bool
+	consistency         wire.Consistency
+	maxStale            time.Duration
+	hasTTL              bool
+	ttl                 time.Duration
+	hasDeadline         bool
+	deadline            time.Time
+	min, max            *int64
 }
 
 type condition uint8
@@ -69,7 +70,9 @@ func IfChanged(revision uint64) Option { return withCondition(ifChanged, revisio
 // under heavy load). A key has 1 to 255 visible ASCII characters, and must be unique to this write.
 // An earlier call may have used it. So if the cluster is busy, full or not reached, the outcome is
 // unknown: see OnlyThisCall.
-func IdempotencyKey(key string) Option { return func(o *options) { o.idempotencyKey = key } }
+func IdempotencyKey(key string) Option {
+	return func(o *options) { o.idempotencyKey, o.emptyIdempotencyKey = key, key == "" }
+}
 
 // OnlyThisCall makes the outcome that of this call, whatever earlier calls with the same
 // idempotency key did. Use it with a new key, or if you keep their outcomes yourself.
@@ -170,6 +173,15 @@ func (o options) checkCondition(operation, key string) *Error {
 		return refuse(operation, key, wire.CodeInvalidRequest, "revision 0 is no revision: for a key that must not be there use IfAbsent")
 	}
 	return nil
+}
+
+// checkIdempotencyKey refuses an invalid idempotency key. An empty idempotency key usually comes
+// from a variable that was not set; if it were ignored, a repeated call would write twice.
+func (o options) checkIdempotencyKey(operation, key string) *Error {
+	if o.idempotencyKey == "" && !o.emptyIdempotencyKey {
+		return nil
+	}
+	return checkIdempotencyKey(operation, key, o.idempotencyKey)
 }
 
 // checkExpiry refuses an expiry that the servers would refuse. 0 is often the rest of a time that

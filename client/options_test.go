@@ -22,19 +22,21 @@ func TestOptionsThatWouldBeIgnoredAreRefused(t *testing.T) {
 		return err
 	}
 	for name, err := range map[string]error{
-		"transaction with a condition": onlyError(c.Transact(ctx, transaction, IfRevision(7))),
-		"transaction with a TTL":       onlyError(c.Transact(ctx, transaction, TTL(time.Minute))),
-		"batch with a bound":           onlyError(c.Batch(ctx, puts, Min(0))),
-		"batch with one key for all":   onlyError(c.Batch(ctx, puts, IdempotencyKey("a"))),
-		"update if absent":             onlyError(c.Update(ctx, "k", nil, IfAbsent())),
-		"create at a revision":         onlyError(c.Create(ctx, "k", nil, IfRevision(7))),
-		"two revisions":                onlyError(c.CompareAndSet(ctx, "k", nil, 7, IfRevision(8))),
-		"get with two conditions":      onlyError(c.Get(ctx, "k", IfRevision(7), IfChanged(7))),
-		"get with a TTL":               onlyError(c.Get(ctx, "k", TTL(time.Minute))),
-		"expiry with a TTL":            onlyError(c.SetExpiry(ctx, "k", 0, TTL(time.Minute))),
-		"deadline with another":        onlyError(c.SetDeadline(ctx, "k", time.Now(), ExpiresAt(time.Now()))),
-		"watch of key and prefix":      watch(WatchOptions{Key: "k", Prefix: "p"}),
-		"watch of prefix and all":      watch(WatchOptions{Prefix: "p", AllKeys: true}),
+		"transaction with a condition":              onlyError(c.Transact(ctx, transaction, IfRevision(7))),
+		"transaction with a TTL":                    onlyError(c.Transact(ctx, transaction, TTL(time.Minute))),
+		"batch with a bound":                        onlyError(c.Batch(ctx, puts, Min(0))),
+		"batch with one key for all":                onlyError(c.Batch(ctx, puts, IdempotencyKey("a"))),
+		"put with an empty idempotency key":         onlyError(c.Put(ctx, "k", nil, IdempotencyKey(""))),
+		"transaction with an empty idempotency key": onlyError(c.Transact(ctx, transaction, IdempotencyKey(""))),
+		"update if absent":                          onlyError(c.Update(ctx, "k", nil, IfAbsent())),
+		"create at a revision":                      onlyError(c.Create(ctx, "k", nil, IfRevision(7))),
+		"two revisions":                             onlyError(c.CompareAndSet(ctx, "k", nil, 7, IfRevision(8))),
+		"get with two conditions":                   onlyError(c.Get(ctx, "k", IfRevision(7), IfChanged(7))),
+		"get with a TTL":                            onlyError(c.Get(ctx, "k", TTL(time.Minute))),
+		"expiry with a TTL":                         onlyError(c.SetExpiry(ctx, "k", 0, TTL(time.Minute))),
+		"deadline with another":                     onlyError(c.SetDeadline(ctx, "k", time.Now(), ExpiresAt(time.Now()))),
+		"watch of key and prefix":                   watch(WatchOptions{Key: "k", Prefix: "p"}),
+		"watch of prefix and all":                   watch(WatchOptions{Prefix: "p", AllKeys: true}),
 	} {
 		if e, ok := err.(*Error); !ok || e.Code != wire.CodeInvalidRequest || e.Outcome != wire.NotApplied {
 			t.Errorf("%s: %v", name, err)

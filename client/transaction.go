@@ -25,7 +25,7 @@ const transactionOperation = "transaction"
 func (c *Client) Transact(ctx context.Context, transaction wire.TransactionRequest, list ...Option) (wire.TransactionReply, error) {
 	const name = transactionOperation
 	o := c.optionsOf(list)
-	if e := checkIdempotencyKey(name, "", o.idempotencyKey); e != nil {
+	if e := o.checkIdempotencyKey(name, ""); e != nil {
 		return wire.TransactionReply{}, e
 	}
 	if e := o.checkForSeveralKeys(name); e != nil {

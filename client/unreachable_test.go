@@ -103,8 +103,8 @@ func TestRestartingNodeIsRetried(t *testing.T) {
 func TestErrorNamesTheIdempotencyKey(t *testing.T) {
 	hangUp := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 	c, s := serve(t, func(config *Config) { config.AutoIdempotency, config.Retry.MaxAttempts = true, 2 }, hangUp)
-	for _, given := range []string{"", "mine"} {
-		_, err := c.Delete(t.Context(), "k", IdempotencyKey(given))
+	for given, options := range map[string][]Option{"": nil, "mine": {IdempotencyKey("mine")}} {
+		_, err := c.Delete(t.Context(), "k", options...)
 		var failure *Error
 		requests := s.requests()
 		sent := requests[len(requests)-1].header.Get(wire.HeaderIdempotencyKey)

@@ -38,6 +38,34 @@ func clientKeys(t clientTest) {
 	kv.want(`expire "~a", {"ttlMs":1000}`, "null")
 }
 
+// clientMissingChecks passes the result of a failed lookup to each argument that adds a check.
+func clientMissingChecks(t clientTest) {
+	kv := t.connect()
+	revision := kv.want(`put "~a", "1", {"ifAbsent":true,"ifRevision":"undefined"}`, "%")
+	kv.want(`put "~a", "2", {"ifAbsent":true,"ifRevision":"undefined"}`, "!ConditionFailed *")
+	for _, missing := range []string{`"undefined"`, "null"} {
+		for _, call := range []string{
+			`put "~a", "2", {"ifRevision":?}`,
+			`put "~a", "2", {"ifPresent":true,"ifRevision":?}`,
+			`put "~a", "2", {"idempotencyKey":?}`,
+			`delete "~a", {"ifRevision":?}`,
+			`expire "~a", {"ttlMs":1000,"ifRevision":?}`,
+			`increment "~a", {"min":?}`,
+			`increment "~a", {"max":?}`,
+			`transact {"then":[{"op":"increment","key":"~a","min":?}]}`,
+			`transact {"then":[{"op":"delete","key":"~a"}],"idempotencyKey":?}`,
+		} {
+			kv.want(strings.Replace(call, "?", missing, 1), "!*give it a value, or leave it out*")
+		}
+		kv.want(`transact {"compare":`+missing+`,"then":[{"op":"delete","key":"~a"}]}`, "!TypeError *")
+		kv.want(`transact {"compare":[{"key":"~a","revision":`+missing+`}],"then":[{"op":"delete","key":"~a"}]}`, "!*")
+	}
+	kv.want(`put "~a", "2", {"idempotencyKey":""}`, "!*give it a value, or leave it out*")
+	kv.want(`put "~a", "2", {"ifRevision":0}`, "!*")
+	kv.want(`list null`, "!TypeError *")
+	kv.want(`get "~a"`, "~a=1@"+revision)
+}
+
 func clientBytes(t clientTest) {
 	kv := t.connect()
 	var everyByte []byte

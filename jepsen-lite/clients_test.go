@@ -40,7 +40,7 @@ func TestClients(t *testing.T) {
 	examples.Go(func() { t.Run("examples", func(t *testing.T) { installedExamplesRun(t, c) }) })
 	runClientTests(t, c, drivers, map[string]func(clientTest){
 		"keys": clientKeys, "bytes": clientBytes, "numbers": clientNumbers, "listings": clientListings,
-		"transactions": clientTransactions, "refusals": clientRefusals, "watch": clientWatch,
+		"missing-checks": clientMissingChecks, "transactions": clientTransactions, "refusals": clientRefusals, "watch": clientWatch,
 		"lock": clientLock, "lost-replies": clientLostReplies, "cut-listing": clientCutListing,
 	})
 	// These have timeouts of a few seconds, so they do not compete with the others for the CPU.

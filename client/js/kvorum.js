@@ -68,6 +68,7 @@ export class Client {
   async transact(transaction) {
     checkOptions(transaction, '{ then: [operation] }')
     const { compare = [], then = [], else: otherwise = [], ...options } = transaction
+    for (const part of [transaction, ...then, ...otherwise]) refuseMissingChecks(part)
     const request = {
       ...writeRequest('POST', '/v1/txn', options),
       body: stringifyTransaction({ compare, then, else: otherwise }),
@@ -200,6 +201,26 @@ function checkOptions(options, example) {
   if (Object.prototype.toString.call(options) !== '[object Object]') {
     throw new TypeError(`give options as an object, as in ${example}`)
   }
+}
+
+/**
+ * These options add a check. An undefined value usually comes from a failed lookup, as in
+ * item?.revision, and ignoring it would silently remove the check.
+ * @param {Fields} options
+ */
+function refuseMissingChecks(options) {
+  for (const name of ['compare', 'ifRevision', 'min', 'max', 'idempotencyKey']) {
+    if (!(name in options) || !isMissing(options[name])) continue
+    if (name === 'ifRevision' && options.ifAbsent) continue
+    const advice = name === 'ifRevision' ? '; use ifAbsent for a key that must not exist' : ''
+    const value = JSON.stringify(options[name])
+    throw new TypeError(`${name} is ${value}: give it a value, or leave it out${advice}`)
+  }
+}
+
+/** @param {any} value */
+function isMissing(value) {
+  return [undefined, null, false, ''].includes(value)
 }
 
 /** @param {Fields} unknown */
@@ -858,12 +879,13 @@ function revisionOf(reply) {
 
 /** @type {(method: string, path: string, options: Fields) => ApiRequest} */
 function writeRequest(method, path, options) {
+  refuseMissingChecks(options)
   const { ifAbsent, ifPresent, ifRevision, ttlMs, idempotencyKey, signal, ...query } = options
   /** @type {Fields} */
   const headers = {}
   if (ifAbsent) headers['If-None-Match'] = '*'
   if (ifPresent) headers['If-Match'] = '*'
-  if (ifRevision !== undefined) headers['If-Match'] = `"${formatValue(ifRevision)}"`
+  if (!isMissing(ifRevision)) headers['If-Match'] = `"${formatValue(ifRevision)}"`
   if (ttlMs !== undefined) query.ttl = `${formatValue(ttlMs)}ms`
   return { method, path, query, headers, write: true, idempotencyKey, signal }
 }

@@ -72,6 +72,10 @@ export interface Expiry {
 }
 
 export interface IfRevision {
+  /**
+   * An undefined value throws a TypeError, unless `ifAbsent` is true. To compare and set a key that
+   * may be absent, pass `{ ifAbsent: !item, ifRevision: item?.revision }`.
+   */
   ifRevision?: number
 }
 

@@ -51,7 +51,7 @@ func (l *Lease) renew(ctx context.Context, keys []string) (lost []string, err er
 			owned.renewals++
 			owned.unknown = true
 		}
-		operations[i] = wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: l.milliseconds(), IfRevision: owned.revision,
+		operations[i] = wire.BatchOperation{Op: "expiry", Key: []byte(key), TTL: l.milliseconds(), IfRevision: &owned.revision,
 			IdempotencyKey: owned.idempotencyKey, IdempotencyNumber: owned.renewals}
 	}
 	results, err := l.client.Batch(ctx, operations, client.OnlyThisCall())

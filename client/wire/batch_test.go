@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"encoding/json"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -49,13 +50,14 @@ func TestBatchOperationRefusesWhatCouldBeMeantOtherwise(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	for _, o := range []BatchOperation{{Op: "put", Key: []byte("k"), Value: []byte{}}, {Op: "delete", Key: []byte{0xff}, IfRevision: 7}} {
+	revision := uint64(7)
+	for _, o := range []BatchOperation{{Op: "put", Key: []byte("k"), Value: []byte{}}, {Op: "delete", Key: []byte{0xff}, IfRevision: &revision}} {
 		raw, err := json.Marshal(o)
 		var back BatchOperation
 		if err == nil {
 			err = json.Unmarshal(raw, &back)
 		}
-		if err != nil || back.Op != o.Op || string(back.Key) != string(o.Key) || back.IfRevision != o.IfRevision {
+		if err != nil || back.Op != o.Op || string(back.Key) != string(o.Key) || !reflect.DeepEqual(back.IfRevision, o.IfRevision) {
 			t.Errorf("%+v: %s gave %+v, %v", o, raw, back, err)
 		}
 	}
@@ -124,7 +126,7 @@ func FuzzBatchOperation(f *testing.F) {
 		if err == nil {
 			err = json.Unmarshal(raw, &back)
 		}
-		if err != nil || !bytes.Equal(back.Key, o.Key) || !bytes.Equal(back.Value, o.Value) || back.Op != o.Op || back.IfRevision != o.IfRevision {
+		if err != nil || !bytes.Equal(back.Key, o.Key) || !bytes.Equal(back.Value, o.Value) || back.Op != o.Op || !reflect.DeepEqual(back.IfRevision, o.IfRevision) {
 			t.Fatalf("%s: %+v was written as %s and read as %+v (%v)", line, o, raw, back, err)
 		}
 	})

@@ -26,7 +26,10 @@ func ParseUsualOperation(line []byte) (o BatchOperation, ok bool) {
 	o.Key, _ = l.bytes(`,"key`)
 	o.Value, _ = l.bytes(`,"value`)
 	o.IfAbsent, o.IfPresent = l.skip(`,"if_absent":true`), l.skip(`,"if_present":true`)
-	o.IfRevision = l.positive(`,"if_revision":`, math.MaxUint64)
+	if revision := l.positive(`,"if_revision":`, math.MaxUint64); revision != 0 {
+		o.IfRevision = new(uint64) // allocated only for lines that have the field
+		*o.IfRevision = revision
+	}
 	if o.Op == "put" {
 		o.TTL = l.positive(`,"ttl_ms":`, uint64(MaxTTL/time.Millisecond))
 		if o.TTL == 0 {

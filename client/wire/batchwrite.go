@@ -21,7 +21,9 @@ func (o *BatchOperation) AppendLine(line []byte) []byte {
 	}
 	line = appendIf(line, `,"if_absent":true`, o.IfAbsent)
 	line = appendIf(line, `,"if_present":true`, o.IfPresent)
-	line = appendUnlessZero(line, `,"if_revision":`, o.IfRevision)
+	if o.IfRevision != nil {
+		line = strconv.AppendUint(append(line, `,"if_revision":`...), *o.IfRevision, 10)
+	}
 	line = appendUnlessZero(line, `,"ttl_ms":`, o.TTL)
 	line = appendDeadline(line, o.ExpiresAt)
 	if o.sendsBy() {

@@ -40,12 +40,14 @@ type End struct {
 // BatchOperation is one line of POST /v1/batch. Op is put, get, delete, increment, expiry or
 // restore.
 type BatchOperation struct {
-	Op         string
-	Key        []byte
-	Value      []byte
-	IfAbsent   bool   // If-None-Match: *
-	IfPresent  bool   // If-Match: *
-	IfRevision uint64 // If-Match: "rev", 0 = none
+	Op        string
+	Key       []byte
+	Value     []byte
+	IfAbsent  bool // If-None-Match: *
+	IfPresent bool // If-Match: *
+	// IfRevision, unless nil, is the revision that the key must have. Nodes refuse 0, which no key
+	// has, so the revision of a failed read cannot make a write unconditional.
+	IfRevision *uint64
 	// TTL is how long the key lives, in ms; 0: until it is deleted. Not for get and delete.
 	TTL uint64
 	// ExpiresAt, unless zero, is a deadline in place of a TTL. See CheckDeadline.

@@ -128,9 +128,7 @@ func (o BatchOperation) MarshalJSON() ([]byte, error) {
 	if o.IdempotencyKey != "" {
 		j.IdempotencyKey = &o.IdempotencyKey
 	}
-	if o.IfRevision != 0 {
-		j.IfRevision = &o.IfRevision
-	}
+	j.IfRevision = o.IfRevision
 	if o.TTL != 0 {
 		j.TTL = &o.TTL
 	}
@@ -176,9 +174,7 @@ func (o *BatchOperation) UnmarshalJSON(b []byte) error {
 	if j.IdempotencyKey != nil {
 		o.IdempotencyKey = *j.IdempotencyKey
 	}
-	if j.IfRevision != nil {
-		o.IfRevision = *j.IfRevision
-	}
+	o.IfRevision = j.IfRevision
 	if j.Number != nil {
 		o.IdempotencyNumber = *j.Number
 	}

@@ -128,8 +128,8 @@ func (s *fakeStore) single(w http.ResponseWriter, r *http.Request, key string) {
 	}
 	ttl, _ := time.ParseDuration(r.URL.Query().Get("ttl"))
 	operation.TTL = uint64(ttl.Milliseconds())
-	if tag := strings.Trim(r.Header.Get("If-Match"), `"`); tag != "*" {
-		operation.IfRevision, _ = strconv.ParseUint(tag, 10, 64)
+	if revision, err := strconv.ParseUint(strings.Trim(r.Header.Get("If-Match"), `"`), 10, 64); err == nil {
+		operation.IfRevision = &revision
 	}
 	result := s.execute(operation)
 	if result.Problem != nil {
@@ -213,7 +213,7 @@ func (s *fakeStore) execute(o wire.BatchOperation) (result wire.BatchResult) {
 	key := string(o.Key)
 	_, present := s.values[key]
 	switch {
-	case o.IfAbsent && present, o.IfPresent && !present, o.IfRevision != 0 && s.revision[key] != o.IfRevision:
+	case o.IfAbsent && present, o.IfPresent && !present, o.IfRevision != nil && s.revision[key] != *o.IfRevision:
 		return fail(wire.CodePreconditionFailed)
 	case o.Op == "delete" && !present:
 		return fail(wire.CodeNotFound)

@@ -152,8 +152,10 @@ func batchCondition(op wire.BatchOperation, req *kv.Request) error {
 	}
 	set(op.IfAbsent, store.IfAbsent)
 	set(op.IfPresent, store.IfPresent)
-	set(op.IfRevision != 0, store.IfRevision)
-	req.Revision = store.Revision(op.IfRevision)
+	set(op.IfRevision != nil, store.IfRevision)
+	if op.IfRevision != nil {
+		req.Revision = store.Revision(*op.IfRevision)
+	}
 	switch {
 	case given > 1:
 		return wire.Invalid("if_absent, if_present and if_revision exclude each other: give one")

@@ -163,7 +163,7 @@ func TestBatchAnswersEachOperation(t *testing.T) {
 			{Op: "delete", Key: a},
 			{Op: "get", Key: a},
 			{Op: "delete", Key: a},
-			{Op: "put", Key: b, Value: []byte("3"), IfRevision: 1 << 60},
+			{Op: "put", Key: b, Value: []byte("3"), IfRevision: new(uint64(1 << 60))},
 			{Op: "put", Key: b, Value: []byte("3"), IdempotencyKey: fmt.Sprintf("batch/%d", i)},
 			{Op: "put", Key: b, Value: []byte("3"), IdempotencyKey: fmt.Sprintf("batch/%d", i)},
 			{Op: "put", Key: b, Value: []byte("4"), IdempotencyKey: fmt.Sprintf("batch/%d", i)},

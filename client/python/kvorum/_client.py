@@ -8,9 +8,11 @@ from datetime import datetime
 import httpx
 
 from ._data import (
+    OMITTED,
     Data,
     Item,
     Json,
+    if_given,
     key_path,
     milliseconds,
     read_item,
@@ -74,19 +76,21 @@ class Client:
         expires_at: datetime | None = None,
         if_absent: bool = False,
         if_present: bool = False,
-        if_revision: int | None = None,
-        idempotency_key: str | None = None,
+        if_revision: int | None = OMITTED,
+        idempotency_key: str = OMITTED,
     ) -> int:
         """Store a value and return its revision. A condition may raise ConditionFailed.
 
         Without `ttl` or `expires_at` the key does not expire, even if it did before.
+        To compare and set a key that may be absent, pass both
+        `if_absent=item is None` and `if_revision=item and item.revision`.
         """
         query, headers = _expiry(ttl, expires_at), _condition(if_revision, if_absent, if_present)
         request = Request("PUT", key_path(key), query, headers, to_bytes(value))
         return self._transport.call(request.as_write(idempotency_key), read_revision)
 
     def delete(
-        self, key: Data, *, if_revision: int | None = None, idempotency_key: str | None = None
+        self, key: Data, *, if_revision: int = OMITTED, idempotency_key: str = OMITTED
     ) -> bool:
         """Delete a key and say whether it was there. A condition may raise ConditionFailed."""
         request = Request("DELETE", key_path(key), headers=_condition(if_revision))
@@ -98,8 +102,8 @@ class Client:
         *,
         ttl: float | None = None,
         expires_at: datetime | None = None,
-        if_revision: int | None = None,
-        idempotency_key: str | None = None,
+        if_revision: int = OMITTED,
+        idempotency_key: str = OMITTED,
     ) -> int | None:
         """Set when a key expires: by default never. Return its new revision, or None if absent."""
         query = _expiry(ttl, expires_at) or {"ttl": "none"}
@@ -111,18 +115,19 @@ class Client:
         key: Data,
         by: int = 1,
         *,
-        min: int | None = None,
-        max: int | None = None,
+        min: int = OMITTED,
+        max: int = OMITTED,
         ttl: float | None = None,
         expires_at: datetime | None = None,
-        idempotency_key: str | None = None,
+        idempotency_key: str = OMITTED,
     ) -> int:
         """Add to a signed 64-bit counter and return the sum.
 
         An absent key counts from 0, and only then gets the expiry. A sum below `min` or above
         `max` raises NotApplied with the code "number-out-of-range".
         """
-        query = {"by": by, "min": min, "max": max, **_expiry(ttl, expires_at)}
+        bounds = {"min": if_given("min", min), "max": if_given("max", max)}
+        query = {"by": if_given("by", by), **bounds, **_expiry(ttl, expires_at)}
         request = Request("POST", key_path(key) + "/increment", query).as_write(idempotency_key)
         return self._transport.call(request, lambda response: int(response.read()))
 
@@ -132,7 +137,7 @@ class Client:
         compare: Sequence[Compare] = (),
         then: Sequence[Operation] = (),
         otherwise: Sequence[Operation] = (),
-        idempotency_key: str | None = None,
+        idempotency_key: str = OMITTED,
     ) -> TransactionResult:
         """Execute `then` if all comparisons hold, else `otherwise`, as one atomic step.
 
@@ -159,7 +164,7 @@ class Client:
         are in memory at a time. A `snapshot` shows one moment: it is one page, and raises
         NotApplied if that would have more than 100,000 keys.
         """
-        keys: Query = {"prefix": prefix, "start": start, "end": end, "delimiter": delimiter}
+        keys: Query = {**_range(prefix, start, end), "delimiter": delimiter}
         query: Query = {**keys, "reverse": reverse, "keys_only": keys_only, "snapshot": snapshot}
         return scan(self._transport, query, limit, page_size)
 
@@ -167,7 +172,7 @@ class Client:
         self, prefix: Data = "", *, start: Data = "", end: Data = "", snapshot: bool = False
     ) -> int:
         """Count the keys that `list` would yield, without fetching them."""
-        query: Query = {"prefix": prefix, "start": start, "end": end, "snapshot": snapshot}
+        query: Query = {**_range(prefix, start, end), "snapshot": snapshot}
         _, last_line = fetch_page(self._transport, {**query, "count": True})
         return int(last_line["count"])
 
@@ -215,7 +220,14 @@ def _expiry(ttl: float | None, expires_at: datetime | None) -> Json:
     return query if expires_at is None else {**query, "expires_at": timestamp(expires_at)}
 
 
+def _range(prefix: Data, start: Data, end: Data) -> Query:
+    # to_bytes refuses None, which would otherwise select all keys.
+    return {"prefix": to_bytes(prefix), "start": to_bytes(start), "end": to_bytes(end)}
+
+
 def _condition(revision: int | None, absent: bool = False, present: bool = False) -> dict[str, str]:
+    if revision is not None or not absent:
+        revision = if_given("if_revision", revision, "; use if_absent for a key that must not exist")
     headers = {"If-None-Match": "*"} if absent else {}
     if present or revision is not None:
         headers["If-Match"] = "*" if revision is None else f'"{revision}"'

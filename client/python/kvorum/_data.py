@@ -6,13 +6,31 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import quote
 
 import httpx
 
 Data = str | bytes
 Json = dict[str, Any]
+V = TypeVar("V")
+
+
+class _Omitted:
+    def __repr__(self) -> str:
+        return "OMITTED"
+
+
+# The default of arguments that add a check. None cannot be the default, because None is also what
+# a failed lookup returns, and passing that would silently remove the check.
+OMITTED: Any = _Omitted()
+
+
+def if_given(name: str, value: V, advice: str = "") -> V | None:
+    """Return an argument, or None if it was omitted. Raise ValueError if it is None or ""."""
+    if value is None or value == "":
+        raise ValueError(f"{name} is {value!r}: give it a value, or leave it out{advice}")
+    return None if value is OMITTED else value
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,18 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import datetime
 from typing import ClassVar
 
-from ._data import Data, Item, Json, encode_field, milliseconds, parse_item, read_json, timestamp
+from ._data import (
+    OMITTED,
+    Data,
+    Item,
+    Json,
+    encode_field,
+    if_given,
+    milliseconds,
+    parse_item,
+    read_json,
+    timestamp,
+)
 from ._transport import Request, Transport
 
 
@@ -69,8 +80,8 @@ class Increment(_Expiring):
     _op = "increment"
     by: int = 1
     _: KW_ONLY
-    min: int | None = None
-    max: int | None = None
+    min: int = OMITTED
+    max: int = OMITTED
 
 
 @dataclass(frozen=True)
@@ -90,7 +101,7 @@ def transact(
     compare: Sequence[Compare],
     then: Sequence[Operation],
     otherwise: Sequence[Operation] = (),
-    idempotency_key: str | None = None,
+    idempotency_key: str = OMITTED,
     timeout: float | None = None,
 ) -> TransactionResult:
     then, otherwise = list(then), list(otherwise)  # a generator can be read only once
@@ -104,7 +115,7 @@ def transact(
         "/v1/txn",
         body=json.dumps(lists, ensure_ascii=False).encode(),
         write=any(step["op"] != "get" for step in lists["then"] + lists["else"]),
-        idempotency_key=idempotency_key,
+        idempotency_key=if_given("idempotency_key", idempotency_key),
         timeout=timeout,
     )
     reply = transport.call(request, read_json)
@@ -120,6 +131,8 @@ def transact(
 def _encode(step: Compare | Operation) -> Json:
     fields: Json = {"op": step._op} if isinstance(step, Operation) else {}
     for name, value in vars(step).items():
+        if name in ("by", "min", "max"):
+            value = if_given(name, value)
         if value is None:
             continue
         if name in ("key", "value"):

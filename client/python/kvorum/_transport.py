@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 
 import httpx
 
-from ._data import Data
+from ._data import Data, if_given
 from ._errors import ConditionFailed, KvorumError, NotApplied, UnknownOutcome
 
 T = TypeVar("T")
@@ -44,8 +44,9 @@ class Request:
     stream: bool = False  # the body has no end
     stop: threading.Event | None = None  # once it is set, there is no further attempt
 
-    def as_write(self, idempotency_key: str | None) -> "Request":
-        return replace(self, write=True, idempotency_key=idempotency_key)
+    def as_write(self, idempotency_key: str) -> "Request":
+        own = if_given("idempotency_key", idempotency_key)
+        return replace(self, write=True, idempotency_key=own)
 
     def target(self) -> str:
         given = {k: v for k, v in self.query.items() if v is not None and v is not False}

@@ -82,13 +82,16 @@ func batchLine(o *lin.Operation) wire.BatchOperation {
 	case lin.Get:
 		line.Op, line.Value = "get", nil
 	case lin.Delete:
-		line.Op, line.Value, line.IfRevision = "delete", nil, o.Input.Revision
+		line.Op, line.Value = "delete", nil
+		if o.Input.Revision != 0 {
+			line.IfRevision = new(o.Input.Revision)
+		}
 	case lin.Create:
 		line.IfAbsent = true
 	case lin.Update:
 		line.IfPresent = true
 	case lin.CAS:
-		line.IfRevision = o.Input.Revision
+		line.IfRevision = new(o.Input.Revision)
 	}
 	return line
 }

@@ -18,8 +18,8 @@ func TestBatchLineOfEachOperation(t *testing.T) {
 		lin.Put:    {Op: "put", Value: []byte("v"), IdempotencyKey: "i"},
 		lin.Create: {Op: "put", Value: []byte("v"), IdempotencyKey: "i", IfAbsent: true},
 		lin.Update: {Op: "put", Value: []byte("v"), IdempotencyKey: "i", IfPresent: true},
-		lin.CAS:    {Op: "put", Value: []byte("v"), IdempotencyKey: "i", IfRevision: 7},
-		lin.Delete: {Op: "delete", IdempotencyKey: "i", IfRevision: 7},
+		lin.CAS:    {Op: "put", Value: []byte("v"), IdempotencyKey: "i", IfRevision: new(uint64(7))},
+		lin.Delete: {Op: "delete", IdempotencyKey: "i", IfRevision: new(uint64(7))},
 	}
 	for kind, want := range tests {
 		o := &lin.Operation{Kind: kind, Key: "k"}

@@ -24,10 +24,7 @@ func (w *worker) do(ctx context.Context, o *lin.Operation) (client.Receipt, erro
 		}
 		return client.Receipt{}, w.list(ctx, o)
 	}
-	var list []client.Option
-	if o.Input.IdempotencyKey != "" {
-		list = append(list, client.IdempotencyKey(o.Input.IdempotencyKey), client.OnlyThisCall())
-	}
+	list := underIdempotencyKey(o.Input.IdempotencyKey)
 	if o.Kind == lin.Delete && o.Input.Revision != 0 {
 		list = append(list, client.IfRevision(o.Input.Revision))
 	}

@@ -53,7 +53,7 @@ func (p *application) incrementInBatch(key, idempotencyKey string) (sum []byte, 
 
 // incrementAlone returns no sum if that is not known.
 func (p *application) incrementAlone(key, idempotencyKey string) (sum []byte, outcome wire.Outcome) {
-	n, _, err := p.client.Increment(context.Background(), key, 1, client.IdempotencyKey(idempotencyKey), client.OnlyThisCall())
+	n, _, err := p.client.Increment(context.Background(), key, 1, underIdempotencyKey(idempotencyKey)...)
 	p.check(err)
 	if err != nil {
 		return nil, client.OutcomeOf(err)

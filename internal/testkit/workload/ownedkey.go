@@ -159,7 +159,7 @@ func (k *ownedKey) shows(promise Promise, item *client.Item, from int, hasExpiry
 // expect returns the version that a write makes which was called at a time, or why it is refused.
 func (k *ownedKey) expect(o wire.BatchOperation, called time.Time) (next version, refusal wire.Code) {
 	old := k.now()
-	if o.IfAbsent && old.isPresent() || o.IfPresent && !old.isPresent() || o.IfRevision != 0 && (!old.isPresent() || old.revision != o.IfRevision) {
+	if o.IfAbsent && old.isPresent() || o.IfPresent && !old.isPresent() || o.IfRevision != nil && (!old.isPresent() || old.revision != *o.IfRevision) {
 		return next, wire.CodePreconditionFailed
 	}
 	next = version{kind: wire.EventPut, value: o.Value, earliest: called, expiry: expiry{time.Duration(o.TTL) * time.Millisecond, called, o.ExpiresAt}}

@@ -183,7 +183,7 @@ func (o *owner) drawCall(k *ownedKey, mayRead bool) wire.BatchOperation {
 	case 1:
 		op.IfPresent = true
 	case 2, 3:
-		op.IfRevision = o.drawRevision(k)
+		op.IfRevision = new(o.drawRevision(k))
 	}
 	op.IdempotencyKey = o.drawIdempotencyKey()
 	return op

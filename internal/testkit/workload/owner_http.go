@@ -72,7 +72,7 @@ func (o *owner) writeByHTTP() {
 		op.Op, request = "expiry", httpRequest{method: "POST", target: request.target + "/expiry?ttl=none"}
 	}
 	if o.random.IntN(3) > 0 {
-		request.header, op.IfRevision = []string{"If-Match", tagOf(revision)}, revision
+		request.header, op.IfRevision = []string{"If-Match", tagOf(revision)}, &revision
 	} else {
 		request.header, op.IfAbsent = []string{"If-None-Match", "*"}, true
 	}

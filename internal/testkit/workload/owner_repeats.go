@@ -75,8 +75,8 @@ func (o *owner) drawVariant(op wire.BatchOperation) wire.BatchOperation {
 		op.ExpiresAt = op.ExpiresAt.Add(time.Second)
 	case draw == 1 && op.Op != "delete":
 		op.TTL += 1000
-	case op.IfRevision > 0:
-		op.IfRevision = unusedRevision - 1
+	case op.IfRevision != nil:
+		op.IfRevision = new(uint64(unusedRevision - 1))
 	default:
 		op.IfAbsent, op.IfPresent = false, !op.IfPresent
 	}

@@ -137,15 +137,23 @@ func call(c *client.Client, o wire.BatchOperation) result {
 	return r
 }
 
+// underIdempotencyKey returns the options of a write with this idempotency key; "" means none.
+func underIdempotencyKey(idempotencyKey string) []client.Option {
+	if idempotencyKey == "" {
+		return nil
+	}
+	return []client.Option{client.IdempotencyKey(idempotencyKey), client.OnlyThisCall()}
+}
+
 func optionsOf(o wire.BatchOperation) []client.Option {
-	options := []client.Option{client.IdempotencyKey(o.IdempotencyKey), client.OnlyThisCall()}
+	options := underIdempotencyKey(o.IdempotencyKey)
 	switch {
 	case o.IfAbsent:
 		options = append(options, client.IfAbsent())
 	case o.IfPresent:
 		options = append(options, client.IfPresent())
-	case o.IfRevision > 0:
-		options = append(options, client.IfRevision(o.IfRevision))
+	case o.IfRevision != nil:
+		options = append(options, client.IfRevision(*o.IfRevision))
 	}
 	switch {
 	case o.Op == "expiry": // it takes these as arguments

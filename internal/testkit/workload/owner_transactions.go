@@ -58,7 +58,7 @@ func (t *sentTransaction) send(c *client.Client) judgment {
 }
 
 func (t *sentTransaction) attempt(c *client.Client, request wire.TransactionRequest) (wire.TransactionReply, error) {
-	return c.Transact(context.Background(), request, client.IdempotencyKey(t.idempotencyKey), client.OnlyThisCall())
+	return c.Transact(context.Background(), request, underIdempotencyKey(t.idempotencyKey)...)
 }
 
 func (t *sentTransaction) key(name []byte) *ownedKey { return t.keys[string(name)] }

@@ -68,8 +68,17 @@ async function execute({ id, target, method, args }) {
   return show(items)
 }
 
+// JSON has no undefined, and a reviver that returns it would delete the field.
+function setUndefined(object) {
+  for (const [name, value] of Object.entries(object)) {
+    if (value === 'undefined') object[name] = undefined
+    else if (Array.isArray(value) || value?.constructor === Object) setUndefined(value)
+  }
+  return object
+}
+
 export function answer(line) {
-  return execute(JSON.parse(line, decode)).catch(error => {
+  return execute(setUndefined(JSON.parse(line, decode))).catch(error => {
     const field = error.idempotencyKey ?? error.revision
     return `!${error.name} ${error.message}${field === undefined ? '' : ` #${field}`}`
   })

@@ -23,6 +23,8 @@ OPERATIONS = {
 
 def decode(value):
     match value:
+        case "undefined":
+            return None
         case str() if re.fullmatch(r"-?\d+n", value):
             return int(value[:-1])
         case str() if value.startswith("0x"):
@@ -36,7 +38,7 @@ def decode(value):
 
 def option(name, value):
     match name:
-        case "compare":
+        case "compare" if value is not None:
             value = [kvorum.Compare(**fields) for fields in value]
         case "then" | "else":
             value = [OPERATIONS[fields.pop("op")](**fields) for fields in value]
