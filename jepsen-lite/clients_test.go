@@ -38,6 +38,15 @@ func TestClients(t *testing.T) {
 	check(t, c.goClient.PrepareRestore(t.Context(), wire.MaxBaseRevision)) // for the largest revisions
 	var examples sync.WaitGroup
 	examples.Go(func() { t.Run("examples", func(t *testing.T) { installedExamplesRun(t, c) }) })
+	examples.Go(func() {
+		t.Run("python-fork", func(t *testing.T) {
+			program := c.command(t, c.Token(), debianPython, "-B", "testdata/clients/fork.py")
+			program.Env = append(program.Env, "PYTHONPATH=../client/python")
+			if output, err := program.CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, output)
+			}
+		})
+	})
 	runClientTests(t, c, drivers, map[string]func(clientTest){
 		"keys": clientKeys, "bytes": clientBytes, "numbers": clientNumbers, "listings": clientListings,
 		"missing-checks": clientMissingChecks, "transactions": clientTransactions, "refusals": clientRefusals, "watch": clientWatch,

@@ -29,8 +29,9 @@ from ._watch import Watch
 
 
 class Client:
-    """A client of one cluster. Threads can share it. Reads are linearizable.
+    """A client of one cluster. Threads and forked processes can share it.
 
+    Reads are linearizable.
     Keys have 1 to 1024 bytes, values by default at most 1 MiB. A str is stored as UTF-8.
     Durations are in seconds. Each call may raise NotApplied, and each write UnknownOutcome.
     A write runs at most once, under a random `idempotency_key` unless you give one.
@@ -227,7 +228,8 @@ def _range(prefix: Data, start: Data, end: Data) -> Query:
 
 def _condition(revision: int | None, absent: bool = False, present: bool = False) -> dict[str, str]:
     if revision is not None or not absent:
-        revision = if_given("if_revision", revision, "; use if_absent for a key that must not exist")
+        advice = "; use if_absent for a key that must not exist"
+        revision = if_given("if_revision", revision, advice)
     headers = {"If-None-Match": "*"} if absent else {}
     if present or revision is not None:
         headers["If-Match"] = "*" if revision is None else f'"{revision}"'

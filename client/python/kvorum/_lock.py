@@ -1,6 +1,7 @@
 """Locks, with the keys, values and queue of the Go package client/lock."""
 
 import json
+import os
 import re
 import threading
 import time
@@ -22,6 +23,23 @@ MAX_POLL_INTERVAL = 0.25
 CLEANUP_TIMEOUT = 2.0  # to delete the key after an acquisition has failed
 
 
+class LostEvent(threading.Event):
+    """An event that is always set in a forked child, where no thread watches the lock."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._process = os.getpid()
+
+    def is_inherited(self) -> bool:
+        return os.getpid() != self._process
+
+    def is_set(self) -> bool:
+        return self.is_inherited() or super().is_set()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        return self.is_inherited() or super().wait(timeout)
+
+
 class Lock:
     """A lock that was acquired by Client.lock.
 
@@ -33,7 +51,7 @@ class Lock:
     def __init__(self, transport: Transport, condition: Compare, ttl: float) -> None:
         self.token = 0
         self.condition = condition
-        self.lost = threading.Event()
+        self.lost = LostEvent()
         self._transport = transport
         self._ttl = ttl
         self._renewed = time.monotonic()  # before the request, so the key outlives our deadline
@@ -63,6 +81,8 @@ class Lock:
 
     def _release(self, timeout: float = 30) -> bool:
         """Free the lock. Return False if it is known to have been lost before."""
+        if self.lost.is_inherited():
+            return False  # the parent still holds the lock
         was_held = not self.lost.is_set() and self._time_left() > 0
         self.lost.set()
         with suppress(KvorumError):  # then the key expires

@@ -1,6 +1,7 @@
 """Endpoints, retries and outcomes. The rules are in client/README.md of the repository."""
 
 import ipaddress
+import os
 import random
 import ssl
 import threading
@@ -153,15 +154,39 @@ class Transport:
         self._preferred = 0
         self._timeout = timeout
         self._cluster: dict[str, str] = {}  # a header, from the first reply on
-        self._http = httpx.Client(
-            headers={"Authorization": f"Bearer {token.strip()}"} if token else None,
-            verify=tls,
+        self._headers = {"Authorization": f"Bearer {token.strip()}"} if token else None
+        self._tls = tls
+        self._closed = False
+        self._connections = self._new_connections()
+
+    def _new_connections(self) -> tuple[int, httpx.Client]:
+        """Return an empty connection pool, with the id of the process that may use it."""
+        return os.getpid(), httpx.Client(
+            headers=self._headers,
+            verify=self._tls,
             limits=httpx.Limits(max_connections=None, keepalive_expiry=60),
             trust_env=False,  # a proxy from the environment could read the token
         )
 
+    def _pool(self) -> httpx.Client:
+        """Return the connection pool of this process.
+
+        A forked child inherits its parent's sockets, and two processes on one socket would read
+        each other's replies. The child drops the inherited pool without calling it, because a
+        thread of the parent may have held the pool's lock at the time of the fork. The check uses
+        the process id, because servers that fork in C may skip the hooks of os.register_at_fork.
+        """
+        if self._closed:
+            raise RuntimeError("the client is closed")
+        if self._connections[0] != os.getpid():
+            self._connections = self._new_connections()
+        return self._connections[1]
+
     def close(self) -> None:
-        self._http.close()
+        self._closed = True
+        owner, pool = self._connections
+        if owner == os.getpid():
+            pool.close()
 
     def call(self, request: Request, read: Callable[[httpx.Response], T]) -> T:
         """Send a request until `read` returns. `read` may raise Failure for another attempt."""
@@ -196,7 +221,8 @@ class Transport:
         if request.write:
             headers["Idempotency-Key"] = f'"{attempts.idempotency_key}"'
         url = str(endpoint).rstrip("/") + request.target()
-        built = self._http.build_request(
+        pool = self._pool()
+        built = pool.build_request(
             request.method,
             url,
             headers=headers,
@@ -204,7 +230,7 @@ class Transport:
             timeout=attempts.next_timeout(),
         )
         try:
-            response = self._http.send(built, stream=True)
+            response = pool.send(built, stream=True)
             try:
                 self._check(response)
                 if request.stream:  # httpx looks at the timeout again when the body begins

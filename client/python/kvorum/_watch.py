@@ -1,4 +1,5 @@
 import json
+import os
 import socket
 import threading
 from collections.abc import Generator, Iterator
@@ -36,6 +37,8 @@ class Watch(Iterator[Event]):
         self._events = self._stream.events()
 
     def __next__(self) -> Event:
+        if self._stream.is_inherited():
+            raise RuntimeError("this watch was started before a fork: start a new watch")
         event = None if self._stream.closed.is_set() else next(self._events)
         if event is None or self._stream.closed.is_set():
             self._events.close()
@@ -50,6 +53,8 @@ class Watch(Iterator[Event]):
 
     def close(self) -> None:
         """End the iteration, also from another thread."""
+        if self._stream.is_inherited():
+            return  # the connection belongs to the parent
         self._stream.close()
         with suppress(ValueError):  # another thread iterates, and ends by itself
             self._events.close()
@@ -66,6 +71,11 @@ class Stream:
         self._has_events = self._is_ready = False  # since the last reset
         self.closed = threading.Event()
         self._socket: socket.socket | None = None
+        self._process: int | None = None  # the process in which the iteration began
+
+    def is_inherited(self) -> bool:
+        """Say whether this process is a forked child, which would take its parent's events."""
+        return self._process not in (None, os.getpid())
 
     def close(self) -> None:
         self.closed.set()
@@ -74,6 +84,7 @@ class Stream:
                 connection.shutdown(socket.SHUT_RDWR)
 
     def events(self) -> Generator[Event, None, None]:
+        self._process = os.getpid()
         failures, was_connected = 0, False
         while not self.closed.is_set():
             try:
