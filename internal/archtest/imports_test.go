@@ -96,7 +96,7 @@ func importRules() map[string]importRule {
 		"internal/budget":              {none, none},
 		"internal/testkit/browsertest": {none, []string{"github.com/chromedp"}},
 		"shardrouter/txn":              {[]string{"internal/await", "internal/kv", "store", "client/wire"}, none},
-		"internal/testkit/testcluster": {[]string{"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/node"}, none},
+		"internal/testkit/testcluster": {[]string{"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/network", "internal/node"}, none},
 		"internal/testkit/testcert":    {none, none},
 		"internal/testkit/memdir":      {none, none},
 		"internal/testkit/memnet":      {none, none},

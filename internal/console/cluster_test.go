@@ -38,8 +38,8 @@ func TestOperatorFindsAndMendsTroubles(t *testing.T) {
 	b.ClickText("Operations")
 	showRebalance(b, "Nothing will move")
 	checkCopyJobs(t, b)
-	for _, name := range []string{"n2", "n3", "n4"} {
-		c.start(name)
+	for range 3 {
+		c.Add().Start()
 	}
 	b.WaitTextIn(".job", "Replicas and leaders move")
 	showRebalance(b, "will be copied")

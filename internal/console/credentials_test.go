@@ -48,7 +48,7 @@ func TestCookieAllowsLessThanItsToken(t *testing.T) {
 func TestStreamsEndWithTheCookie(t *testing.T) {
 	t.Parallel()
 	c := startSecured(t)
-	token := c.config.Security.Secrets[0].AdminToken()
+	token := c.Config.Security.Secrets[0].AdminToken()
 	name := c.send("POST", pathSignIn, "Authorization", "Bearer "+token).Cookies()[0].Name
 	cookie := name + "=" + access.NewCookieSigner([]string{token}).Sign(access.Cookie{Expires: time.Now().Add(6 * time.Second)})
 	for _, stream := range []*http.Response{c.send("GET", "/v1/watch?prefix=", "Cookie", cookie), c.send("GET", "/console/api/overview", "Cookie", cookie)} {

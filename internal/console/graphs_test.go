@@ -18,7 +18,7 @@ import (
 
 // keepWriting sends puts to a node, and those that fail to n1, until the test ends.
 func (c *cluster) keepWriting(name string, pause time.Duration) {
-	kv := testcluster.Connect(c.t, client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
+	kv := testcluster.Connect(c.t, client.Config{Endpoints: []string{"http://" + c.Node(name).APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
 	var writer sync.WaitGroup
 	c.t.Cleanup(writer.Wait)
 	writer.Go(func() {
@@ -41,8 +41,8 @@ func TestGraphsGoOnWhenANodeStops(t *testing.T) {
 	t.Parallel()
 	b := browsertest.Start(t)
 	c := startCluster(t, node.Config{ShardCount: 3, MemoryQuota: 64 << 20})
-	c.start("n2")
-	c.start("n3")
+	c.Add().Start()
+	c.Add().Start()
 	for i, name := range []string{"n1", "n2", "n3"} {
 		c.keepWriting(name, time.Duration(i+1)*15*time.Millisecond)
 	}

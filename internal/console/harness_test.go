@@ -1,10 +1,8 @@
 package console_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -13,30 +11,27 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // cluster has real nodes in this process. Browser and client use the first one.
 type cluster struct {
-	t      *testing.T
-	config node.Config
-	nodes  map[string]*node.Node
-	url    string
-	kv     *client.Client
+	*testcluster.Cluster
+	t   *testing.T
+	url string
+	kv  *client.Client
 }
 
 // startCluster starts the node n1.
 func startCluster(t *testing.T, config node.Config) *cluster {
-	config.Cluster, config.Version, config.Listen, config.PeerListen = "demo", "test", "127.0.0.1:0", "127.0.0.1:0"
-	config.DrainTime, config.Tuning = 1, node.TemporaryTuning()
-	c := &cluster{t: t, config: config, nodes: map[string]*node.Node{}}
-	c.config.DataDir = memdir.New(t)
-	c.start("n1") // it creates the cluster
+	config.Cluster, config.DrainTime = "demo", 1
+	c := &cluster{Cluster: testcluster.New(t, testcluster.Options{Config: config}), t: t}
+	first := c.Add()
+	first.Start() // it creates the cluster
 	c.stop("n1")
-	c.config.Join = []string{"127.0.0.1:1"} // or the console warns when others join
-	c.start("n1")
-	c.url, c.config.Join = "http://"+c.nodes["n1"].APIAddress(), []string{c.nodes["n1"].PeerAddress()}
+	first.Config.Join = []string{"127.0.0.1:1"} // or the console warns when others join
+	first.Start()
+	c.url, c.Config.Join = "http://"+first.APIAddress(), []string{first.PeerAddress()}
 	settings := client.Config{Endpoints: []string{c.url}, Timeout: time.Minute, AutoIdempotency: true}
 	for _, secret := range config.Security.Secrets {
 		settings.Token = secret.AdminToken()
@@ -52,24 +47,8 @@ func startSecured(t *testing.T) *cluster {
 	return startCluster(t, node.Config{ShardCount: 1, Security: node.Security{Secrets: []access.Secret{access.NewSecret()}}})
 }
 
-func (c *cluster) start(name string) {
-	config := c.config
-	config.Node, config.DataDir = name, filepath.Join(config.DataDir, name)
-	n, err := node.Open(c.t.Context(), config)
-	check(c.t, err)
-	c.nodes[name] = n
-	c.t.Cleanup(func() { c.stop(name) })
-}
-
-func (c *cluster) stop(name string) {
-	if n := c.nodes[name]; n != nil {
-		delete(c.nodes, name)
-		// After a timeout the logs stay open, and the node cannot start again in this process.
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		check(c.t, n.Close(ctx))
-	}
-}
+// stop stops a node gracefully.
+func (c *cluster) stop(name string) { check(c.t, c.Node(name).Close(c.t.Context())) }
 
 func (c *cluster) awaitPlan(holds func(wire.PlacementPlan) bool) {
 	c.t.Helper()

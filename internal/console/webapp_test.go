@@ -37,7 +37,7 @@ func startOutageProxy(t *testing.T, c *cluster) *outageProxy {
 	check(t, err)
 	healthy := httputil.NewSingleHostReverseProxy(target)
 	healthy.ErrorLog = log.New(io.Discard, "", 0)
-	cutOff := node.NewStack(node.StackConfig{Peers: rpc.ClientConfig{Self: peer.Identity{Cluster: "demo"}}, API: httpapi.Config{AllowedHosts: c.config.AllowedHosts}}).API
+	cutOff := node.NewStack(node.StackConfig{Peers: rpc.ClientConfig{Self: peer.Identity{Cluster: "demo"}}, API: httpapi.Config{AllowedHosts: c.Config.AllowedHosts}}).API
 	p := &outageProxy{refused: make(chan struct{}, 1000)}
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		isWatch := wire.IsOfEventSource(req)

@@ -13,11 +13,11 @@ func TestConsoleShowsZonesAndWhatTheClusterSurvives(t *testing.T) {
 	t.Parallel()
 	b := browsertest.Start(t)
 	c := startCluster(t, node.Config{ShardCount: 2, Zone: "a"})
-	c.start("n2")
-	c.config.Zone = "b"
-	c.start("n3")
-	c.config.Zone, c.config.NonVoting = "far", true
-	c.start("n4")
+	c.Add().Start()
+	c.Config.Zone = "b"
+	c.Add().Start()
+	c.Config.Zone, c.Config.NonVoting = "far", true
+	c.Add().Start()
 	b.Open(c.url + "/console")
 	b.WaitText("Survives the loss of any 1 node, but not that of zone a.")
 	b.WaitText("The loss of zone a would stop shards 0, 1: add a voting node in a third zone.")

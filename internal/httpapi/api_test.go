@@ -262,7 +262,7 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 		}
 	}
 	// A path that can't be decoded is refused before there is a request for a handler.
-	for _, address := range []string{c.dev.APIAddress(), c.leader(t, 0).APIAddress()} {
+	for _, address := range []string{c.address, c.leader(t, 0).APIAddress()} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
 			answer := raw(t, address, method+" /v1/kv/%zz HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 			if !strings.HasPrefix(answer, "HTTP/1.1 400 ") {
@@ -280,7 +280,7 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 func TestRepeatedHeadersAreRefused(t *testing.T) {
 	c := sharedCluster(t)
 	for _, line := range []string{"Idempotency-Key: a\r\nIdempotency-Key: b", "If-None-Match: *\r\nIf-None-Match: *"} {
-		answer := raw(t, c.dev.APIAddress(), "PUT /v1/kv/x HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 1\r\n"+line+"\r\n\r\nv")
+		answer := raw(t, c.address, "PUT /v1/kv/x HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 1\r\n"+line+"\r\n\r\nv")
 		if !strings.HasPrefix(answer, "HTTP/1.1 400 ") || !strings.Contains(answer, "Kvorum-Outcome: not-applied") {
 			t.Errorf("%q: %s", line, answer)
 		}

@@ -51,7 +51,7 @@ func TestClientThatSendsAllFirstGetsItsReply(t *testing.T) {
 	}
 	batch := `{"op":"put","key":"half-a","value":"1"}` + "\n" + `{"op":"get","key":"half-b"}` + "\n"
 	large := strings.Repeat("x", 2<<20)
-	for _, address := range []string{c.dev.APIAddress(), c.leader(t, 2).APIAddress(), c.follower(t, 0).APIAddress()} {
+	for _, address := range []string{c.address, c.leader(t, 2).APIAddress(), c.follower(t, 0).APIAddress()} {
 		c.put(t, "http://"+address, "half", "0")
 		for _, test := range []struct {
 			head, body string

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
@@ -166,35 +165,38 @@ func TestClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
 }
 
 func testClusterIsFoundAfterRestartOnOtherPorts(t *testing.T) {
-	directory := memdir.New(t)
-	first := openClusterOn(t, atFakeHost{&fakeNetwork}, directory, 2, 3, longTimeouts())
+	c := ownClusterOn(t, &fakeNetwork, 2, 3, longTimeouts())
 	for _, key := range []string{"ports/a", "ports/b"} {
-		first.put(t, first.front(), key, "v")
+		c.put(t, c.front(), key, "v")
 	}
-	directoryKept := *first
-	directoryKept.directory = ""
-	if err := directoryKept.close(); err != nil {
-		t.Fatal(err)
+	c.servers.Config.Join = nil
+	for _, n := range c.servers.Nodes {
+		n.Stop()
+		n.NewPorts()
+		c.servers.Config.Join = append(c.servers.Config.Join, n.Config.PeerListen)
 	}
-	second := openClusterOn(t, atFakeHost{&fakeNetwork}, directory, 2, 3, longTimeouts())
-	defer second.close()
-	for _, base := range second.bases() {
+	for _, n := range c.servers.Nodes {
+		n.Config.Join = c.servers.Config.Join
+		n.Start()
+	}
+	c.address = c.servers.AddReadyRouter().APIAddress()
+	for _, base := range c.bases() {
 		for _, key := range []string{"ports/a", "ports/b"} {
-			if r := second.get(t, base, key); r.status != 200 {
+			if r := c.get(t, base, key); r.status != 200 {
 				t.Fatalf("%s through %s: %d %s", key, base, r.status, r.body)
 			}
-			second.put(t, base, key, "again")
+			c.put(t, base, key, "again")
 		}
 	}
 	eventually(t, "the table has the new addresses", func() error {
-		r := second.do(t, request{method: "GET", base: second.front(), path: "/v1/cluster/table"})
+		r := c.do(t, request{method: "GET", base: c.front(), path: "/v1/cluster/table"})
 		var table wire.Table
 		if err := json.Unmarshal(r.body, &table); err != nil {
 			return err
 		}
 		for shard, members := range table.Shards {
 			for i, m := range members {
-				if n := second.shard(shard)[i]; m.PeerAddress != n.PeerAddress() || m.ID != n.Controller().Node() {
+				if n := c.shard(shard)[i]; m.PeerAddress != n.PeerAddress() || m.ID != n.Controller().Node() {
 					return fmt.Errorf("shard %d has %+v", shard, m)
 				}
 			}

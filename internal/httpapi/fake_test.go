@@ -34,17 +34,10 @@ var fakeNetwork memnet.Network
 
 const fakeHost = "127.0.0.2"
 
-// atFakeHost puts real nodes there, too.
-type atFakeHost struct{ *memnet.Network }
-
-func (n atFakeHost) Listen(ctx context.Context, _ string) (net.Listener, error) {
-	return n.Network.Listen(ctx, fakeHost+":0")
-}
-
-// transportTo returns new connections for fakeHost, and the shared sockets for other hosts.
-// Connections in memory must not be passed on to the next test.
+// transportTo returns new connections for fakeHost and the addresses after it, and the shared
+// sockets for other hosts. Connections in memory must not be passed on to the next test.
 func transportTo(host string) (transport http.RoundTripper, release func()) {
-	if host != fakeHost {
+	if !strings.HasPrefix(host, "127.0.0.") || host == "127.0.0.1" {
 		return realTransport, func() {}
 	}
 	own := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {

@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,7 +18,8 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/replica/controller"
 )
 
@@ -33,31 +34,34 @@ func longTimeouts() controller.Tuning {
 }
 
 // devNode is a node that has exactly one replica.
-type devNode struct{ *node.Node }
+type devNode struct{ *testcluster.Node }
 
 // Controller is the controller of the node's replica.
 func (n devNode) Controller() *controller.Controller { return n.Replicas().All()[0].Controller() }
 
-// cluster is a dev cluster, with a node for each replica. One with three shards of three replicas
-// is shared by all tests that do not break it.
+// cluster has a node for each replica, and a router in front. One with three shards of three
+// replicas is shared by all tests that do not break it.
 type cluster struct {
-	dev       *node.Dev
-	directory string
-	spec      *description
+	address string // of the router
+	servers *testcluster.Cluster
+	spec    *description
 }
 
 var shared = struct {
 	sync.Mutex
-	c *cluster
+	c        *cluster
+	cleanups []func()
 }{}
+
+// untilExit is a test whose cleanups run after the last test of the package.
+type untilExit struct{ testing.TB }
+
+func (untilExit) Cleanup(f func()) { shared.cleanups = append(shared.cleanups, f) }
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if shared.c != nil {
-		if err := shared.c.close(); err != nil {
-			fmt.Fprintln(os.Stderr, "closing the cluster:", err)
-			code = 1
-		}
+	for _, cleanup := range slices.Backward(shared.cleanups) {
+		cleanup() // it panics if it reports an error, because its test has ended
 	}
 	if left := leftBehind(); code == 0 && left != "" {
 		fmt.Fprintln(os.Stderr, "goroutines are left behind:\n"+left)
@@ -90,11 +94,8 @@ func sharedCluster(t *testing.T) *cluster {
 	shared.Lock()
 	defer shared.Unlock()
 	if shared.c == nil {
-		directory, err := os.MkdirTemp(memdir.Parent(), "kvorum-router-test-")
-		if err != nil {
-			t.Fatal(err)
-		}
-		shared.c = openCluster(t, directory, 3, 3, longTimeouts())
+		shared.c = startCluster(untilExit{t}, nil, 3, 3, longTimeouts())
+		shared.c.spec = loadDescription(t)
 	}
 	return shared.c
 }
@@ -109,66 +110,34 @@ func ownCluster(t *testing.T, shards, replicas int) *cluster {
 // timeout costs nothing.
 func memoryCluster(t *testing.T, shards, replicas int) *cluster {
 	t.Helper()
-	return ownClusterOn(t, atFakeHost{&fakeNetwork}, shards, replicas, controller.DefaultTuning())
+	return ownClusterOn(t, &fakeNetwork, shards, replicas, controller.DefaultTuning())
 }
 
-func ownClusterOn(t *testing.T, on node.Network, shards, replicas int, tuning controller.Tuning) *cluster {
+func ownClusterOn(t *testing.T, on *memnet.Network, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
-	c := openClusterOn(t, on, memdir.New(t), shards, replicas, tuning)
-	t.Cleanup(func() {
-		if err := c.close(); err != nil {
-			t.Log("closing the cluster:", err)
-		}
-	})
+	c := startCluster(t, on, shards, replicas, tuning)
+	c.spec = loadDescription(t)
 	return c
 }
 
-func openCluster(t *testing.T, directory string, shards, replicas int, tuning controller.Tuning) *cluster {
-	t.Helper()
-	return openClusterOn(t, nil, directory, shards, replicas, tuning)
-}
-
-func openClusterOn(t *testing.T, on node.Network, directory string, shards, replicas int, tuning controller.Tuning) *cluster {
+func startCluster(t testing.TB, on *memnet.Network, shards, replicas int, tuning controller.Tuning) *cluster {
 	t.Helper()
 	tuning.DiskReserveBytes, tuning.JournalBytes = 64<<10, 1<<20
-	dev, err := node.OpenDev(context.Background(), node.DevConfig{
-		Listen: "127.0.0.1:0", DataDir: directory, Shards: shards, Nodes: shards * replicas, Tuning: tuning, Version: "test", Network: on,
-	})
-	if err != nil {
-		t.Fatal(err)
+	options := testcluster.Options{Nodes: shards * replicas, Network: on}
+	options.Config = node.Config{ShardCount: uint32(shards), Tuning: tuning}
+	if on != nil {
+		options.FirstHost = fakeHost
 	}
-	c := &cluster{dev: dev, directory: directory, spec: loadDescription(t)}
-	eventually(t, "the cluster is ready", func() error {
-		for _, base := range c.bases() {
-			r, err := c.try(request{method: "GET", base: base, path: "/v1/health/ready"})
-			if err != nil {
-				return err
-			}
-			if r.status != http.StatusOK {
-				return fmt.Errorf("%s: %s", base, r.body)
-			}
-		}
-		return nil
-	})
-	return c
-}
-
-func (c *cluster) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	err := c.dev.Close(ctx)
-	if c.directory != "" {
-		_ = os.RemoveAll(c.directory)
-	}
-	return err
+	started := testcluster.New(t, options)
+	return &cluster{servers: started, address: started.AddReadyRouter().APIAddress()}
 }
 
 // front is the router in front of all nodes.
-func (c *cluster) front() string { return "http://" + c.dev.APIAddress() }
+func (c *cluster) front() string { return "http://" + c.address }
 
 func (c *cluster) nodes() []devNode {
 	var nodes []devNode
-	for _, n := range c.dev.Nodes {
+	for _, n := range c.servers.Nodes {
 		nodes = append(nodes, devNode{n})
 	}
 	return nodes

@@ -48,9 +48,9 @@ func TestWatchLeadersTellsEachLeaderOnce(t *testing.T) {
 	for _, n := range c.nodes() {
 		seeds = append(seeds, n.PeerAddress())
 	}
-	peers := rpc.NewClient(rpc.ClientConfig{Self: peer.Identity{Cluster: "dev", Node: "router-watch"}})
+	peers := rpc.NewClient(rpc.ClientConfig{Self: peer.Identity{Cluster: "test", Node: "router-watch"}})
 	defer peers.Close()
-	r := shardrouter.New(shardrouter.Config{Cluster: "dev", Peers: peers, Seeds: seeds[len(seeds)-1:]})
+	r := shardrouter.New(shardrouter.Config{Cluster: "test", Peers: peers, Seeds: seeds[len(seeds)-1:]})
 	before, changed := r.Directory().Table()
 	if before.Version != 0 {
 		t.Fatalf("a table before Run: %+v", before)

@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/store"
 )
@@ -25,8 +23,8 @@ func eventKey(i int) string { return fmt.Sprintf("event/%02d/%07d", i*100/benchm
 // turns, so that other load on the machine slows them alike. The goal: with three shards, the
 // latest ten of a million keys take at most five times a get.
 func BenchmarkLatestTen(b *testing.B) {
-	for _, layout := range []node.DevConfig{{Shards: 3, SlotFunction: store.LastByte}, {Shards: 3, SlotFunction: store.Hash}, {Shards: 12, SlotFunction: store.LastByte}} {
-		b.Run(fmt.Sprintf("%v-%d", layout.SlotFunction, layout.Shards), func(b *testing.B) {
+	for _, layout := range []node.Config{{ShardCount: 3, SlotFunction: store.LastByte}, {ShardCount: 3, SlotFunction: store.Hash}, {ShardCount: 12, SlotFunction: store.LastByte}} {
+		b.Run(fmt.Sprintf("%v-%d", layout.SlotFunction, layout.ShardCount), func(b *testing.B) {
 			base, times := startWithEvents(b, layout), map[string][]time.Duration{}
 			measure := func(name, path, want string) {
 				began := time.Now()
@@ -53,7 +51,7 @@ func BenchmarkLatestTen(b *testing.B) {
 				b.ReportMetric(medians[name], "µs/"+name)
 			}
 			b.ReportMetric(medians["ten"]/medians["get"], "ten/get")
-			if layout.Shards == 3 && medians["ten"] > 5*medians["get"] {
+			if layout.ShardCount == 3 && medians["ten"] > 5*medians["get"] {
 				b.Errorf("the latest ten take more than five times a get, in µs: %v", medians)
 			}
 		})
@@ -61,16 +59,9 @@ func BenchmarkLatestTen(b *testing.B) {
 }
 
 // startWithEvents returns the URL of a node.
-func startWithEvents(b *testing.B, config node.DevConfig) string {
-	config.Listen, config.DataDir, config.Nodes, config.Tuning = "127.0.0.1:0", memdir.New(b), 3, longTimeouts()
-	config.Limits.MemoryQuota = 2 << 30
-	dev, err := node.OpenDev(context.Background(), config)
-	if err != nil {
-		b.Fatal(err)
-	}
-	c := &cluster{dev: dev}
-	b.Cleanup(func() { _ = c.close() })
-	base := c.base(c.nodes()[0])
+func startWithEvents(b *testing.B, config node.Config) string {
+	config.Tuning, config.MemoryQuota = longTimeouts(), 2<<30
+	base := "http://" + testcluster.New(b, testcluster.Options{Nodes: 3, Config: config}).Nodes[0].APIAddress()
 	loader := testcluster.Connect(b, client.Config{Endpoints: []string{base}, Timeout: time.Minute})
 	puts, value := make([]wire.BatchOperation, 1000), bytes.Repeat([]byte("v"), 16)
 	for first := 0; first < benchmarkKeys; first += len(puts) {

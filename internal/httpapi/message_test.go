@@ -6,11 +6,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/node"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
-	"github.com/kvorum/kvorum/store"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // TestRefusalsSayWhatIsWrong: the text of an error is true of the request, and helps who sent it.
@@ -95,18 +94,10 @@ func TestBatchRefusalsNameFields(t *testing.T) {
 // TestWriteToIncompleteClusterSaysWhatIsMissing: an error during the first start names the nodes
 // that are missing, not just "no leader".
 func TestWriteToIncompleteClusterSaysWhatIsMissing(t *testing.T) {
-	n, err := node.Open(t.Context(), node.Config{
-		Cluster: "half", Node: "n0", ShardCount: 2, SlotFunction: store.LastByte, DataDir: memdir.New(t), Listen: "127.0.0.1:0", PeerListen: "127.0.0.1:0",
-		Join: []string{"127.0.0.1:1", "127.0.0.1:2"}, Tuning: longTimeouts(), Timing: node.Timing{LeaderWait: 1e6}, DrainTime: 1,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(t.Context()); err != nil {
-			t.Log(err)
-		}
-	})
+	n := testcluster.New(t, testcluster.Options{}).Add()
+	n.Config.Node, n.Config.Join = "n0", []string{"127.0.0.1:1", "127.0.0.1:2"}
+	n.Config.Timing.LeaderWait = time.Millisecond
+	n.Start()
 	c := &cluster{spec: loadDescription(t)}
 	eventually(t, "the node to look for the others", func() error {
 		r := c.do(t, request{method: "PUT", base: "http://" + n.APIAddress(), path: keyPath("b"), body: []byte("v")})

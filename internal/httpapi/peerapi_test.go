@@ -21,7 +21,7 @@ import (
 // askPeer sends a request to one node's peer port, as another node would.
 func askPeer(t *testing.T, n devNode, method, path string, body []byte) reply {
 	t.Helper()
-	self := peer.Identity{Cluster: "dev", Node: "router-strict"}
+	self := peer.Identity{Cluster: "test", Node: "router-strict"}
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, _, err := (*peer.Security)(nil).Dial(ctx, self, peer.API, peer.Target{Address: n.PeerAddress(), Shard: n.Controller().Shard(), Node: n.Controller().Node()})
 		return conn, err
@@ -54,7 +54,7 @@ func TestReplicaAnswersForItselfOnly(t *testing.T) {
 	c.put(t, c.front(), "strict/a", "v")
 	c.put(t, c.front(), "strict/b", "v") // shard 2
 
-	peers := rpc.NewClient(rpc.ClientConfig{Self: peer.Identity{Cluster: "dev", Node: "router-strict"}, Budget: budget.New(8 << 20)})
+	peers := rpc.NewClient(rpc.ClientConfig{Self: peer.Identity{Cluster: "test", Node: "router-strict"}, Budget: budget.New(8 << 20)})
 	defer peers.Close()
 	at := func(n devNode) kv.Replica { return peers.Replica(1, n.Controller().Node(), n.PeerAddress()).Replica }
 	own, other := []byte("strict/a"), []byte("strict/b")

@@ -77,7 +77,7 @@ func TestHTTPIsAsDocumented(t *testing.T) {
 	if len(rows) < 80 {
 		t.Errorf("only %d rows: is the table read as it is written?", len(rows))
 	}
-	for _, address := range []string{c.dev.APIAddress(), c.leader(t, 2).APIAddress(), c.follower(t, 0).APIAddress()} {
+	for _, address := range []string{c.address, c.leader(t, 2).APIAddress(), c.follower(t, 0).APIAddress()} {
 		base := "http://" + address
 		for _, row := range rows {
 			c.do(t, request{method: "DELETE", base: base, path: "/v1/kv/gone"})

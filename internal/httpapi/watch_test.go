@@ -16,7 +16,6 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
@@ -223,8 +222,7 @@ func TestWatchWithoutHistory(t *testing.T) {
 	t.Parallel()
 	tuning := longTimeouts()
 	tuning.WatchHistoryBytes = 1
-	c := openCluster(t, memdir.New(t), 1, 1, tuning)
-	defer func() { _ = c.close() }()
+	c := ownClusterOn(t, nil, 1, 1, tuning)
 	w := watch(t, connect(t, c.front()), client.WatchOptions{AllKeys: true})
 	ready := w.want("ready")
 	var batch []wire.BatchOperation
@@ -241,8 +239,7 @@ func TestWatchWithoutHistory(t *testing.T) {
 // revisions, and can go on after a break.
 func TestWatchDuringRestore(t *testing.T) {
 	t.Parallel()
-	c := openCluster(t, memdir.New(t), 2, 1, longTimeouts())
-	defer func() { _ = c.close() }()
+	c := ownClusterOn(t, nil, 2, 1, longTimeouts())
 	if r := c.do(t, request{method: "POST", base: c.front(), path: "/v1/restore", body: []byte(`{"base_revision":100}`)}); r.status != 200 {
 		t.Fatalf("%d %s", r.status, r.body)
 	}
@@ -275,8 +272,7 @@ func TestWatchDuringRestore(t *testing.T) {
 func TestRefusedWatchLeavesNothing(t *testing.T) {
 	tuning := longTimeouts()
 	tuning.WatchHistoryBytes = 1
-	c := openCluster(t, memdir.New(t), 3, 3, tuning)
-	defer func() { _ = c.close() }()
+	c := ownClusterOn(t, nil, 3, 3, tuning)
 	ready := watch(t, connect(t, c.front()), client.WatchOptions{AllKeys: true}).want("ready")
 	// The first watch stays, and may go on at other replicas: two goroutines for each shard.
 	allowed := watchGoroutines() + 2*3

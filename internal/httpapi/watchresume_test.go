@@ -18,7 +18,7 @@ import (
 func clusterWithShortHistory(t *testing.T, replicas int) *cluster {
 	tuning := controller.DefaultTuning()
 	tuning.WatchHistoryBytes = 1 << 20
-	return ownClusterOn(t, atFakeHost{&fakeNetwork}, 1, replicas, tuning)
+	return ownClusterOn(t, &fakeNetwork, 1, replicas, tuning)
 }
 
 // fillHistory makes the replica drop all earlier changes, in less time than between two heartbeats.

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -8,16 +8,19 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/node/nodelog"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // TestAuditLogLeavesOutNoChange uses the log of the program, which sums up messages that repeat.
 // Only calls of those who may not administer are summed up, so that they cannot fill the disk.
 func TestAuditLogLeavesOutNoChange(t *testing.T) {
 	const calls = 20
-	var out syncBuffer
+	var out testcluster.Buffer
 	log := nodelog.New(&out, nil)
-	c := newLoggedCluster(t, 1, withSecrets(access.NewSecret()), log.Logger())
+	config := node.Config{Security: withSecrets(access.NewSecret()), Logger: log.Logger()}
+	c := newCluster(t, testcluster.Options{Nodes: 1, Config: config})
 	narrow, err := c.client.CreateToken(t.Context(), "narrow", wire.Permissions{Read: []string{"app:"}})
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"testing"
@@ -13,17 +13,17 @@ import (
 // Any replica answers an auto-batch of gets, but only with a majority.
 func TestAutoBatchAtACutOffReplicaIsRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := newVirtualCluster(t, withSecrets(access.NewSecret()), threeMachines...)
+		c := newCluster(t, withTLS(3, withSecrets(access.NewSecret())))
 		gets := []*kv.Request{{Operation: kv.Get, Key: []byte("b"), Consistency: wire.Linearizable}}
 		isAnswered := func() bool {
-			results, err := c.nodes[0].replicas.Get(0).ExecuteBatch(t.Context(), gets, kv.BatchOptions{Auto: true, AttemptTimeout: time.Second})
+			results, err := c.Nodes[0].Replicas().Get(0).ExecuteBatch(t.Context(), gets, kv.BatchOptions{Auto: true, AttemptTimeout: time.Second})
 			if err == nil {
 				results.Close()
 			}
 			return err == nil
 		}
-		c.waitUntil(0, "answered an auto-batch", isAnswered)
-		if c.links.cutOff(c.hosts[0]); isAnswered() {
+		c.Nodes[0].Await("answered an auto-batch", isAnswered)
+		if c.Links.CutOff(c.Nodes[0].Host); isAnswered() {
 			t.Error("a replica that reaches no other one has answered")
 		}
 	})

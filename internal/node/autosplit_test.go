@@ -1,7 +1,8 @@
-package node
+package node_test
 
 import (
 	"fmt"
+	"github.com/kvorum/kvorum/internal/node"
 	"slices"
 	"strings"
 	"testing"
@@ -13,17 +14,12 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
-func newSplittingCluster(t *testing.T, limits SplitLimits, hosts ...string) (*virtualCluster, *client.Client) {
-	c := newChangedCluster(t, Security{Insecure: true}, hosts, func(_ string, cfg *Config) { cfg.ShardCount, cfg.Splits = 1, limits })
-	return c, c.connect(client.Config{})
-}
-
-func (c *virtualCluster) shardCount() int {
-	return len(c.nodes[0].router.Directory().Routing().Shards())
+func (c *cluster) shardCount() int {
+	return len(c.Nodes[0].Router().Directory().Routing().Shards())
 }
 
 // hasFinding reports whether 'kvorum cluster status' would print a text.
-func (c *virtualCluster) hasFinding(kv *client.Client, text string) bool {
+func (c *cluster) hasFinding(kv *client.Client, text string) bool {
 	status, err := kv.ClusterStatus(c.t.Context())
 	c.must(err)
 	plan, err := kv.Plan(c.t.Context())
@@ -33,22 +29,23 @@ func (c *virtualCluster) hasFinding(kv *client.Client, text string) bool {
 
 func TestLargeShardIsSplitUnlessThatIsTurnedOff(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c, kv := newSplittingCluster(t, SplitLimits{Bytes: 90 << 10}, "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4")
+		c := newCluster(t, inMemory(4, node.Config{ShardCount: 1, Splits: node.SplitLimits{Bytes: 90 << 10}}))
+		kv := c.Connect(client.Config{})
 		_, err := kv.ChangeSettings(t.Context(), wire.SettingsChange{AutoSplit: new(false)})
 		c.must(err)
 		for i := range 100 {
 			_, err := kv.Put(t.Context(), fmt.Sprint("key", i), make([]byte, 1<<10))
 			c.must(err)
 		}
-		if c.keepsRunning(0, 5*time.Second); c.shardCount() != 1 {
+		if c.Nodes[0].KeepsRunning(5 * time.Second); c.shardCount() != 1 {
 			t.Fatalf("%d shards while it is off", c.shardCount())
 		}
 		_, err = kv.ChangeSettings(t.Context(), wire.SettingsChange{AutoSplit: new(true)})
 		c.must(err)
-		c.waitUntil(0, "split", func() bool { return c.shardCount() == 2 })
+		c.Nodes[0].Await("split", func() bool { return c.shardCount() == 2 })
 		if !c.hasFinding(kv, "node n4 has room for a half") {
 			t.Error("the status does not say why")
 		}
-		c.waitUntil(3, "got a half", func() bool { return c.bytesOn(3) > 0 })
+		c.Nodes[3].Await("got a half", func() bool { return c.bytesOn(3) > 0 })
 	})
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/manager"
 	"github.com/kvorum/kvorum/internal/network"
-	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
 )
@@ -73,7 +72,7 @@ type Config struct {
 
 	Security Security
 
-	dial peer.DialFunc // see DevConfig.Network
+	Network Network // default: sockets
 }
 
 // MaxShards is how many shards a cluster can have.
@@ -119,9 +118,7 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	if c.dial == nil {
-		c.dial = network.NewDialer().Dial
-	}
+	c.Network = orSockets(c.Network)
 	c = c.withMemory(PlanMemory(AvailableMemory()), 1)
 	if c.Connections == nil {
 		c.Connections = newConnectionLimiter(network.OpenFiles(), 1, c.Budget, c.Logger)

@@ -15,12 +15,20 @@ import (
 
 func TestDevWithoutTuningTakesWrites(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := &virtualCluster{t: t}
-		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: memdir.New(t), Shards: 1, Nodes: 3, Network: &c.network})
-		c.must(err)
+		on := new(memnet.Network)
+		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: memdir.New(t), Shards: 1, Nodes: 3, Network: on})
+		if err != nil {
+			t.Fatal(err)
+		}
 		defer d.Close(context.Background())
-		_, err = c.connect(client.Config{}, "127.0.0.1").Put(t.Context(), "a", nil)
-		c.must(err)
+		kv, err := client.New(client.Config{Endpoints: []string{"http://127.0.0.1:8080"}, Dial: on.Dial, AutoIdempotency: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer kv.Close()
+		if _, err := kv.Put(t.Context(), "a", nil); err != nil {
+			t.Error(err)
+		}
 	})
 }
 

@@ -1,6 +1,6 @@
 //go:build integration
 
-package node
+package node_test
 
 import (
 	"context"
@@ -10,12 +10,13 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // TestPrefixIsDeletedWhileShardsSplit: keys are in one shard when a request begins, and in another
 // one when their turn comes. It needs seconds of full load in real time.
 func TestPrefixIsDeletedWhileShardsSplit(t *testing.T) {
-	c := newGrowingCluster(t, 1)
+	c := newCluster(t, testcluster.Options{Nodes: 1})
 	c.replicasOn("n1", 2)
 	if _, err := c.client.Put(t.Context(), "kept", nil); err != nil {
 		t.Fatal(err)
@@ -25,7 +26,7 @@ func TestPrefixIsDeletedWhileShardsSplit(t *testing.T) {
 	failures := make(chan error, 2)
 	repeat := func(do func(context.Context, *client.Client) error) {
 		// The client would hide a refusal by sending the request again.
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes["n1"].APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
+		kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.Node("n1").APIAddress()}, Retry: client.RetryPolicy{MaxAttempts: 1}})
 		for err == nil && ctx.Err() == nil {
 			err = do(context.WithoutCancel(ctx), kv)
 		}

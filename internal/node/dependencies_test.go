@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -18,16 +18,13 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
-	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/internal/testkit/testcert"
-	"github.com/kvorum/kvorum/replica/rpc"
-	"github.com/kvorum/kvorum/shardrouter"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
-var sixMachines = []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "192.0.2.5", "192.0.2.6"}
-
-func askRouter(r *Stack, method, path, token string) *httptest.ResponseRecorder {
+func askRouter(r *node.Stack, method, path, token string) *httptest.ResponseRecorder {
 	request, reply := httptest.NewRequest(method, "http://localhost"+path, nil), httptest.NewRecorder()
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
@@ -37,7 +34,7 @@ func askRouter(r *Stack, method, path, token string) *httptest.ResponseRecorder 
 }
 
 // wantReadiness expects "ready" if reason is "", and otherwise a refusal that contains it.
-func wantReadiness(t *testing.T, r *Stack, reason string) {
+func wantReadiness(t *testing.T, r *node.Stack, reason string) {
 	t.Helper()
 	reply := askRouter(r, "GET", "/v1/health/ready", "")
 	if (reply.Code == http.StatusOK) != (reason == "") || !strings.Contains(reply.Body.String(), reason) {
@@ -48,19 +45,10 @@ func wantReadiness(t *testing.T, r *Stack, reason string) {
 	}
 }
 
-// runRouter starts a standalone router that knows one node.
-func (c *virtualCluster) runRouter(security Security, seed int) *Stack {
-	r := NewStack(StackConfig{Auth: security.authConfig(), Peers: rpc.ClientConfig{Self: peer.Identity{Cluster: "virtual", Node: "router"}, Security: peer.NewSecurity(security.Secrets), Dial: c.dialFrom("router")}, Router: shardrouter.Config{
-		Seeds: []string{c.hosts[seed] + ":7080"},
-	}})
-	go r.Run(c.t.Context())
-	return r
-}
-
 // holders lists the nodes that have a replica of the shard.
-func (c *virtualCluster) holders(shard wire.Shard) (nodes []int) {
-	for i, n := range c.nodes {
-		if n.replicas.Get(shard) != nil {
+func (c *cluster) holders(shard wire.Shard) (nodes []int) {
+	for i, n := range c.Nodes {
+		if n.Replicas().Get(shard) != nil {
 			nodes = append(nodes, i)
 		}
 	}
@@ -71,30 +59,30 @@ func (c *virtualCluster) holders(shard wire.Shard) (nodes []int) {
 func TestTokensOutlastShardZero(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		security := Security{Secrets: []access.Secret{secret}, PublicHealth: true}
-		c := newVirtualCluster(t, security, sixMachines...)
+		security := node.Security{Secrets: []access.Secret{secret}, PublicHealth: true}
+		c := newCluster(t, withTLS(6, security))
 		admin := client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)}
 		token := c.createToken(admin)
-		revoked, err := c.connect(admin).CreateToken(t.Context(), "old", wire.Permissions{Admin: true})
+		revoked, err := c.Connect(admin).CreateToken(t.Context(), "old", wire.Permissions{Admin: true})
 		c.must(err)
 		time.Sleep(5 * time.Second)
 		zero, one := c.holders(0), c.holders(1)
-		c.must(c.nodes[one[0]].Close(t.Context()))
-		_, err = c.connect(admin).RevokeToken(t.Context(), "old")
-		c.must(errors.Join(err, c.nodes[zero[0]].closeNow(t.Context()), c.nodes[zero[1]].closeNow(t.Context())))
+		c.must(c.Nodes[one[0]].Close(t.Context()))
+		_, err = c.Connect(admin).RevokeToken(t.Context(), "old")
+		c.must(errors.Join(err, c.Nodes[zero[0]].CloseNow(t.Context()), c.Nodes[zero[1]].CloseNow(t.Context())))
 		time.Sleep(70 * time.Second)
 
 		c.restart(zero[2], security)
-		router := c.runRouter(security, one[1])
-		c.links.slow.Store(c.hosts[one[0]])
-		c.start(one[0], security)
+		router := c.AddRouter(node.RouterConfig{Security: security, Seeds: []string{c.Nodes[one[1]].PeerAddress()}})
+		c.Links.SlowDown(c.Nodes[one[0]].Host)
+		c.Nodes[one[0]].Start()
 		for range 600 {
-			if askRouter(c.nodes[one[0]].stack, "GET", "/v1/cluster/table", revoked.Secret).Code == http.StatusOK {
+			if askRouter(c.Nodes[one[0]].Stack(), "GET", "/v1/cluster/table", revoked.Secret).Code == http.StatusOK {
 				t.Fatal("a node accepts a token that was revoked while it was down")
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
-		for i, r := range []*Stack{c.nodes[one[0]].stack, c.nodes[one[1]].stack, c.nodes[zero[2]].stack, router} {
+		for i, r := range []*node.Stack{c.Nodes[one[0]].Stack(), c.Nodes[one[1]].Stack(), c.Nodes[zero[2]].Stack(), router.Stack()} {
 			wantReadiness(t, r, "")
 			valid, old := askRouter(r, "PUT", "/v1/kv/app:a", token), askRouter(r, "PUT", "/v1/kv/app:a", revoked.Secret)
 			if valid.Code/100 != 2 || old.Code != http.StatusUnauthorized {
@@ -104,56 +92,56 @@ func TestTokensOutlastShardZero(t *testing.T) {
 		security.StrictRevocation = true
 		c.restart(one[1], security)
 		time.Sleep(10 * time.Second)
-		wantReadiness(t, c.nodes[one[1]].stack, "--strict-revocation")
+		wantReadiness(t, c.Nodes[one[1]].Stack(), "--strict-revocation")
 	})
 }
 
 func TestCutOffServersAreNotReady(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		security := Security{Secrets: []access.Secret{secret}, PublicHealth: true}
-		c := newVirtualCluster(t, security, threeMachines...)
-		router := c.runRouter(security, 0)
+		security := node.Security{Secrets: []access.Secret{secret}, PublicHealth: true}
+		c := newCluster(t, withTLS(3, security))
+		router := c.AddRouter(node.RouterConfig{Security: security, Seeds: c.Config.Join[:1]})
 		time.Sleep(10 * time.Second)
 		leader := c.awaitLeader(0)
-		c.links.cutOff(c.hosts[leader], "router")
+		c.Links.CutOff(c.Nodes[leader].Host, router.Host)
 		for range 500 { // the election does not count
-			wantReadiness(t, c.nodes[(leader+1)%3].stack, "")
+			wantReadiness(t, c.Nodes[(leader+1)%3].Stack(), "")
 			time.Sleep(20 * time.Millisecond)
 		}
 		token := c.createToken(client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)})
-		for _, r := range []*Stack{c.nodes[leader].stack, router} {
+		for _, r := range []*node.Stack{c.Nodes[leader].Stack(), router.Stack()} {
 			wantReadiness(t, r, "reaches no shard")
 			if reply := askRouter(r, "GET", "/v1/cluster/table", token); reply.Code != http.StatusServiceUnavailable {
 				t.Errorf("a new token gets %d, so its client does not ask another node", reply.Code)
 			}
 		}
-		c.links.cutOff()
+		c.Links.CutOff()
 		time.Sleep(2 * time.Second)
-		wantReadiness(t, c.nodes[leader].stack, "")
-		wantReadiness(t, router, "")
+		wantReadiness(t, c.Nodes[leader].Stack(), "")
+		wantReadiness(t, router.Stack(), "")
 	})
 }
 
 // TestRemovedNodeIsReadyWhileItForwards: it works as a router until it stops.
 func TestRemovedNodeIsReadyWhileItForwards(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := newVirtualCluster(t, Security{Insecure: true}, sixMachines[:4]...)
-		kv, removed := c.connect(client.Config{}), c.nodes[3]
-		c.waitUntil(3, "been removed", func() bool {
+		c := newCluster(t, inMemory(4, node.Config{}))
+		kv, removed := c.Connect(client.Config{}), c.Nodes[3]
+		c.Nodes[3].Await("been removed", func() bool {
 			time.Sleep(time.Second)
 			_, _ = kv.DrainNode(t.Context(), "n4", false) // fails until the node has registered
 			_, err := kv.RemoveNode(t.Context(), "n4")
 			return err == nil
 		})
-		c.waitUntil(3, "deleted its replicas", func() bool { return len(removed.replicas.All()) == 0 })
-		c.keepsRunning(3, 5*time.Second)
-		wantReadiness(t, removed.stack, "")
-		_, err := c.connect(client.Config{}, c.hosts[3]).Put(t.Context(), "a", nil)
+		c.Nodes[3].Await("deleted its replicas", func() bool { return len(removed.Replicas().All()) == 0 })
+		c.Nodes[3].KeepsRunning(5 * time.Second)
+		wantReadiness(t, removed.Stack(), "")
+		_, err := c.Connect(client.Config{}, c.Nodes[3]).Put(t.Context(), "a", nil)
 		c.must(err)
 		go func() {
-			time.Sleep(DefaultDrainTime / 2)
-			wantReadiness(t, removed.stack, "stopping")
+			time.Sleep(node.DefaultDrainTime / 2)
+			wantReadiness(t, removed.Stack(), "stopping")
 		}()
 		c.must(removed.Close(t.Context()))
 	})
@@ -173,20 +161,20 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 		"identity":          {"shard-1/identity.json", os.Remove}, "snapshots": {"shard-1/snapshots", os.RemoveAll},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			c := newChangedCluster(t, Security{Insecure: true}, threeMachines[:1], func(string, *Config) {})
-			kv := c.connect(client.Config{})
+			c := newCluster(t, inMemory(1, node.Config{}))
+			kv := c.Connect(client.Config{})
 			_, err := kv.Put(t.Context(), "a", nil)
 			c.must(err)
 			_, err = kv.Snapshot(t.Context(), 1)
 			c.must(err)
-			c.keepsRunning(0, 2*dataCheckInterval)
-			c.must(test.damage(filepath.Join(c.directory, "n1", test.path)))
-			ctx, cancel := context.WithTimeout(t.Context(), 2*dataCheckInterval)
+			c.Nodes[0].KeepsRunning(2 * node.DataCheckInterval)
+			c.must(test.damage(filepath.Join(c.Config.DataDir, "n1", test.path)))
+			ctx, cancel := context.WithTimeout(t.Context(), 2*node.DataCheckInterval)
 			defer cancel()
-			if err := c.nodes[0].Wait(ctx); err == nil || !strings.Contains(err.Error(), "deleted, replaced or unmounted") {
+			if err := c.Nodes[0].Wait(ctx); err == nil || !strings.Contains(err.Error(), "deleted, replaced or unmounted") {
 				t.Errorf("the node ends with %v", err)
 			}
-			wantReadiness(t, c.nodes[0].stack, "stopping")
+			wantReadiness(t, c.Nodes[0].Stack(), "stopping")
 			if _, err := kv.Put(t.Context(), "a", []byte("lost")); err == nil {
 				t.Error("a write was acknowledged")
 			}
@@ -198,40 +186,42 @@ func TestNodeEndsWithoutItsFiles(t *testing.T) {
 func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		authority := newCertificate(t, nil)
-		long, short := newCertificate(t, authority), testcert.New(t, authority, 20*time.Second, threeMachines...)
-		c := newChangedCluster(t, Security{Insecure: true}, threeMachines, func(host string, cfg *Config) {
+		long, short := newCertificate(t, authority), testcert.New(t, authority, 20*time.Second, certifiedHosts...)
+		options := inMemory(3, node.Config{})
+		options.Change = func(i int, cfg *node.Config) {
 			own := long
-			if host == threeMachines[0] {
+			if i == 0 {
 				own = short
 			}
-			cfg.Security = Security{Certificate: own.File, Key: own.KeyFile, PeerCertificate: own.File, PeerKey: own.KeyFile, PeerAuthority: authority.File}
-		})
+			cfg.Security = node.Security{Certificate: own.File, Key: own.KeyFile, PeerCertificate: own.File, PeerKey: own.KeyFile, PeerAuthority: authority.File}
+		}
+		c := newCluster(t, options)
 		install := func(next *testcert.Certificate) {
 			c.must(errors.Join(os.Rename(next.File, short.File), os.Rename(next.KeyFile, short.KeyFile)))
 			time.Sleep(5 * time.Second)
 		}
 		leads := func() bool { return c.awaitLeader(0) == 0 || c.awaitLeader(1) == 0 }
 		config := client.Config{TLS: &tls.Config{InsecureSkipVerify: true}}
-		c.waitUntil(0, "led a shard", leads)
+		c.Nodes[0].Await("led a shard", leads)
 		c.must(os.Remove(short.KeyFile))
 		time.Sleep(5 * time.Second)
-		install(testcert.New(t, authority, -time.Second, threeMachines...))
-		wantReadiness(t, c.nodes[0].stack, "") // with the old one
+		install(testcert.New(t, authority, -time.Second, certifiedHosts...))
+		wantReadiness(t, c.Nodes[0].Stack(), "") // with the old one
 
 		time.Sleep(time.Until(short.Parsed.NotAfter) + 2*time.Second)
-		wantReadiness(t, c.nodes[0].stack, "renew it")
-		if _, findings := c.send(config, "GET", c.hosts[0], "/v1/cluster/findings", ""); !strings.Contains(findings, "renew it") {
+		wantReadiness(t, c.Nodes[0].Stack(), "renew it")
+		if _, findings := c.send(config, "GET", c.Nodes[0], "/v1/cluster/findings", ""); !strings.Contains(findings, "renew it") {
 			t.Errorf("the findings are %s", findings)
 		}
-		c.waitUntil(0, "given up leading", func() bool { return !leads() })
+		c.Nodes[0].Await("given up leading", func() bool { return !leads() })
 
 		renewed := newCertificate(t, authority)
 		install(renewed)
-		c.links.cutOff(c.hosts[0]) // all connections must be made again
-		c.links.cutOff()
-		_, err := c.connect(config, c.hosts[0]).Put(t.Context(), "a", nil)
+		c.Links.CutOff(c.Nodes[0].Host) // all connections must be made again
+		c.Links.CutOff()
+		_, err := c.Connect(config, c.Nodes[0]).Put(t.Context(), "a", nil)
 		c.must(err)
-		if reply, body := c.send(config, "GET", c.hosts[0], "/v1/health/ready", ""); reply.StatusCode != http.StatusOK || !reply.TLS.PeerCertificates[0].Equal(renewed.Parsed) {
+		if reply, body := c.send(config, "GET", c.Nodes[0], "/v1/health/ready", ""); reply.StatusCode != http.StatusOK || !reply.TLS.PeerCertificates[0].Equal(renewed.Parsed) {
 			t.Errorf("not ready with the new certificate: %s", body)
 		}
 	})
@@ -240,12 +230,11 @@ func TestCertificatesExpireAndAreRenewed(t *testing.T) {
 func TestOldConnectionsStayWhenAllCertificatesExpire(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		authority := newCertificate(t, nil)
-		own := testcert.New(t, authority, 5*time.Second, threeMachines...)
-		c := newChangedCluster(t, Security{Insecure: true}, threeMachines, func(_ string, cfg *Config) {
-			cfg.Security = Security{PeerCertificate: own.File, PeerKey: own.KeyFile, PeerAuthority: authority.File}
-		})
+		own := testcert.New(t, authority, 5*time.Second, certifiedHosts...)
+		security := node.Security{PeerCertificate: own.File, PeerKey: own.KeyFile, PeerAuthority: authority.File}
+		c := newCluster(t, inMemory(3, node.Config{Security: security}))
 		time.Sleep(9 * time.Second)
-		_, err := c.connect(client.Config{}, c.hosts[c.awaitLeader(1)]).Put(t.Context(), "a", nil)
+		_, err := c.Connect(client.Config{}, c.Nodes[c.awaitLeader(1)]).Put(t.Context(), "a", nil)
 		c.must(err)
 	})
 }
@@ -260,12 +249,12 @@ func TestCallsLeaveALeaderThatHangs(t *testing.T) {
 		},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			c := newVirtualCluster(t, Security{Insecure: true}, sixMachines[:4]...)
-			other := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.replicas.Get(1) == nil })
-			kv := c.connect(client.Config{}, c.hosts[other])
+			c := newCluster(t, inMemory(4, node.Config{}))
+			other := slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool { return n.Replicas().Get(1) == nil })
+			kv := c.Connect(client.Config{}, c.Nodes[other])
 			_, err := kv.Put(t.Context(), "a", nil)
 			c.must(errors.Join(err, call(t.Context(), kv)))
-			c.links.hanging.Store(c.hosts[c.awaitLeader(1)])
+			c.Links.Hang(c.Nodes[c.awaitLeader(1)].Host)
 			start := time.Now()
 			if err := call(t.Context(), kv); err != nil || time.Since(start) >= 3*time.Second {
 				t.Errorf("%v after %s", err, time.Since(start))

@@ -37,21 +37,25 @@ type DevConfig struct {
 	Network Network // default: sockets
 }
 
-// Network is where the nodes and the router of a Dev listen and dial. Its methods are like the
+// Network is where nodes and routers listen and dial. Its methods are like the
 // functions of package network.
 type Network interface {
 	Listen(ctx context.Context, address string) (net.Listener, error)
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-type sockets struct{}
+type sockets struct{ *network.Dialer }
+
+// orSockets returns the real network if on is nil.
+func orSockets(on Network) Network {
+	if on == nil {
+		return sockets{network.NewDialer()}
+	}
+	return on
+}
 
 func (sockets) Listen(ctx context.Context, address string) (net.Listener, error) {
 	return network.Listen(ctx, address)
-}
-
-func (sockets) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return network.Dial(ctx, address)
 }
 
 // Dev is a cluster in one process: nodes that communicate over a network, and a router in front.
@@ -74,10 +78,8 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Network == nil {
-		cfg.Network = sockets{}
-	}
-	cfg.Limits.dial = cfg.Network.Dial
+	cfg.Network = orSockets(cfg.Network)
+	cfg.Limits.Network = cfg.Network
 	nodes := cfg.Nodes + 1 // and the router
 	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkMaxValueBytes(cfg.Limits.MaxValueBytes), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
 		return nil, err
@@ -190,7 +192,7 @@ func (d *Dev) openRouter(cfg DevConfig, front net.Listener) {
 	stack.API.Gatherer = gatherers
 	stack.API.HostsEverywhere = true // it may run in a container whose port is published on loopback
 	d.router = startRouter(limits, stack, front, &protection{})
-	d.router.tasks.loop(d.Nodes[0].initCluster)
+	d.router.tasks.loop(d.Nodes[0].InitCluster)
 }
 
 // APIAddress is where the router in front listens.
@@ -232,5 +234,5 @@ func (d *Dev) close(ctx context.Context) error {
 	if d.router != nil {
 		err = d.router.Close(ctx)
 	}
-	return errors.Join(await.AllJoined(d.Nodes, func(n *Node) error { return n.closeNow(ctx) }), err)
+	return errors.Join(await.AllJoined(d.Nodes, func(n *Node) error { return n.CloseNow(ctx) }), err)
 }

@@ -1,6 +1,7 @@
-package node
+package node_test
 
 import (
+	"github.com/kvorum/kvorum/internal/node"
 	"testing"
 	"time"
 
@@ -8,12 +9,12 @@ import (
 )
 
 // leaders are the replicas that lead, by the name of their node.
-func (c *growingCluster) leaders() map[string]int {
+func (c *cluster) leaders() map[string]int {
 	leaders := map[string]int{}
-	for name, n := range c.nodes {
+	for _, n := range c.Nodes {
 		for _, r := range n.Replicas().All() {
 			if r.Controller().Leading() {
-				leaders[name]++
+				leaders[n.Name()]++
 			}
 		}
 	}
@@ -25,12 +26,12 @@ func (c *growingCluster) leaders() map[string]int {
 // write to each would wait in vain.
 func TestIdleLeadersLeaveAStalledDisk(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := newMemoryCluster(t, 3)
+		c := newCluster(t, inMemory(3, node.Config{}))
 		next := time.Tick(10 * time.Millisecond)
-		stalled := c.nodes["n1"]
+		stalled := c.Node("n1")
 		for deadline := time.Now().Add(time.Minute); c.leaders()["n1"] < 2; <-next {
 			for _, name := range []string{"n2", "n3"} {
-				for _, r := range c.nodes[name].Replicas().All() {
+				for _, r := range c.Node(name).Replicas().All() {
 					if r.Controller().Leading() {
 						_ = r.Controller().TransferLeadership(t.Context(), "n1") // tried again
 					}
@@ -41,7 +42,7 @@ func TestIdleLeadersLeaveAStalledDisk(t *testing.T) {
 			}
 		}
 		release, ended := make(chan struct{}), make(chan error, 1)
-		go func() { ended <- stalled.disk.Watch(func() error { <-release; return nil }) }()
+		go func() { ended <- stalled.Disk().Watch(func() error { <-release; return nil }) }()
 		for deadline := time.Now().Add(time.Minute); c.leaders()["n2"]+c.leaders()["n3"] < 2; <-next {
 			if time.Now().After(deadline) {
 				t.Errorf("nobody took over from the node with the stalled disk: %v", c.leaders())

@@ -40,7 +40,7 @@ func TestClientsCannotForgeLogLinesOrHeaders(t *testing.T) {
 	out := &logText{}
 	log := nodelog.New(out, nil)
 	// The other nodes are missing. So each request for a key fails, which is logged.
-	n := openSingle(t, sockets{}, Config{Join: []string{"127.0.0.1:1", "127.0.0.1:2"}, Logger: log.Logger(), RequestTimeout: 50 * time.Millisecond, Timing: Timing{LeaderWait: time.Millisecond}})
+	n := openSingle(t, Config{Join: []string{"127.0.0.1:1", "127.0.0.1:2"}, Logger: log.Logger(), RequestTimeout: 50 * time.Millisecond, Timing: Timing{LeaderWait: time.Millisecond}})
 	const forged = "%0D%0AEvil:%201%0D%0Atime=2000-01-01T00:00:00Z%20level=ERROR%20msg=evil%1B[2J"
 	failed := 0
 	for _, inJSON := range []bool{false, true} {

@@ -1,7 +1,8 @@
-package node
+package node_test
 
 import (
 	"context"
+	"github.com/kvorum/kvorum/internal/node"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -14,20 +15,20 @@ import (
 
 // newClusterWithFullDisk has three nodes. The disk of the last one is full for good. It returns a
 // client of the healthy nodes and one of the last.
-func newClusterWithFullDisk(t *testing.T) (c *virtualCluster, healthy, full *client.Client) {
-	c = newVirtualCluster(t, Security{Insecure: true}, threeMachines...)
+func newClusterWithFullDisk(t *testing.T) (c *cluster, healthy, full *client.Client) {
+	c = newCluster(t, inMemory(3, node.Config{}))
 	for _, i := range []int{0, 1, 0} { // until the last node takes the slot table from its own replica
-		c.restart(i, Security{Insecure: true})
+		c.restart(i, node.Security{})
 	}
-	c.waitUntil(2, "got its replicas", func() bool {
-		all := c.nodes[2].replicas.All()
+	c.Nodes[2].Await("got its replicas", func() bool {
+		all := c.Nodes[2].Replicas().All()
 		return len(all) == 2 && all[0].Controller().HasCaughtUp() && all[1].Controller().HasCaughtUp()
 	})
 	// This directory keeps the probes of the disk from succeeding.
-	c.must(os.MkdirAll(filepath.Join(c.directory, "n3", "reserve.tmp", "in the way"), 0o700))
-	_ = c.nodes[2].disk.Watch(func() error { return syscall.ENOSPC })
-	c.waitUntil(2, "given up leading", func() bool { return c.awaitLeader(0) != 2 && c.awaitLeader(1) != 2 })
-	return c, c.connect(client.Config{}, c.hosts[:2]...), c.connect(client.Config{}, c.hosts[2])
+	c.must(os.MkdirAll(filepath.Join(c.Config.DataDir, "n3", "reserve.tmp", "in the way"), 0o700))
+	_ = c.Nodes[2].Disk().Watch(func() error { return syscall.ENOSPC })
+	c.Nodes[2].Await("given up leading", func() bool { return c.awaitLeader(0) != 2 && c.awaitLeader(1) != 2 })
+	return c, c.Connect(client.Config{}, c.Nodes[:2]...), c.Connect(client.Config{}, c.Nodes[2])
 }
 
 // The client gives up sooner than the router waits for one replica.
@@ -55,6 +56,6 @@ func TestNodeWithFullDiskFollowsTheSlotTable(t *testing.T) {
 		before := max(version(healthy), version(full))
 		_, err := healthy.SplitShard(t.Context(), 1)
 		c.must(err)
-		c.waitUntil(2, "got a newer table", func() bool { return version(full) > before })
+		c.Nodes[2].Await("got a newer table", func() bool { return version(full) > before })
 	})
 }

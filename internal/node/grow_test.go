@@ -1,13 +1,9 @@
-package node
+package node_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net/http"
-	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -15,127 +11,12 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica/controller"
 )
 
-// growingCluster is a cluster whose nodes come and go, each as 'kvorum serve' starts it.
-type growingCluster struct {
-	t            testing.TB
-	directory    string
-	join         []string
-	advertise    string // Config.AdvertisePeer of the next node
-	replaceAfter time.Duration
-	tune         func(*controller.Tuning) // may be nil
-	network      Network
-	security     Security
-	log          *slog.Logger
-	nodes        map[string]*Node
-	client       *client.Client
-}
-
-func newGrowingCluster(t *testing.T, nodes int) *growingCluster {
-	return newSecuredCluster(t, nodes, Security{})
-}
-
-// newMemoryCluster is newGrowingCluster for a test under memnet.Test.
-func newMemoryCluster(t *testing.T, nodes int) *growingCluster {
-	return (&growingCluster{t: t, network: new(memnet.Network)}).begin(nodes)
-}
-
-func newSecuredCluster(t testing.TB, nodes int, security Security) *growingCluster {
-	return newLoggedCluster(t, nodes, security, nil)
-}
-
-func newLoggedCluster(t testing.TB, nodes int, security Security, log *slog.Logger) *growingCluster {
-	return (&growingCluster{t: t, network: sockets{}, security: security, log: log}).begin(nodes)
-}
-
-// begin starts the first nodes.
-func (c *growingCluster) begin(nodes int) *growingCluster {
-	t := c.t
-	c.directory, c.nodes = memdir.New(t), map[string]*Node{}
-	listeners := map[string]devListeners{}
-	for i := range nodes {
-		l, err := listenTwoOn(t.Context(), c.network)
-		if err != nil {
-			t.Fatal(err)
-		}
-		listeners[fmt.Sprintf("n%d", i+1)] = l
-		c.join = append(c.join, l.peers.Addr().String())
-	}
-	for name, l := range listeners {
-		c.startOn(name, l)
-	}
-	t.Cleanup(func() {
-		for name := range c.nodes {
-			c.stop(name)
-		}
-	})
-	if nodes > 0 {
-		c.nodes["n1"].initCluster(t.Context())
-		c.connect("n1") // it runs all the time
-	}
-	if nodes > 0 && len(c.security.Secrets) > 0 { // at first a node answers all tokens with 503
-		eventuallyStatus(c, http.StatusUnauthorized, "GET", "/v1/tokens", "", "kvt_unknown_token")
-	}
-	return c
-}
-
-// connect makes the client use one node.
-func (c *growingCluster) connect(name string) {
-	c.t.Helper()
-	kv, err := client.New(client.Config{Endpoints: []string{"http://" + c.nodes[name].APIAddress()}, Timeout: 30 * time.Second, AutoIdempotency: true, Token: c.token(), Dial: c.network.Dial})
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(func() { _ = kv.Close() })
-	c.client = kv
-}
-
-// token allows everything.
-func (c *growingCluster) token() string {
-	if len(c.security.Secrets) == 0 {
-		return ""
-	}
-	return c.security.Secrets[0].AdminToken()
-}
-
-func (c *growingCluster) startOn(name string, l devListeners) {
-	c.t.Helper()
-	tuning := devTuning()
-	if c.tune != nil {
-		c.tune(&tuning)
-	}
-	n, err := open(Config{Cluster: "grow", Node: name, ShardCount: 2, Join: c.join, AdvertisePeer: c.advertise, DataDir: filepath.Join(c.directory, name), MemoryQuota: 64 << 20, Tuning: tuning, ReplaceAfter: c.replaceAfter, Security: c.security, Logger: c.log, dial: c.network.Dial}, l.api, l.peers)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.nodes[name] = n
-}
-
-// start starts a node on new ports.
-func (c *growingCluster) start(name string) {
-	c.t.Helper()
-	l, err := listenTwoOn(c.t.Context(), c.network)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.startOn(name, l)
-}
-
-func (c *growingCluster) stop(name string) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	if err := c.nodes[name].closeNow(ctx); err != nil {
-		c.t.Errorf("close %s: %v", name, err)
-	}
-	delete(c.nodes, name)
-}
-
 // eventually waits until the plan of the cluster is as wanted.
-func (c *growingCluster) eventually(what string, holds func(wire.PlacementPlan) bool) {
+func (c *cluster) eventually(what string, holds func(wire.PlacementPlan) bool) {
 	c.t.Helper()
 	var last wire.PlacementPlan
 	next := time.Tick(100 * time.Millisecond)
@@ -150,7 +31,7 @@ func (c *growingCluster) eventually(what string, holds func(wire.PlacementPlan) 
 }
 
 // replicasOn waits until a node has at least so many replicas, and no shard has to move.
-func (c *growingCluster) replicasOn(node string, least int) {
+func (c *cluster) replicasOn(node string, least int) {
 	c.t.Helper()
 	c.eventually(fmt.Sprintf("%d replicas on %s", least, node), func(plan wire.PlacementPlan) bool {
 		for _, n := range plan.Nodes {
@@ -173,7 +54,7 @@ func copies(plan wire.PlacementPlan) bool {
 }
 
 // split splits a shard and waits until that is finished.
-func (c *growingCluster) split(shard wire.Shard) {
+func (c *cluster) split(shard wire.Shard) {
 	c.t.Helper()
 	reply, err := c.client.SplitShard(c.t.Context(), shard)
 	if err != nil {
@@ -225,10 +106,12 @@ func (w *counter) check(kv *client.Client, tried int) error {
 // TestNothingIsLostWhileTheClusterChanges: shards split, a node joins, one loses its disk, and one
 // is drained and removed, while clients write and read.
 func TestNothingIsLostWhileTheClusterChanges(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) { changeWhileClientsWrite(t, newMemoryCluster(t, 3), 100*time.Millisecond) })
+	memnet.Test(t, func(t *testing.T) {
+		changeWhileClientsWrite(t, newCluster(t, inMemory(3, node.Config{})), 100*time.Millisecond)
+	})
 }
 
-func changeWhileClientsWrite(t *testing.T, c *growingCluster, pause time.Duration) {
+func changeWhileClientsWrite(t *testing.T, c *cluster, pause time.Duration) {
 	c.replicasOn("n3", 2)
 	counters := make([]counter, 8)
 	errs := make([]error, len(counters))
@@ -241,14 +124,12 @@ func changeWhileClientsWrite(t *testing.T, c *growingCluster, pause time.Duratio
 	}
 
 	c.split(0)
-	c.start("n4")
+	c.Add().Start()
 	c.replicasOn("n4", 2)
 
-	c.stop("n2")
-	if err := os.RemoveAll(filepath.Join(c.directory, "n2")); err != nil {
-		t.Fatal(err)
-	}
-	c.start("n2")
+	c.Node("n2").Wipe()
+	c.Node("n2").NewPorts()
+	c.Node("n2").Start()
 	c.replicasOn("n2", 2)
 	c.split(1)
 
@@ -266,7 +147,7 @@ func changeWhileClientsWrite(t *testing.T, c *growingCluster, pause time.Duratio
 	if _, err := c.client.RemoveNode(t.Context(), "n3"); err != nil {
 		t.Fatal(err)
 	}
-	c.stop("n3")
+	c.Node("n3").Stop()
 
 	cancel()
 	running.Wait()

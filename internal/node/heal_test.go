@@ -1,7 +1,8 @@
-package node
+package node_test
 
 import (
 	"fmt"
+	"github.com/kvorum/kvorum/internal/node"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,13 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
-// newClusterInMemory is for a test under memnet.Test.
-func newClusterInMemory(t *testing.T, nodes int, replaceAfter time.Duration) *growingCluster {
-	c := (&growingCluster{t: t, network: new(memnet.Network), replaceAfter: replaceAfter}).begin(nodes)
-	c.replicasOn(fmt.Sprint("n", nodes), 2)
-	return c
-}
-
 func planned(plan wire.PlacementPlan, node string) wire.PlacementNode {
 	if at := slices.IndexFunc(plan.Nodes, func(n wire.PlacementNode) bool { return n.Name == node }); at >= 0 {
 		return plan.Nodes[at]
@@ -28,7 +22,7 @@ func planned(plan wire.PlacementPlan, node string) wire.PlacementNode {
 }
 
 // finding returns the text of a finding of 'kvorum cluster status'; "" if there is none.
-func (c *growingCluster) finding(id string) string {
+func (c *cluster) finding(id string) string {
 	c.t.Helper()
 	status, err := c.client.ClusterStatus(c.t.Context())
 	if err != nil {
@@ -52,15 +46,16 @@ func TestSilentNodeIsReplacedAfterReplaceAfterAndNotBefore(t *testing.T) {
 
 func testSilentNodeIsReplacedAfterReplaceAfterAndNotBefore(t *testing.T) {
 	const replaceAfter = 40 * time.Second // longer than the router remembers one failed check
-	c := newClusterInMemory(t, 3, replaceAfter)
+	c := newCluster(t, inMemory(3, node.Config{ReplaceAfter: replaceAfter}))
+	c.replicasOn("n3", 2)
 	keys := []string{"a", "b"} // one in each shard
 	for _, key := range keys {
 		if _, err := c.client.Put(t.Context(), key, []byte("v")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.stop("n3")
-	c.start("n4")
+	c.Node("n3").Stop()
+	c.Add().Start()
 	time.Sleep(replaceAfter - time.Second)
 	if plan, err := c.client.Plan(t.Context()); err != nil || planned(plan, "n3").Replicas != 2 {
 		t.Fatalf("the silent node lost a replica too early: %+v, %v", plan, err)
@@ -68,7 +63,7 @@ func testSilentNodeIsReplacedAfterReplaceAfterAndNotBefore(t *testing.T) {
 	c.eventually("n4 to have the replicas of n3", func(plan wire.PlacementPlan) bool {
 		return planned(plan, "n3").Replicas == 0 && planned(plan, "n4").Replicas == 2 && planned(plan, "n2").MayNotStop == ""
 	})
-	c.stop("n2") // only the new replicas keep the majority
+	c.Node("n2").Stop() // only the new replicas keep the majority
 	for _, key := range keys {
 		if item, err := c.client.Get(t.Context(), key); err != nil || string(item.Value) != "v" {
 			t.Errorf("%s is %q, %v", key, item.Value, err)
@@ -79,13 +74,14 @@ func testSilentNodeIsReplacedAfterReplaceAfterAndNotBefore(t *testing.T) {
 func TestFindingsOverHTTP(t *testing.T) { memnet.Test(t, testFindingsOverHTTP) }
 
 func testFindingsOverHTTP(t *testing.T) {
-	c := newClusterInMemory(t, 3, 0)
+	c := newCluster(t, inMemory(3, node.Config{}))
+	c.replicasOn("n3", 2)
 	findings := func() string {
 		_, body := c.call(http.MethodGet, "/v1/cluster/findings", "", "")
 		return strings.TrimSpace(body)
 	}
 	c.eventually("no findings", func(wire.PlacementPlan) bool { return findings() == `{"findings":[]}` })
-	c.stop("n3")
+	c.Node("n3").Stop()
 	c.eventually("advice on the silent node", func(wire.PlacementPlan) bool {
 		return strings.Contains(findings(), `"command":["cluster","remove","n3"]`)
 	})
@@ -96,9 +92,10 @@ func TestStatusWarnsOfJoinAddressOfRemovedNode(t *testing.T) {
 }
 
 func testStatusWarnsOfJoinAddressOfRemovedNode(t *testing.T) {
-	c := newClusterInMemory(t, 3, 0)
-	c.stop("n3")
-	c.start("n4")
+	c := newCluster(t, inMemory(3, node.Config{}))
+	c.replicasOn("n3", 2)
+	c.Node("n3").Stop()
+	c.Add().Start()
 	if _, err := c.client.DrainNode(t.Context(), "n3", false); err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +107,7 @@ func testStatusWarnsOfJoinAddressOfRemovedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	time.Sleep(5 * time.Second) // all nodes get the new table
-	if text, want := c.finding("stale-join"), "--join of n1, n2, n4 names "+c.join[2]+", where"; !strings.HasPrefix(text, want) {
+	if text, want := c.finding("stale-join"), "--join of n1, n2, n4 names "+c.Config.Join[2]+", where"; !strings.HasPrefix(text, want) {
 		t.Errorf("the warning is %q, want %q", text, want)
 	}
 }
@@ -120,7 +117,8 @@ func TestStatusWarnsWhileMostKeysEndAlike(t *testing.T) {
 }
 
 func testStatusWarnsWhileMostKeysEndAlike(t *testing.T) {
-	c := newClusterInMemory(t, 1, 0)
+	c := newCluster(t, inMemory(1, node.Config{}))
+	c.replicasOn("n1", 2)
 	for _, step := range []struct {
 		format string // of 600 more keys
 		want   string
@@ -150,16 +148,17 @@ func TestNodeReturnsAfterAllItsShardsHaveMoved(t *testing.T) {
 }
 
 func testNodeReturnsAfterAllItsShardsHaveMoved(t *testing.T) {
-	c := newClusterInMemory(t, 3, 10*time.Second)
-	time.Sleep(5 * time.Second)                      // all nodes store the table
-	for _, r := range c.nodes["n3"].replicas.All() { // so that it has that table after its start
+	c := newCluster(t, inMemory(3, node.Config{ReplaceAfter: 10 * time.Second}))
+	c.replicasOn("n3", 2)
+	time.Sleep(5 * time.Second)                       // all nodes store the table
+	for _, r := range c.Node("n3").Replicas().All() { // so that it has that table after its start
 		if _, err := r.Controller().Snapshot(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	start := c.stopAndKeepPorts("n3")
-	for _, name := range []string{"n4", "n5", "n6"} {
-		c.start(name)
+	c.Node("n3").Stop()
+	for range 3 {
+		c.Add().Start()
 	}
 	c.eventually("n3 to be replaced", func(plan wire.PlacementPlan) bool { return len(plan.Nodes) == 6 && planned(plan, "n3").Replicas == 0 })
 	for _, name := range []string{"n1", "n2"} {
@@ -169,10 +168,10 @@ func testNodeReturnsAfterAllItsShardsHaveMoved(t *testing.T) {
 		c.eventually(name+" to be empty", func(plan wire.PlacementPlan) bool { return planned(plan, name).Replicas == 0 })
 	}
 	time.Sleep(5 * time.Second) // they delete their replicas
-	c.join = nil
-	start()
+	c.Node("n3").Config.Join = nil
+	c.Node("n3").Start()
 	c.eventually("n3 to delete its old replicas", func(wire.PlacementPlan) bool {
-		has := c.nodes["n3"].host.has()
+		has := c.Node("n3").ReplicaIDs()
 		return has[0] != "n3" && has[1] != "n3"
 	})
 }

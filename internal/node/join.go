@@ -18,17 +18,17 @@ func (n *Node) openMember() (err error) {
 	n.member, err = membership.Open(membership.Config{
 		Directory: n.cfg.DataDir, Cluster: n.cfg.Cluster, Name: n.cfg.Node, APIAddress: n.cfg.AdvertiseAPI, PeerAddress: cmp.Or(n.cfg.AdvertisePeer, n.peerAddr), Zone: n.cfg.Zone, NonVoting: n.cfg.NonVoting, Join: n.cfg.Join,
 		Settings: membership.Settings{ShardCount: n.cfg.ShardCount, Replicas: n.cfg.Replicas, SlotFunction: n.cfg.SlotFunction.String(), IdempotencyBytes: n.cfg.IdempotencyBytes / uint64(n.cfg.ShardCount)},
-		Network:  membership.NewNetwork(peer.Identity{Cluster: n.cfg.Cluster, Node: n.cfg.Node}, n.security, n.cfg.dial),
+		Network:  membership.NewNetwork(peer.Identity{Cluster: n.cfg.Cluster, Node: n.cfg.Node}, n.security, n.cfg.Network.Dial),
 		Logger:   n.cfg.Logger, MissedBy: n.missedBy, Capacity: n.capacity.bytes(),
 	})
 	return err
 }
 
-// initPause is the time between two attempts of initCluster.
+// initPause is the time between two attempts of InitCluster.
 const initPause = 50 * time.Millisecond
 
-// initCluster does what 'kvorum cluster init' does, until there is a cluster or ctx ends.
-func (n *Node) initCluster(ctx context.Context) {
+// InitCluster does what 'kvorum cluster init' does, until there is a cluster or ctx ends.
+func (n *Node) InitCluster(ctx context.Context) {
 	for {
 		if _, err := n.member.Init(ctx); err == nil {
 			return

@@ -13,7 +13,7 @@ import (
 // their own packages.
 func TestNodeKeepsItsLimits(t *testing.T) {
 	const memory = 1 << 20 // so little that connections get minConnections
-	n := openSingle(t, sockets{}, Config{MaxRequestBytes: memory, MaxValueBytes: 2 * memory, Timing: Timing{ReadHeaderTimeout: time.Hour, ReadTimeout: time.Hour}})
+	n := openSingle(t, Config{MaxRequestBytes: memory, MaxValueBytes: 2 * memory, Timing: Timing{ReadHeaderTimeout: time.Hour, ReadTimeout: time.Hour}})
 	for name, want := range map[string]float64{"kvorum_client_connections_limit": minConnections, "kvorum_request_bytes_limit": memory} {
 		if got := n.metric(t, name); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)

@@ -1,11 +1,12 @@
-package node
+package node_test
 
 import (
 	"bytes"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
-	"github.com/kvorum/kvorum/replica/controller"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // TestReplicasShareTheLogCache: a node must not need more memory for log entries with each split.
@@ -13,7 +14,9 @@ func TestReplicasShareTheLogCache(t *testing.T) { memnet.Test(t, testReplicasSha
 
 func testReplicasShareTheLogCache(t *testing.T) {
 	const limit, valueBytes = 1 << 20, 32 << 10
-	c := (&growingCluster{t: t, network: new(memnet.Network), tune: func(tuning *controller.Tuning) { tuning.LogCacheBytes = limit }}).begin(1)
+	tuning := node.DevTuning()
+	tuning.LogCacheBytes = limit
+	c := newCluster(t, inMemory(1, node.Config{Tuning: tuning}))
 	c.replicasOn("n1", 2)
 	fillAndCheck := func() {
 		t.Helper()
@@ -23,8 +26,8 @@ func testReplicasShareTheLogCache(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := cachedBytes(t, c.nodes["n1"]); got > limit || got < limit/2 {
-			t.Errorf("%d replicas cache %.0f bytes, want almost %d", len(c.nodes["n1"].replicas.All()), got, limit)
+		if got := cachedBytes(t, c.Node("n1")); got > limit || got < limit/2 {
+			t.Errorf("%d replicas cache %.0f bytes, want almost %d", len(c.Node("n1").Replicas().All()), got, limit)
 		}
 	}
 	fillAndCheck()
@@ -34,8 +37,8 @@ func testReplicasShareTheLogCache(t *testing.T) {
 }
 
 // cachedBytes is the size of the log caches of all replicas.
-func cachedBytes(t *testing.T, n *Node) (sum float64) {
-	families, err := n.registry.Gather()
+func cachedBytes(t *testing.T, n *testcluster.Node) (sum float64) {
+	families, err := n.Registry().Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,9 +1,10 @@
-package node
+package node_test
 
 import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"github.com/kvorum/kvorum/internal/node"
 	"hash/crc32"
 	"io"
 	"net"
@@ -121,14 +122,14 @@ func FuzzMemberCalls(f *testing.F) {
 }
 
 func sendMemberCalls(t *testing.T, script callScript, raw []byte) {
-	c := newVirtualCluster(t, Security{}, "127.0.0.1")
-	kv := c.connect(client.Config{})
+	c := newCluster(t, inMemory(1, node.Config{}))
+	kv := c.Connect(client.Config{})
 	for _, key := range []string{"a", "b"} { // one in each shard
 		_, err := kv.Put(t.Context(), key, []byte("1"))
 		c.must(err)
 	}
-	c.waitUntil(0, "registered", func() bool {
-		table, _ := c.nodes[0].router.Directory().Table()
+	c.Nodes[0].Await("registered", func() bool {
+		table, _ := c.Nodes[0].Router().Directory().Table()
 		return len(table.Nodes) == 1 && len(table.Shards) == 2
 	})
 	for n := 0; n < 8 && len(script) > 0; n++ {
@@ -142,10 +143,10 @@ func sendMemberCalls(t *testing.T, script callScript, raw []byte) {
 		}
 		c.sendAsMember(call, shard%3)
 	}
-	c.keepsRunning(0, 2*time.Second)
-	c.restart(0, Security{})
-	c.keepsRunning(0, 2*time.Second)
-	if text := c.errors.String(); strings.Contains(text, handlerPanicMessage) {
+	c.Nodes[0].KeepsRunning(2 * time.Second)
+	c.restart(0, node.Security{})
+	c.Nodes[0].KeepsRunning(2 * time.Second)
+	if text := c.Errors.String(); strings.Contains(text, node.HandlerPanicMessage) {
 		t.Error(text)
 	}
 }
@@ -184,9 +185,9 @@ func (s *callScript) transactionStep(raw string) string {
 }
 
 // sendAsMember sends a call to the peer port of the first node, and reads the reply.
-func (c *virtualCluster) sendAsMember(call memberCall, shard byte) {
+func (c *cluster) sendAsMember(call memberCall, shard byte) {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-		conn, _, err := c.nodes[0].security.Dial(ctx, peer.Identity{Cluster: "virtual", Node: "faulty"}, peer.API, peer.Target{Address: address, Dial: c.network.Dial})
+		conn, _, err := c.Nodes[0].PeerSecurity().Dial(ctx, peer.Identity{Cluster: c.Config.Cluster, Node: "faulty"}, peer.API, peer.Target{Address: address, Dial: c.Dial})
 		return conn, err
 	}}
 	wait := time.Minute // a call that is left behind may hold a mutex, which stops virtual time
@@ -195,7 +196,7 @@ func (c *virtualCluster) sendAsMember(call memberCall, shard byte) {
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), wait)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, call.method, "http://"+c.nodes[0].PeerAddress()+call.path, strings.NewReader(call.body))
+	request, err := http.NewRequestWithContext(ctx, call.method, "http://"+c.Nodes[0].PeerAddress()+call.path, strings.NewReader(call.body))
 	c.must(err)
 	if !strings.HasPrefix(call.path, "/v1/node") {
 		request.Header.Set(wire.HeaderShard, string('0'+rune(shard)))

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -13,6 +13,8 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/node"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -28,7 +30,7 @@ func FuzzNarrowToken(f *testing.F) {
 		f.Add("DELETE", "/v1/kv?prefix="+key, "Kvorum-Shard: 0", "")
 		f.Add("GET", "/v1/watch?previous=true&prefix="+key, "Accept: text/event-stream", "")
 	}
-	c := newSecuredCluster(f, 1, Security{Secrets: []access.Secret{access.NewSecret()}})
+	c := newCluster(f, testcluster.Options{Nodes: 1, Config: node.Config{Security: withSecrets(access.NewSecret())}})
 	token, err := c.client.CreateToken(f.Context(), "app", wire.Permissions{Write: []string{"app:"}, Read: []string{"conf:"}})
 	if err != nil {
 		f.Fatal(err)
@@ -36,8 +38,8 @@ func FuzzNarrowToken(f *testing.F) {
 	for key, value := range map[string]string{"app": hiddenValue, "app;": hiddenValue, "other": hiddenValue, "conf:1": "1"} {
 		eventuallyStatus(c, http.StatusOK, "PUT", "/v1/kv/"+key, value, c.token())
 	}
-	handler := c.nodes["n1"].stack.API
-	before := outsideOf(c.nodes["n1"], "app:")
+	handler := c.Node("n1").Stack().API
+	before := outsideOf(c.Node("n1"), "app:")
 	f.Fuzz(func(t *testing.T, method, path, header, body string) {
 		wait := callTimeout
 		if strings.HasPrefix(path, wire.PathWatch) || strings.Contains(path, "wait") { // these do not end
@@ -59,7 +61,7 @@ func FuzzNarrowToken(f *testing.F) {
 				t.Errorf("the node says %q", reply.Body)
 			}
 		}
-		if after := outsideOf(c.nodes["n1"], "app:"); !reflect.DeepEqual(after, before) {
+		if after := outsideOf(c.Node("n1"), "app:"); !reflect.DeepEqual(after, before) {
 			t.Errorf("the node had %v, and now has %v", before, after)
 			before = after
 		}
@@ -67,10 +69,10 @@ func FuzzNarrowToken(f *testing.F) {
 }
 
 // outsideOf returns the tokens of a node, and its rows without those with a prefix.
-func outsideOf(n *Node, prefix string) map[string]any {
-	table, _ := n.router.Directory().Table()
+func outsideOf(n *testcluster.Node, prefix string) map[string]any {
+	table, _ := n.Router().Directory().Table()
 	all := map[string]any{"": table.Tokens} // no key is empty
-	for _, r := range n.replicas.All() {
+	for _, r := range n.Replicas().All() {
 		r.Controller().View().Scan(store.Selection{}, func(key []byte, row store.Row) bool {
 			if !bytes.HasPrefix(key, []byte(prefix)) {
 				all[string(key)] = row

@@ -20,31 +20,10 @@ import (
 	"github.com/kvorum/kvorum/replica/raftstore"
 )
 
-// openAlone opens a node that creates a cluster of its own, and waits for it.
-func openAlone(t *testing.T) *Node { return openAloneOn(t, sockets{}, nil) }
-
-func openAloneOn(t *testing.T, on Network, logger *slog.Logger) *Node {
-	t.Helper()
-	n := openSingle(t, on, Config{Logger: logger, dial: on.Dial})
-	waitUntil(t, "the cluster", n.host.hasJoined.Load)
-	return n
-}
-
-// waitUntil returns when a condition holds, and fails the test if that takes a minute.
-func waitUntil(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	next := time.Tick(10 * time.Millisecond)
-	for end := time.Now().Add(time.Minute); !holds(); <-next {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // A request for a new replica may be repeated. But once the members have changed, the replica may
 // have been one of them and been removed: then its id must not be used again.
 func TestNewReplicaIsMadeForOneConfiguration(t *testing.T) {
-	n := openAlone(t)
+	n := openAlone(t, Config{})
 	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
 	first, err := n.host.addReplica(wanted)
 	if err != nil {
@@ -62,7 +41,7 @@ func TestNewReplicaIsMadeForOneConfiguration(t *testing.T) {
 // A crash can leave the directory of a replica that the node's record does not have. It never
 // voted, so a new one takes its place.
 func TestDirectoryOfUnknownReplicaIsReplaced(t *testing.T) {
-	n := openAlone(t)
+	n := openAlone(t, Config{})
 	left, err := n.host.replicaConfig(membership.Replica{Shard: 7, ID: kv.NewReplicaID("a"), Joined: true})
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +56,7 @@ func TestDirectoryOfUnknownReplicaIsReplaced(t *testing.T) {
 
 // The node may never be asked for that shard again. Directories with data, or with a record, stay.
 func TestDirectoryOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
-	n := openAlone(t)
+	n := openAlone(t, Config{})
 	const unknown, withData, recorded = 7, 8, 9
 	for _, shard := range []wire.Shard{unknown, withData, recorded} {
 		cfg, err := n.host.replicaConfig(membership.Replica{Shard: shard, ID: "a", Joined: true})
@@ -99,7 +78,7 @@ func TestDirectoryOfUnknownReplicaIsDeletedAtTheStart(t *testing.T) {
 
 // Each attempt of a removed node to register again would be an entry in the log of shard 0.
 func TestRemovedNodeDoesNotRegisterAgain(t *testing.T) {
-	n := openAlone(t)
+	n := openAlone(t, Config{})
 	other := wire.Node{Name: "b", Disk: "disk of b", PeerAddress: "127.0.0.1:1", APIAddress: "127.0.0.1:2"}
 	registering, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
@@ -129,7 +108,7 @@ func TestDirectoryIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 		"split": {Shard: 7, Parent: &parent},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
-			n := openAloneOn(t, new(memnet.Network), nil)
+			n := openAlone(t, Config{Network: new(memnet.Network)})
 			obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
 			waitUntil(t, "an obstacle for the record", func() bool { return os.MkdirAll(filepath.Join(obstacle, "x"), 0o700) == nil })
 			waitUntil(t, "the directory", func() bool {
@@ -151,7 +130,7 @@ func TestDirectoryIsDeletedAfterItsRecordHasFailed(t *testing.T) {
 
 // A split begins only when a majority has all its files, so a repeated request must complete them.
 func TestPreparationThatFailedIsRepeated(t *testing.T) {
-	n, parent := openAlone(t), wire.Shard(0)
+	n, parent := openAlone(t, Config{}), wire.Shard(0)
 	made := splitReplica(n.replicas.Get(parent).Controller(), 7, []string{"a"})
 	cfg, err := n.host.replicaConfig(made)
 	if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {
@@ -170,7 +149,7 @@ func TestPreparationThatFailedIsRepeated(t *testing.T) {
 func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}
 	record := func(t *testing.T) (*Node, string) {
-		n := openAlone(t)
+		n := openAlone(t, Config{})
 		made := membership.Replica{Shard: wanted.Shard, ID: kv.NewReplicaID("a"), Members: wanted.Members, Joined: true, Configuration: wanted.Configuration}
 		cfg, err := n.host.replicaConfig(made)
 		if err := errors.Join(err, n.host.dirs.create(cfg, made)); err != nil {
@@ -207,8 +186,8 @@ func TestReplicaIsMadeAfterAnErrorOfTheDisk(t *testing.T) {
 
 func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		var log syncBuffer
-		n := openAloneOn(t, new(memnet.Network), slog.New(slog.NewTextHandler(&log, nil)))
+		var log logText
+		n := openAlone(t, Config{Network: new(memnet.Network), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		waitUntil(t, "the first slot table", func() bool { return n.member.Table() != nil && len(n.member.Table().Nodes) > 0 })
 		obstacle := filepath.Join(n.cfg.DataDir, "node.json.tmp")
 		waitUntil(t, "an obstacle for the record", func() bool { return os.Mkdir(obstacle, 0o700) == nil })
@@ -226,7 +205,7 @@ func TestSlotTableIsStoredAfterAnErrorOfTheDisk(t *testing.T) {
 // A record whose write has failed may be on the disk, and a node does not start without its
 // directory.
 func TestDirectoryStaysWhileTheRecordCannotBeWritten(t *testing.T) {
-	n := openAlone(t)
+	n := openAlone(t, Config{})
 	waitUntil(t, "an obstacle for the record", func() bool { return os.Mkdir(filepath.Join(n.cfg.DataDir, "node.json.tmp"), 0o700) == nil })
 	var identities []string
 	for range 2 {

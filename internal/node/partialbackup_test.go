@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -13,15 +13,17 @@ import (
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
 	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/store"
 )
 
 // Shard 0 loses its majority, while a transaction that it must decide holds a key of shard 1.
 func TestPartialBackupSavesTheShardsThatAnswer(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := newVirtualCluster(t, Security{}, "127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6")
-		kv := c.connect(client.Config{})
+		c := newCluster(t, inMemory(6, node.Config{}))
+		kv := c.Connect(client.Config{})
 		for _, key := range []string{"a", "b", "c"} {
 			_, err := kv.Put(t.Context(), key, []byte("v"))
 			c.must(err)
@@ -29,24 +31,23 @@ func TestPartialBackupSavesTheShardsThatAnswer(t *testing.T) {
 		c.must(kv.RestoreToken(t.Context(), wire.Token{Name: "app", ID: "abcdefghij", Hash: access.HashToken("x"), Permissions: wire.Permissions{Admin: true}}))
 		c.must(kv.PartialBackup(t.Context(), wantBackup("keys [a b c], 1 token, missing [], transactions []")))
 
-		var left []string
-		for i, n := range c.nodes {
-			if n.replicas.Get(0) != nil && i-len(left) < 2 {
-				c.must(n.closeNow(t.Context()))
-				c.nodes[i] = nil
+		var left []*testcluster.Node
+		for i, n := range c.Nodes {
+			if n.Replicas().Get(0) != nil && i-len(left) < 2 {
+				n.Stop()
 			} else {
-				left = append(left, c.hosts[i])
+				left = append(left, n)
 			}
 		}
-		for _, n := range c.nodes {
-			if n != nil && n.replicas.Get(1) != nil && n.replicas.Get(1).Controller().Leading() {
+		for _, n := range left {
+			if n.Replicas().Get(1) != nil && n.Replicas().Get(1).Controller().Leading() {
 				lock := &store.Transaction{ID: store.TransactionID{1}, Then: []store.Command{{Kind: store.CommandDelete, Key: []byte("a")}}}
-				_, err := n.replicas.Get(1).Controller().Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: []byte("b"), Transaction: lock})
+				_, err := n.Replicas().Get(1).Controller().Propose(t.Context(), store.Command{Kind: store.CommandPrepare, Key: []byte("b"), Transaction: lock})
 				c.must(err)
 			}
 		}
-		for _, host := range left {
-			c.must(c.connect(client.Config{}, host).PartialBackup(t.Context(), wantBackup("keys [a c], 1 token, missing [0], transactions [[b a]]")))
+		for _, n := range left {
+			c.must(c.Connect(client.Config{}, n).PartialBackup(t.Context(), wantBackup("keys [a c], 1 token, missing [0], transactions [[b a]]")))
 		}
 		if kv.Backup(t.Context(), func(io.Reader) error { return nil }) == nil {
 			t.Error("an ordinary backup begins without shard 0")
@@ -80,15 +81,14 @@ func wantBackup(want string) func(io.Reader) error {
 func TestPartialBackupLetsTransactionsOfHealthyShardsEnd(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var shaper memnet.Shaper
-		hosts := slices.Concat(sixMachines, []string{"192.0.2.7", "192.0.2.8", "192.0.2.9"})
-		c := newChangedCluster(t, Security{Insecure: true}, hosts, func(from string, cfg *Config) {
-			cfg.ShardCount, cfg.dial = 3, shaped(&shaper, from, cfg.dial)
-		})
+		options := inMemory(9, node.Config{ShardCount: 3})
+		options.Shaper = &shaper
+		c := newCluster(t, options)
 		time.Sleep(3 * time.Second) // the nodes register
 		zero := c.holders(0)
-		c.must(errors.Join(c.nodes[zero[0]].closeNow(t.Context()), c.nodes[zero[1]].closeNow(t.Context())))
-		shaper.Set(hosts[zero[2]], memnet.Link{Delay: 20 * time.Millisecond})
-		distant := c.connect(client.Config{}, hosts[zero[2]])
+		c.must(errors.Join(c.Nodes[zero[0]].CloseNow(t.Context()), c.Nodes[zero[1]].CloseNow(t.Context())))
+		shaper.Set(c.Nodes[zero[2]].Host, memnet.Link{Delay: 20 * time.Millisecond})
+		distant := c.Connect(client.Config{}, c.Nodes[zero[2]])
 		var writing sync.WaitGroup
 		t.Cleanup(writing.Wait)
 		for i := range 3 {
@@ -100,6 +100,6 @@ func TestPartialBackupLetsTransactionsOfHealthyShardsEnd(t *testing.T) {
 			})
 			time.Sleep(37 * time.Millisecond) // so that one is open at all times
 		}
-		c.must(c.connect(client.Config{}, hosts[c.holders(1)[0]]).PartialBackup(t.Context(), wantBackup("keys [0a 0b 1a 1b 2a 2b], 0 token, missing [0], transactions []")))
+		c.must(c.Connect(client.Config{}, c.Nodes[c.holders(1)[0]]).PartialBackup(t.Context(), wantBackup("keys [0a 0b 1a 1b 2a 2b], 0 token, missing [0], transactions []")))
 	})
 }

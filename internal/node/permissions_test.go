@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -17,6 +17,8 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/node"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // needs are what a call may need, and what the callers of the test have.
@@ -108,7 +110,7 @@ var permissionsTable = []struct{ method, path, body, needs string }{
 
 // TestPermissionsOfEachCall sends each call with each kind of token.
 func TestPermissionsOfEachCall(t *testing.T) {
-	c := newSecuredCluster(t, 1, Security{Secrets: []access.Secret{access.NewSecret()}, PublicHealth: true})
+	c := newCluster(t, testcluster.Options{Nodes: 1, Config: node.Config{Security: node.Security{Secrets: []access.Secret{access.NewSecret()}, PublicHealth: true}}})
 	callers := map[string][]string{ // what the holder of each token has
 		"":     {nothing},
 		"ro":   {nothing, someToken, somePermission, readOwn},
@@ -139,11 +141,11 @@ func TestPermissionsOfEachCall(t *testing.T) {
 }
 
 // call sends a request to n1, and returns the status and the beginning of the reply.
-func (c *growingCluster) call(method, path, body, token string) (int, string) {
+func (c *cluster) call(method, path, body, token string) (int, string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), callTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+c.nodes["n1"].APIAddress()+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+c.Node("n1").APIAddress()+path, strings.NewReader(body))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -151,7 +153,7 @@ func (c *growingCluster) call(method, path, body, token string) (int, string) {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
 	transport := http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-		return c.network.Dial(ctx, address)
+		return c.Dial(ctx, address)
 	}}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
@@ -197,8 +199,9 @@ func matches(template, path string) bool {
 
 // TestAuditLog: it says who did what, without secrets.
 func TestAuditLog(t *testing.T) {
-	var log syncBuffer
-	c := newLoggedCluster(t, 1, Security{Secrets: []access.Secret{access.NewSecret()}}, slog.New(slog.NewTextHandler(&log, nil)))
+	var log testcluster.Buffer
+	config := node.Config{Security: withSecrets(access.NewSecret()), Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	c := newCluster(t, testcluster.Options{Nodes: 1, Config: config})
 	created, err := c.client.CreateToken(t.Context(), "my app", wire.Permissions{Write: []string{"secret prefix"}})
 	if err != nil {
 		t.Fatal(err)
@@ -223,28 +226,10 @@ func TestAuditLog(t *testing.T) {
 	}
 }
 
-// syncBuffer is a buffer that many goroutines may write to.
-type syncBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.String()
-}
-
 // TestTokenRevokedBeforeTheEndOfTheBodyIsRefused: a client could otherwise keep a request waiting,
 // and create a new token with it after its own was revoked.
 func TestTokenRevokedBeforeTheEndOfTheBodyIsRefused(t *testing.T) {
-	c := newSecuredCluster(t, 1, withSecrets(access.NewSecret()))
+	c := newCluster(t, testcluster.Options{Nodes: 1, Config: node.Config{Security: withSecrets(access.NewSecret())}})
 	root, err := c.client.CreateToken(t.Context(), "root", wire.Permissions{Admin: true})
 	if err != nil {
 		t.Fatal(err)
@@ -260,7 +245,7 @@ func TestTokenRevokedBeforeTheEndOfTheBodyIsRefused(t *testing.T) {
 		request, reply := httptest.NewRequest(call.method, "http://localhost"+call.path, body), httptest.NewRecorder()
 		request.Header.Set("Authorization", "Bearer "+root.Secret)
 		serving.Go(func() {
-			c.nodes["n1"].stack.API.ServeHTTP(reply, request)
+			c.Node("n1").Stack().API.ServeHTTP(reply, request)
 			body.Close()
 		})
 		if _, err := io.WriteString(send, call.body); err == nil { // else it was answered without its body
@@ -286,19 +271,19 @@ func TestTokenRevokedBeforeTheEndOfTheBodyIsRefused(t *testing.T) {
 // valid.
 func TestPermissionsWithoutValidToken(t *testing.T) {
 	for name, test := range map[string]struct {
-		security Security
+		security node.Security
 		has      []string
 		public   []string // paths
 	}{
-		"none":    {Security{}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in"}},
-		"metrics": {Security{PublicMetrics: true}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in", "/metrics"}},
-		"read":    {Security{Anonymous: wire.Permissions{Read: []string{""}}}, []string{nothing, somePermission, readOwn, readAll}, nil},
-		"write":   {Security{Anonymous: wire.Permissions{Write: []string{""}}}, []string{nothing, somePermission, readOwn, readAll, writeOwn, writeAll}, nil},
+		"none":    {node.Security{}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in"}},
+		"metrics": {node.Security{PublicMetrics: true}, nil, []string{"/v1/openapi.yaml", "/console", "/console/api/sign-in", "/metrics"}},
+		"read":    {node.Security{Anonymous: wire.Permissions{Read: []string{""}}}, []string{nothing, somePermission, readOwn, readAll}, nil},
+		"write":   {node.Security{Anonymous: wire.Permissions{Write: []string{""}}}, []string{nothing, somePermission, readOwn, readAll, writeOwn, writeAll}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test.security.Secrets = []access.Secret{access.NewSecret()}
-			c := newSecuredCluster(t, 1, test.security)
+			c := newCluster(t, testcluster.Options{Nodes: 1, Config: node.Config{Security: test.security}})
 			invalid := invalidTokens(c)
 			for _, call := range permissionsTable {
 				status, body := c.call(call.method, call.path, call.body, "")
@@ -316,7 +301,7 @@ func TestPermissionsWithoutValidToken(t *testing.T) {
 	}
 }
 
-func invalidTokens(c *growingCluster) map[string]string {
+func invalidTokens(c *cluster) map[string]string {
 	tokens := map[string]string{"foreign": access.NewSecret().AdminToken()}
 	for _, name := range []string{"guessed", "revoked"} {
 		created, err := c.client.CreateToken(c.t.Context(), name, wire.Permissions{Admin: true})

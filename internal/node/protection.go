@@ -115,7 +115,7 @@ func (n *Node) isRefusedByMost(ctx context.Context) bool {
 	table, _ := n.router.Directory().Table()
 	refusals := 0
 	for _, other := range table.Nodes {
-		if n.security.IsRefusedBy(ctx, peer.Target{Address: other.PeerAddress, Dial: n.cfg.dial}) {
+		if n.security.IsRefusedBy(ctx, peer.Target{Address: other.PeerAddress, Dial: n.cfg.Network.Dial}) {
 			refusals++
 		}
 	}

@@ -14,6 +14,9 @@ const readyPause = 20 * time.Millisecond
 // node, or that of ctx with what is still missing.
 func (n *Node) AwaitReady(ctx context.Context) error { return n.stack.awaitReady(ctx, n.Wait) }
 
+// AwaitReady is like Node.AwaitReady.
+func (r *Router) AwaitReady(ctx context.Context) error { return r.stack.awaitReady(ctx, r.Wait) }
+
 // AwaitReady waits until every shard has a leader and every replica is ready. Its errors are those
 // of Node.AwaitReady.
 func (d *Dev) AwaitReady(ctx context.Context) error { return d.router.stack.awaitReady(ctx, d.Wait) }

@@ -1,7 +1,8 @@
-package node
+package node_test
 
 import (
 	"errors"
+	"github.com/kvorum/kvorum/internal/node"
 	"testing"
 	"time"
 
@@ -12,20 +13,20 @@ import (
 // Of four nodes only one can leave. Each request goes to another node.
 func TestOnlyOneOfTwoRemovalsAtOnceBegins(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := newVirtualCluster(t, Security{Insecure: true}, append(threeMachines, "192.0.2.4")...)
-		c.waitUntil(0, "given a replica to the fourth node", c.isBalanced)
+		c := newCluster(t, inMemory(4, node.Config{}))
+		c.Nodes[0].Await("given a replica to the fourth node", c.isBalanced)
 		time.Sleep(5 * time.Second) // all learn the slot table
 		errs := make(chan error)
 		for _, i := range []int{2, 3} {
-			kv := c.connect(client.Config{}, c.hosts[i])
+			kv := c.Connect(client.Config{}, c.Nodes[i])
 			go func() {
-				_, err := kv.DrainNode(t.Context(), c.nodes[i].Name(), false)
+				_, err := kv.DrainNode(t.Context(), c.Nodes[i].Name(), false)
 				errs <- err
 			}()
 		}
 		if first, second := <-errs, <-errs; first != nil || !errors.Is(second, client.ErrConflict) {
 			t.Fatalf("the drains say %v and %v", first, second)
 		}
-		c.waitUntil(0, "drained one node", func() bool { return len(c.nodes[2].replicas.All()) == 0 || len(c.nodes[3].replicas.All()) == 0 })
+		c.Nodes[0].Await("drained one node", func() bool { return len(c.Nodes[2].Replicas().All()) == 0 || len(c.Nodes[3].Replicas().All()) == 0 })
 	})
 }

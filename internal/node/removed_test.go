@@ -9,27 +9,8 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/membership"
-	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/store"
 )
-
-// TestReplicaIsNotDeletedWithoutMajority: a replica that has no leader can't know whether it was
-// removed from its shard. Its data may be the last copy.
-func TestReplicaIsNotDeletedWithoutMajority(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		c := newMemoryCluster(t, 3)
-		c.replicasOn("n1", 2)
-		c.stop("n2")
-		c.stop("n3")
-		n := c.nodes["n1"]
-		for _, made := range n.member.Replicas() {
-			waitUntil(t, "the loss of the leader", func() bool { return !n.replicas.Get(made.Shard).Controller().IsMember() })
-			if n.host.wasRemoved(t.Context(), n.router.Shards().CommittedMembers, made, unusedReplicas{}) {
-				t.Errorf("the replica of shard %d counts as removed", made.Shard)
-			}
-		}
-	})
-}
 
 // TestUnusedReplicasAreRemoved: a replica is made before it becomes a member. If the plan changes
 // in between, nobody removes it from the shard, and it must not stay for ever.
@@ -62,7 +43,7 @@ func TestUnusedReplicasAreRemoved(t *testing.T) {
 // TestRemainsOfRemovedReplicaAreDeleted: the disk may fail in the middle. What is left must go
 // later, but not the files of a newer replica of the shard.
 func TestRemainsOfRemovedReplicaAreDeleted(t *testing.T) {
-	n := openAlone(t)
+	n := openAlone(t, Config{})
 	removed := membership.Replica{Shard: 7, ID: "a", Removed: true}
 	file := filepath.Join(n.host.dirs.path(7), "raft.db")
 	for _, step := range []struct {
@@ -89,7 +70,7 @@ func TestRemainsOfRemovedReplicaAreDeleted(t *testing.T) {
 
 // The next replica of the shard registers the same metrics, which fails if they are still there.
 func TestReplicaThatFailsToCloseLeavesNoMetrics(t *testing.T) {
-	n := openAlone(t)
+	n := openAlone(t, Config{})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	wanted := wire.NewReplica{Shard: 7, Configuration: 5, Members: []wire.Member{{ID: "b", PeerAddress: "127.0.0.1:1"}}}

@@ -42,6 +42,7 @@ type RouterConfig struct {
 	Metrics []prometheus.Collector // of the process, shown beside the router's own
 
 	Security Security
+	Network  Network // default: sockets
 }
 
 // Router is a running standalone router: the API for any key, and HAProxy's configuration kept up
@@ -57,7 +58,7 @@ type Router struct {
 
 // OpenRouter starts a router. The nodes need not be up yet.
 func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
-	limits := Config{Listen: cfg.Listen, Zone: cfg.Zone, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger, Security: cfg.Security}.withDefaults()
+	limits := Config{Listen: cfg.Listen, Zone: cfg.Zone, AllowedHosts: cfg.AllowedHosts, MaxValueBytes: cfg.MaxValueBytes, RequestTimeout: cfg.RequestTimeout, MaxRequests: cfg.MaxRequests, MaxRequestBytes: cfg.MaxRequestBytes, Timing: cfg.Timing, Logger: cfg.Logger, Security: cfg.Security, Network: cfg.Network}.withDefaults()
 	if err := errors.Join(checkName("--cluster", cfg.Cluster), checkName("--name", cfg.Name), checkAddress("--listen", cfg.Listen), checkAddressList("--seeds", cfg.Seeds), checkHosts(cfg.AllowedHosts), checkMaxValueBytes(cfg.MaxValueBytes), checkOpenFiles(network.OpenFiles(), 1)); err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func OpenRouter(ctx context.Context, cfg RouterConfig) (*Router, error) {
 	if cfg.Name == "" {
 		cfg.Name = rand.Text()[:8]
 	}
-	front, err := network.Listen(ctx, cfg.Listen)
+	front, err := limits.Network.Listen(ctx, cfg.Listen)
 	if err != nil {
 		return nil, portError("listen", cfg.Listen, err)
 	}

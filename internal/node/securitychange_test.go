@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -13,18 +13,17 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
-
-// threeMachines are not on loopback, so nodes with a secret speak TLS to clients.
-var threeMachines = []string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}
 
 // TestSecretIsReplacedWhileClientsWrite follows "Replace the secret" in docs/security.md.
 func TestSecretIsReplacedWhileClientsWrite(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		old, next := access.NewSecret(), access.NewSecret()
-		c := newVirtualCluster(t, withSecrets(old), threeMachines...)
+		c := newCluster(t, withTLS(3, withSecrets(old)))
 		token := c.createToken(client.Config{Token: old.AdminToken(), TLS: trusting(t, old)})
 
 		c.whileWriting(client.Config{Token: token, TLS: trusting(t, old)}, func() { c.restartEach(withSecrets(old, next), 0, 1, 2) })
@@ -43,13 +42,13 @@ func TestSecretIsReplacedWhileClientsWrite(t *testing.T) {
 func TestRunningClusterIsProtectedWhileClientsWrite(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		c := newVirtualCluster(t, Security{Insecure: true}, threeMachines...)
+		c := newCluster(t, withTLS(3, node.Security{Insecure: true}))
 		var token string
 		c.whileWriting(client.Config{}, func() {
-			c.restartEach(Security{Secrets: []access.Secret{secret}, Insecure: true, Anonymous: wire.Permissions{Admin: true}}, 0, 1, 2)
+			c.restartEach(node.Security{Secrets: []access.Secret{secret}, Insecure: true, Anonymous: wire.Permissions{Admin: true}}, 0, 1, 2)
 			token = c.createToken(client.Config{})
 		})
-		c.whileWriting(client.Config{}, func() { c.restartEach(withSecrets(secret), 0) }, c.hosts[1:]...)
+		c.whileWriting(client.Config{}, func() { c.restartEach(withSecrets(secret), 0) }, c.Nodes[1:]...)
 		c.whileWriting(client.Config{Token: token, TLS: trusting(t, secret)}, func() { c.restartEach(withSecrets(secret), 1, 2) })
 
 		c.refuses(client.Config{TLS: trusting(t, secret)}, nil)
@@ -61,24 +60,24 @@ func TestRunningClusterIsProtectedWhileClientsWrite(t *testing.T) {
 func TestRevokedTokenEndsEverywhere(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		c := newVirtualCluster(t, withSecrets(secret), append(threeMachines, "192.0.2.4")...) // one has no replica of shard 0
+		c := newCluster(t, withTLS(4, withSecrets(secret))) // one has no replica of shard 0
 		admin := client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)}
 		app := client.Config{Token: c.createToken(admin), TLS: admin.TLS}
-		ended := make(chan error, len(c.hosts))
-		for _, host := range c.hosts {
+		ended := make(chan error, len(c.Nodes))
+		for _, n := range c.Nodes {
 			ready := make(chan struct{})
-			go func(kv *client.Client) { ended <- watchToEnd(t.Context(), kv, ready) }(c.connect(app, host))
+			go func(kv *client.Client) { ended <- watchToEnd(t.Context(), kv, ready) }(c.Connect(app, n))
 			<-ready
 		}
 		time.Sleep(confirmPhase)
-		go func() { _, _ = c.connect(admin).RevokeToken(t.Context(), "app") }() // the time counts from the call
+		go func() { _, _ = c.Connect(admin).RevokeToken(t.Context(), "app") }() // the time counts from the call
 		time.Sleep(time.Second)
-		if len(ended) < len(c.hosts) {
-			t.Fatalf("%d of %d watches have ended", len(ended), len(c.hosts))
+		if len(ended) < len(c.Nodes) {
+			t.Fatalf("%d of %d watches have ended", len(ended), len(c.Nodes))
 		}
 		app.Retry.MaxAttempts = 1
-		for _, host := range c.hosts {
-			_, err := c.connect(app, host).Get(t.Context(), "app:1")
+		for _, n := range c.Nodes {
+			_, err := c.Connect(app, n).Get(t.Context(), "app:1")
 			for _, err := range []error{err, <-ended} {
 				if !strings.Contains(fmt.Sprint(err), string(wire.CodeUnauthorized)) {
 					t.Errorf("got %v", err)
@@ -101,7 +100,7 @@ func watchToEnd(ctx context.Context, kv *client.Client, ready chan<- struct{}) (
 	return last
 }
 
-func withSecrets(secrets ...access.Secret) Security { return Security{Secrets: secrets} }
+func withSecrets(secrets ...access.Secret) node.Security { return node.Security{Secrets: secrets} }
 
 // trusting is what a client makes of the output of 'kvorum secret ca'.
 func trusting(t *testing.T, secrets ...access.Secret) *tls.Config {
@@ -117,29 +116,29 @@ func trusting(t *testing.T, secrets ...access.Secret) *tls.Config {
 }
 
 // createToken returns a token of the name app, which may write app:.
-func (c *virtualCluster) createToken(admin client.Config) string {
+func (c *cluster) createToken(admin client.Config) string {
 	c.t.Helper()
-	created, err := c.connect(admin).CreateToken(c.t.Context(), "app", wire.Permissions{Write: []string{"app:"}})
+	created, err := c.Connect(admin).CreateToken(c.t.Context(), "app", wire.Permissions{Write: []string{"app:"}})
 	c.must(err)
 	return created.Secret
 }
 
 // restartEach restarts nodes one after the other. Each must catch up before the next one stops.
-func (c *virtualCluster) restartEach(security Security, nodes ...int) {
+func (c *cluster) restartEach(security node.Security, nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
 		c.restart(i, security)
-		for _, r := range c.nodes[i].replicas.All() {
-			c.waitUntil(i, "caught up", func() bool { return r.Controller().Status().Ready })
+		for _, r := range c.Nodes[i].Replicas().All() {
+			c.Nodes[i].Await("caught up", func() bool { return r.Controller().Status().Ready })
 		}
 	}
 }
 
 // whileWriting increments a counter in each shard until do has returned. Each call must succeed,
 // and count once.
-func (c *virtualCluster) whileWriting(config client.Config, do func(), hosts ...string) {
+func (c *cluster) whileWriting(config client.Config, do func(), nodes ...*testcluster.Node) {
 	c.t.Helper()
-	kv, done, result := c.connect(config, hosts...), make(chan struct{}), make(chan error, 1)
+	kv, done, result := c.Connect(config, nodes...), make(chan struct{}), make(chan error, 1)
 	go func() {
 		counts := map[string]int64{}
 		for {
@@ -165,14 +164,14 @@ func (c *virtualCluster) whileWriting(config client.Config, do func(), hosts ...
 }
 
 // refuses checks that no node accepts this client, or a node with this security.
-func (c *virtualCluster) refuses(config client.Config, security *peer.Security) {
+func (c *cluster) refuses(config client.Config, security *peer.Security) {
 	c.t.Helper()
-	for i, host := range c.hosts {
-		if _, err := c.connect(config, host).Get(c.t.Context(), "app:a"); !errors.Is(err, client.ErrNotAllowed) {
-			c.t.Errorf("a client at %s: got %v", host, err)
+	for _, n := range c.Nodes {
+		if _, err := c.Connect(config, n).Get(c.t.Context(), "app:a"); !errors.Is(err, client.ErrNotAllowed) {
+			c.t.Errorf("a client at %s: got %v", n.Name(), err)
 		}
-		if _, _, err := security.Dial(c.t.Context(), peer.Identity{Cluster: "virtual"}, peer.API, peer.Target{Address: c.nodes[i].PeerAddress(), Dial: c.network.Dial}); err == nil {
-			c.t.Errorf("%s accepts the node", host)
+		if _, _, err := security.Dial(c.t.Context(), peer.Identity{Cluster: c.Config.Cluster}, peer.API, peer.Target{Address: n.PeerAddress(), Dial: c.Dial}); err == nil {
+			c.t.Errorf("%s accepts the node", n.Name())
 		}
 	}
 }

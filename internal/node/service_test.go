@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/auth"
 	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 	"github.com/kvorum/kvorum/replica"
 )
 
@@ -20,26 +21,26 @@ import (
 func TestServiceWorksWithoutHTTP(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		c := newVirtualCluster(t, withSecrets(secret), threeMachines...)
-		for _, r := range c.nodes[0].replicas.All() {
-			c.waitUntil(0, "found a leader", func() bool { return r.Controller().Leader() != "" && r.Controller().HasCaughtUp() })
+		c := newCluster(t, withTLS(3, withSecrets(secret)))
+		for _, r := range c.Nodes[0].Replicas().All() {
+			c.Nodes[0].Await("found a leader", func() bool { return r.Controller().Leader() != "" && r.Controller().HasCaughtUp() })
 		}
 		leads := func(r *replica.Replica) bool { return r.Controller().Leading() }
-		var follower *Node
-		for _, n := range c.nodes {
-			c.must(n.api.Close())
-			if !slices.ContainsFunc(n.replicas.All(), leads) {
+		var follower *testcluster.Node
+		for _, n := range c.Nodes {
+			c.must(n.APIServer().Close())
+			if !slices.ContainsFunc(n.Replicas().All(), leads) {
 				follower = n
 			}
 		}
-		service := follower.stack.Service
+		service := follower.Stack().Service
 		put := kv.Request{Operation: kv.Put, Key: []byte("k0"), Value: []byte("put")}
 		if _, err := service.Do(t.Context(), &put); err == nil || wire.AsError(err).Code != wire.CodeUnauthorized {
 			t.Fatalf("a put without a caller: %v", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		ctx, err := follower.stack.auth.Authenticate(ctx, auth.Credentials{Token: secret.AdminToken(), HasToken: true})
+		ctx, err := follower.Stack().Authenticate(ctx, auth.Credentials{Token: secret.AdminToken(), HasToken: true})
 		c.must(err)
 		watch, err := service.Watch(ctx, kv.WatchQuery{Prefix: []byte("k"), FromNow: true})
 		c.must(err)
@@ -68,7 +69,7 @@ func TestServiceWorksWithoutHTTP(t *testing.T) {
 		if !slices.Equal(seen, []string{"k0=put", "k0=txn", "k1=txn"}) {
 			t.Errorf("the watch saw %q", seen)
 		}
-		if slices.ContainsFunc(follower.replicas.All(), leads) {
+		if slices.ContainsFunc(follower.Replicas().All(), leads) {
 			t.Error("the node has become a leader, so nothing may have been forwarded")
 		}
 	})

@@ -12,24 +12,22 @@ import (
 
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
+	"github.com/kvorum/kvorum/internal/testkit/memnet"
 )
 
 // openSingle opens the only node of a cluster, or one that waits for the others in Config.Join.
-func openSingle(t *testing.T, on Network, cfg Config) *Node {
+func openSingle(t *testing.T, cfg Config) *Node {
 	t.Helper()
-	l, err := listenTwoOn(t.Context(), on)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cfg.Listen, cfg.PeerListen = "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Cluster, cfg.Node, cfg.ShardCount, cfg.DataDir, cfg.Tuning = "single", "a", 1, memdir.New(t), devTuning()
-	n, err := open(cfg, l.api, l.peers)
+	n, err := Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		if err := n.closeNow(ctx); err != nil {
+		if err := n.CloseNow(ctx); err != nil {
 			t.Errorf("close: %v", err)
 		}
 	})
@@ -85,4 +83,37 @@ func dialNode(t *testing.T, n *Node) net.Conn {
 		t.Fatal(err)
 	}
 	return c
+}
+
+// openAlone opens a node that creates a cluster of its own, and waits for it.
+func openAlone(t *testing.T, cfg Config) *Node {
+	t.Helper()
+	n := openSingle(t, cfg)
+	waitUntil(t, "the cluster", n.host.hasJoined.Load)
+	return n
+}
+
+// waitUntil returns when a condition holds, and fails the test if that takes a minute.
+func waitUntil(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	next := time.Tick(10 * time.Millisecond)
+	for end := time.Now().Add(time.Minute); !holds(); <-next {
+		if time.Now().After(end) {
+			t.Fatalf("timed out waiting for %s", what)
+		}
+	}
+}
+
+// TestDataDirectoryHasOneProcess: also that of a node without replicas, which has no log to lock.
+func TestDataDirectoryHasOneProcess(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := openAlone(t, Config{Network: new(memnet.Network)})
+		made, _ := n.member.Replica(0)
+		if err := n.host.drop(t.Context(), made); err != nil {
+			t.Fatal(err)
+		}
+		if second, err := Open(t.Context(), n.cfg); err == nil || !strings.Contains(err.Error(), "in use by another process") {
+			t.Errorf("opened twice: %v, %v", second != nil, err)
+		}
+	})
 }

@@ -1,9 +1,7 @@
-package node
+package node_test
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
 	"github.com/kvorum/kvorum/replica/controller"
 	"github.com/kvorum/kvorum/store"
@@ -19,41 +17,28 @@ import (
 
 // shapedCluster has three nodes with default timeouts, each of which should lead one shard.
 type shapedCluster struct {
-	*virtualCluster
+	*cluster
 	shaper memnet.Shaper
 }
 
 func newShapedCluster(t *testing.T) *shapedCluster {
 	c := &shapedCluster{}
-	c.virtualCluster = newChangedCluster(t, Security{Insecure: true}, threeMachines, func(from string, cfg *Config) {
-		cfg.ShardCount, cfg.Tuning = 3, controller.DefaultTuning()
-		cfg.dial = shaped(&c.shaper, from, cfg.dial)
-	})
-	c.waitUntil(0, "spread the leaders", c.leadersAreSpread)
+	options := inMemory(3, node.Config{ShardCount: 3, Tuning: node.DefaultTuning()})
+	options.Shaper = &c.shaper
+	c.cluster = newCluster(t, options)
+	c.Nodes[0].Await("spread the leaders", c.leadersAreSpread)
 	time.Sleep(2 * time.Second) // the nodes register
 	return c
 }
 
-// shaped puts the connections that a host opens under the shaper.
-func shaped(shaper *memnet.Shaper, from string, dial peer.DialFunc) peer.DialFunc {
-	return func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := dial(ctx, address)
-		if err != nil {
-			return nil, err
-		}
-		to, _, _ := strings.Cut(address, ":")
-		return shaper.Shape(conn, from, to), nil
-	}
-}
-
 func (c *shapedCluster) replica(node int, shard wire.Shard) *controller.Controller {
-	return c.nodes[node].replicas.Get(shard).Controller()
+	return c.Nodes[node].Replicas().Get(shard).Controller()
 }
 
 // leader returns the node that leads a shard in the latest term, and that term; -1 if none does.
 func (c *shapedCluster) leader(shard wire.Shard) (node int, term uint64) {
 	node = -1
-	for i := range c.nodes {
+	for i := range c.Nodes {
 		if r := c.replica(i, shard); r.Leading() && r.Status().Term > term {
 			node, term = i, r.Status().Term
 		}
@@ -100,9 +85,9 @@ func (c *shapedCluster) keepWriting(writers, size int) {
 func (c *shapedCluster) slowDownLeader(link memnet.Link) (slow int) {
 	c.t.Helper()
 	slow, _ = c.leader(0)
-	c.shaper.Set(c.hosts[slow], link)
+	c.shaper.Set(c.Nodes[slow].Host, link)
 	start := time.Now()
-	c.waitUntil(slow, "been replaced", func() bool {
+	c.Nodes[slow].Await("been replaced", func() bool {
 		leader, _ := c.leader(0)
 		return leader >= 0 && leader != slow
 	})
@@ -145,21 +130,21 @@ func TestSlowNodeIsAvoidedLongerEachTime(t *testing.T) {
 		c := newShapedCluster(t)
 		for _, avoided := range []time.Duration{time.Minute, 2 * time.Minute} {
 			c.must(c.transfer(0, 0))
-			c.shaper.Set(c.hosts[c.slowDownLeader(longLink)], memnet.Link{})
+			c.shaper.Set(c.Nodes[c.slowDownLeader(longLink)].Host, memnet.Link{})
 			time.Sleep(avoided)
 			if c.leadersAreSpread() {
 				t.Fatalf("n1 leads again within %v", avoided)
 			}
-			c.waitUntil(0, "become a leader again", c.leadersAreSpread)
+			c.Nodes[0].Await("become a leader again", c.leadersAreSpread)
 		}
 	})
 }
 
 func (c *shapedCluster) transfer(shard wire.Shard, to int) error {
 	leader, _ := c.leader(shard)
-	err := c.replica(leader, shard).TransferLeadership(c.t.Context(), c.nodes[to].Name())
+	err := c.replica(leader, shard).TransferLeadership(c.t.Context(), c.Nodes[to].Name())
 	if err == nil {
-		c.waitUntil(to, "begun its term", c.replica(to, shard).Leading)
+		c.Nodes[to].Await("begun its term", c.replica(to, shard).Leading)
 	}
 	return err
 }
@@ -168,7 +153,7 @@ func TestNextSlowLeaderIsReplacedToo(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newShapedCluster(t)
 		for range 3 {
-			c.shaper.Set(c.hosts[c.slowDownLeader(longLink)], memnet.Link{})
+			c.shaper.Set(c.Nodes[c.slowDownLeader(longLink)].Host, memnet.Link{})
 			time.Sleep(7 * time.Second)
 		}
 	})
@@ -186,8 +171,8 @@ func TestLeadersStayIfNoOtherIsBetter(t *testing.T) {
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
 			c := newShapedCluster(t)
-			for _, host := range c.hosts {
-				c.shaper.Set(host, test.link)
+			for _, n := range c.Nodes {
+				c.shaper.Set(n.Host, test.link)
 			}
 			c.keepWriting(test.writers, test.size)
 			c.keepsLeaders(40 * time.Second)
@@ -199,9 +184,9 @@ func TestLeadersStayIfNoOtherIsBetter(t *testing.T) {
 func TestUselessChangeOfLeaderIsNotRepeated(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newShapedCluster(t)
-		c.shaper.Set(c.hosts[c.slowDownLeader(longLink)], memnet.Link{})
+		c.shaper.Set(c.Nodes[c.slowDownLeader(longLink)].Host, memnet.Link{})
 		next, term := c.leader(0)
-		c.shaper.Set(c.hosts[next], longLink)
+		c.shaper.Set(c.Nodes[next].Host, longLink)
 		time.Sleep(30 * time.Second)
 		if _, now := c.leader(0); now != term {
 			t.Errorf("term %d has become %d", term, now)
@@ -214,7 +199,7 @@ func TestSlowFollowerChangesNoLeader(t *testing.T) {
 		c := newShapedCluster(t)
 		leader, term := c.leader(0)
 		slow := (leader + 1) % 3
-		c.shaper.Set(c.hosts[slow], longLink)
+		c.shaper.Set(c.Nodes[slow].Host, longLink)
 		time.Sleep(8 * time.Second)
 		err := c.transfer(0, slow)
 		if _, now := c.leader(0); now != term || !strings.Contains(fmt.Sprint(err), "very slow") {
@@ -228,7 +213,7 @@ func TestBusyLeaderStays(t *testing.T) {
 		c := newShapedCluster(t)
 		leader, _ := c.leader(0)
 		c.keepWriting(4, 100_000)
-		c.shaper.Set(c.hosts[leader], memnet.Link{Delay: 260 * time.Millisecond})
+		c.shaper.Set(c.Nodes[leader].Host, memnet.Link{Delay: 260 * time.Millisecond})
 		c.keepsLeaders(10 * time.Second)
 	})
 }

@@ -116,7 +116,7 @@ func (c Config) stackConfig(self peer.Identity, registry *prometheus.Registry, t
 			RequestTimeout: c.RequestTimeout, LeaderWait: c.Timing.LeaderWait, ReadAttempt: c.Timing.ReadAttempt,
 			Budget: c.Budget, Registerer: registry,
 		},
-		Peers:  rpc.ClientConfig{Self: self, Security: tls.peers, Dial: c.dial},
+		Peers:  rpc.ClientConfig{Self: self, Security: tls.peers, Dial: c.Network.Dial},
 		Logger: c.Logger,
 		Auth:   c.Security.authConfig(),
 		API:    httpapi.Config{MaxValueBytes: c.MaxValueBytes, MaxRequests: c.MaxRequests, AllowedHosts: c.AllowedHosts, OwnHosts: c.ownHosts()},

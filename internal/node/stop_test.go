@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -10,31 +10,33 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // A node without a replica of a shard forwards writes to the old leader until one is refused. The
 // node that stops has no clients of its own to wait for, as behind a load balancer.
 func TestGracefulStopFailsNoForwardedWrite(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		c := newVirtualCluster(t, Security{}, "127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4")
-		c.waitUntil(0, "given a replica to the fourth node", c.isBalanced)
-		forwarder := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.replicas.Get(0) == nil })
-		c.links.slow.Store(c.hosts[forwarder])
+		c := newCluster(t, inMemory(4, node.Config{}))
+		c.Nodes[0].Await("given a replica to the fourth node", c.isBalanced)
+		forwarder := slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool { return n.Replicas().Get(0) == nil })
+		c.Links.SlowDown(c.Nodes[forwarder].Host)
 		leader := c.awaitLeader(0)
 
-		stopWriters := c.startWriters(c.hosts[forwarder])
+		stopWriters := c.startWriters(c.Nodes[forwarder])
 		defer stopWriters()
-		c.must(c.nodes[leader].Close(t.Context()))
+		c.must(c.Nodes[leader].Close(t.Context()))
 	})
 }
 
 // awaitLeader returns the number of the node that leads a shard.
-func (c *virtualCluster) awaitLeader(shard wire.Shard) (leader int) {
+func (c *cluster) awaitLeader(shard wire.Shard) (leader int) {
 	c.t.Helper()
-	c.waitUntil(0, "seen a leader", func() bool {
-		leader = slices.IndexFunc(c.nodes, func(n *Node) bool {
-			r := n.replicas.Get(shard)
+	c.Nodes[0].Await("seen a leader", func() bool {
+		leader = slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool {
+			r := n.Replicas().Get(shard)
 			return r != nil && r.Controller().Leading()
 		})
 		return leader >= 0
@@ -44,11 +46,11 @@ func (c *virtualCluster) awaitLeader(shard wire.Shard) (leader int) {
 
 // startWriters writes to both shards through one node, and repeats nothing. Each error fails the
 // test.
-func (c *virtualCluster) startWriters(host string) (stop func()) {
+func (c *cluster) startWriters(n *testcluster.Node) (stop func()) {
 	var stopped atomic.Bool
 	var writers sync.WaitGroup
 	for i := range 4 {
-		kv, err := client.New(client.Config{Endpoints: []string{"http://" + host + ":8080"}, Dial: c.network.Dial, Retry: client.RetryPolicy{MaxAttempts: 1}})
+		kv, err := client.New(client.Config{Endpoints: []string{"http://" + n.APIAddress()}, Dial: c.Dial, Retry: client.RetryPolicy{MaxAttempts: 1}})
 		c.must(err)
 		writers.Go(func() {
 			defer kv.Close()

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -21,7 +21,9 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/peer"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // How a stranger sends its bytes.
@@ -116,28 +118,28 @@ const exposedName = "name-of-the-node"
 type exposedNode struct {
 	ports   [strangerWays]*pipeListener
 	tokenID string
-	errors  syncBuffer // of the log
+	errors  testcluster.Buffer // of the log
 }
 
 func newExposedNode(f *testing.F) *exposedNode {
 	secret := access.NewSecret()
-	c := newSecuredCluster(f, 1, Security{Secrets: []access.Secret{secret}, PublicHealth: true})
+	c := newCluster(f, testcluster.Options{Nodes: 1, Config: node.Config{Security: node.Security{Secrets: []access.Secret{secret}, PublicHealth: true}}})
 	token, err := c.client.CreateToken(f.Context(), "root", wire.Permissions{Admin: true})
 	if err != nil {
 		f.Fatal(err)
 	}
 	eventuallyStatus(c, http.StatusOK, "PUT", "/v1/kv/app:1", hiddenValue, token.Secret)
-	e, n := &exposedNode{tokenID: token.ID}, c.nodes["n1"]
-	cfg := n.cfg
+	e, n := &exposedNode{tokenID: token.ID}, c.Node("n1")
+	cfg := n.EffectiveConfig()
 	cfg.Logger = slog.New(slog.NewTextHandler(&e.errors, &slog.HandlerOptions{Level: slog.LevelError}))
 	sign := access.NewAuthority(secret).Sign
-	for way, certificate := range map[int]certificateFunc{toPlainAPI: nil, toAPIInsideTLS: sign, toAPIBeforeTLS: sign} {
+	for way, certificate := range map[int]node.CertificateFunc{toPlainAPI: nil, toAPIInsideTLS: sign, toAPIBeforeTLS: sign} {
 		e.ports[way] = newPipeListener()
-		server := newServer(onlyPublicCalls(n.stack.API, cfg.Logger), cfg, cfg.Connections, certificate)
+		server := node.NewServer(onlyPublicCalls(n.Stack().API, cfg.Logger), cfg, cfg.Connections, certificate)
 		go func() { _ = server.Serve(e.ports[way]) }()
 		f.Cleanup(func() { server.Close() })
 	}
-	for way, security := range map[int]*peer.Security{toPeerPort: n.security, asPeerCertificate: n.security, toMixedPeerPort: n.security.Optional()} {
+	for way, security := range map[int]*peer.Security{toPeerPort: n.PeerSecurity(), asPeerCertificate: n.PeerSecurity(), toMixedPeerPort: n.PeerSecurity().Optional()} {
 		e.ports[way] = newPipeListener()
 		server := peer.Serve(e.ports[way], func() peer.Identity { return peer.Identity{Cluster: "c", Node: exposedName} }, security, cfg.Logger)
 		go func() { _ = http.Serve(server.API(), http.NotFoundHandler()) }()
@@ -147,7 +149,7 @@ func newExposedNode(f *testing.F) *exposedNode {
 }
 
 // eventuallyStatus repeats a call until it gets a status.
-func eventuallyStatus(c *growingCluster, want int, method, path, body, token string) {
+func eventuallyStatus(c *cluster, want int, method, path, body, token string) {
 	c.t.Helper()
 	c.eventually(method+" "+path, func(wire.PlacementPlan) bool {
 		status, _ := c.call(method, path, body, token)

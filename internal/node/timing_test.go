@@ -60,7 +60,7 @@ func TestTimingReachesTheNode(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() {
-				if err := n.closeNow(context.Background()); err != nil {
+				if err := n.CloseNow(context.Background()); err != nil {
 					t.Error(err)
 				}
 			})

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"net/http"
@@ -14,7 +14,7 @@ import (
 func TestRepliesHaveNoHashOfAToken(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		c := newVirtualCluster(t, withSecrets(secret), threeMachines[0])
+		c := newCluster(t, withTLS(1, withSecrets(secret)))
 		admin := client.Config{Token: secret.AdminToken(), TLS: trusting(t, secret)}
 		for _, call := range []struct{ method, path, body, has string }{
 			{"POST", "/v1/tokens", `{"name":"app","admin":true}`, `"app"`},
@@ -23,7 +23,7 @@ func TestRepliesHaveNoHashOfAToken(t *testing.T) {
 			{"GET", "/v1/cluster", "", `"slots"`},
 			{"DELETE", "/v1/tokens/app", "", `"app"`},
 		} {
-			response, body := c.send(admin, call.method, c.hosts[0], call.path, call.body)
+			response, body := c.send(admin, call.method, c.Nodes[0], call.path, call.body)
 			if response.StatusCode != http.StatusOK || !strings.Contains(body, call.has) || strings.Contains(body, `"hash"`) {
 				t.Errorf("%s %s: %d %s", call.method, call.path, response.StatusCode, body)
 			}
@@ -35,10 +35,10 @@ func TestRepliesHaveNoHashOfAToken(t *testing.T) {
 func TestRefusalAsksForAToken(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		secret := access.NewSecret()
-		c := newVirtualCluster(t, withSecrets(secret), threeMachines[0])
+		c := newCluster(t, withTLS(1, withSecrets(secret)))
 		want := []string{`Bearer realm="kvorum"`, `Basic realm="kvorum", charset="UTF-8"`}
 		for name, token := range map[string]string{"no token": "", "wrong token": access.NewSecret().AdminToken()} {
-			response, _ := c.send(client.Config{Token: token, TLS: trusting(t, secret)}, "GET", c.hosts[0], "/v1/kv/k", "")
+			response, _ := c.send(client.Config{Token: token, TLS: trusting(t, secret)}, "GET", c.Nodes[0], "/v1/kv/k", "")
 			if got := response.Header.Values("WWW-Authenticate"); response.StatusCode != http.StatusUnauthorized || !slices.Equal(got, want) {
 				t.Errorf("%s: %d with the challenges %q", name, response.StatusCode, got)
 			}

@@ -1,9 +1,8 @@
-package node
+package node_test
 
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,31 +11,29 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/kv"
+	"github.com/kvorum/kvorum/internal/node"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/internal/testkit/testcluster"
 )
 
 // zonedCluster has a node for each word of its zones. One that ends with ~ is non-voting.
 type zonedCluster struct {
-	*virtualCluster
+	*cluster
 	admin *client.Client
 }
 
 func newZonedCluster(t *testing.T, replicas uint32, zones string) zonedCluster {
-	var hosts []string
-	for i := range strings.Fields(zones) {
-		hosts = append(hosts, fmt.Sprint("192.0.2.", i+1))
-	}
-	c := newChangedCluster(t, Security{Insecure: true}, hosts, func(host string, cfg *Config) {
-		cfg.Zone, cfg.NonVoting = strings.CutSuffix(strings.Fields(zones)[slices.Index(hosts, host)], "~")
-		cfg.Replicas, cfg.Tuning = replicas, DefaultTuning()
-	})
-	return zonedCluster{c, c.connect(client.Config{})}
+	words := strings.Fields(zones)
+	options := inMemory(len(words), node.Config{Replicas: replicas, Tuning: node.DefaultTuning()})
+	options.Change = func(i int, cfg *node.Config) { cfg.Zone, cfg.NonVoting = strings.CutSuffix(words[i], "~") }
+	c := newCluster(t, options)
+	return zonedCluster{c, c.Connect(client.Config{})}
 }
 
 // awaitShards waits until something holds of what the leader of each shard says.
 func (c zonedCluster) awaitShards(what string, holds func(leader wire.NodeStatus, table wire.Table) bool) {
 	c.t.Helper()
-	c.waitUntil(0, what, func() bool {
+	c.Nodes[0].Await(what, func() bool {
 		time.Sleep(500 * time.Millisecond)
 		status, err := c.admin.ClusterStatus(c.t.Context())
 		return err == nil && len(status.Table.Splits) == 0 && !slices.ContainsFunc(status.Shards, func(s wire.ShardStatus) bool {
@@ -96,9 +93,9 @@ func TestFiveReplicasSurviveTheLossOfTheZoneOfLeaders(t *testing.T) {
 		c.changeSettings(wire.SettingsChange{Replicas: new(uint32(5)), LeaderZone: new("b")})
 		c.awaitVoters(5)
 		c.awaitShards("moved the leaders", func(s wire.NodeStatus, table wire.Table) bool { return table.ZoneOf(s.Node) == "b" })
-		c.links.cutOff(c.hosts[1], c.hosts[4])
+		c.Links.CutOff(c.Nodes[1].Host, c.Nodes[4].Host)
 		for _, key := range []string{"a", "b"} {
-			_, err := c.connect(client.Config{}, c.hosts[0]).Put(t.Context(), key, nil)
+			_, err := c.Connect(client.Config{}, c.Nodes[0]).Put(t.Context(), key, nil)
 			c.must(err)
 		}
 	})
@@ -108,7 +105,7 @@ func TestFiveReplicasSurviveTheLossOfTheZoneOfLeaders(t *testing.T) {
 func (c zonedCluster) awaitReadReplicas() {
 	c.t.Helper()
 	c.awaitShards("got read replicas", func(s wire.NodeStatus, table wire.Table) bool {
-		members, own := s.Configuration, c.nodes[3].replicas.Get(s.Shard)
+		members, own := s.Configuration, c.Nodes[3].Replicas().Get(s.Shard)
 		if slices.ContainsFunc(members.Voters, func(id string) bool { return kv.NodeOf(id) == "n4" }) {
 			c.t.Fatalf("n4 votes in shard %d", s.Shard)
 		}
@@ -119,7 +116,7 @@ func (c zonedCluster) awaitReadReplicas() {
 // expectLocalReads reads a key of each shard at n4 in each way.
 func (c zonedCluster) expectLocalReads(value string) {
 	c.t.Helper()
-	far := c.connect(client.Config{}, c.hosts[3])
+	far := c.Connect(client.Config{}, c.Nodes[3])
 	for _, key := range []string{"a", "b", "c", "d"} {
 		_, err := far.Put(c.t.Context(), key, []byte(value))
 		c.must(err)
@@ -138,12 +135,12 @@ func TestReadReplicasServeFollowSplitsAndHeal(t *testing.T) {
 		c.expectLocalReads("at first")
 		_, err := c.admin.SplitShard(t.Context(), 1)
 		c.must(err)
-		c.waitUntil(3, "got the new shard", func() bool { return c.nodes[3].replicas.Get(2) != nil })
+		c.Nodes[3].Await("got the new shard", func() bool { return c.Nodes[3].Replicas().Get(2) != nil })
 		c.awaitReadReplicas()
 		c.expectLocalReads("after a split")
-		c.must(c.nodes[3].Close(t.Context()))
-		c.must(os.RemoveAll(c.nodes[3].cfg.DataDir))
-		c.start(3, Security{Insecure: true})
+		c.must(c.Nodes[3].Close(t.Context()))
+		c.Nodes[3].Wipe()
+		c.Nodes[3].Start()
 		c.awaitReadReplicas()
 		time.Sleep(time.Second) // the last one catches up
 		c.expectLocalReads("after the loss of the disk")
@@ -156,7 +153,7 @@ func TestWatchAtANonVotingNode(t *testing.T) {
 		c.awaitReadReplicas()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		for event, err := range c.connect(client.Config{}, c.hosts[3]).Watch(ctx, client.WatchOptions{Key: "a"}) {
+		for event, err := range c.Connect(client.Config{}, c.Nodes[3]).Watch(ctx, client.WatchOptions{Key: "a"}) {
 			if c.must(err); event.Kind == wire.EventPut {
 				break
 			}
@@ -172,18 +169,18 @@ func TestReadReplicaCountsForNoMajority(t *testing.T) {
 		c := newZonedCluster(t, 3, "a b c d~")
 		c.awaitReadReplicas()
 		c.expectLocalReads("old")
-		leader := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.replicas.Get(1).Controller().Leading() })
-		c.links.cutOff(c.hosts[leader], c.hosts[3])
-		for _, host := range []string{c.hosts[3], c.hosts[leader]} { // in the time of the leader's lease
-			kv := c.connect(client.Config{Timeout: 200 * time.Millisecond}, host)
+		leader := slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool { return n.Replicas().Get(1).Controller().Leading() })
+		c.Links.CutOff(c.Nodes[leader].Host, c.Nodes[3].Host)
+		for _, n := range []*testcluster.Node{c.Nodes[3], c.Nodes[leader]} { // in the time of the leader's lease
+			kv := c.Connect(client.Config{Timeout: 200 * time.Millisecond}, n)
 			if _, err := kv.Get(t.Context(), "a"); err == nil {
-				t.Errorf("%s has answered a linearizable read", host)
+				t.Errorf("%s has answered a linearizable read", n.Name())
 			}
 			if item, err := kv.Get(t.Context(), "a", client.Consistency(wire.Stale)); err != nil || string(item.Value) != "old" {
-				t.Errorf("a stale read at %s: %q (%v)", host, item.Value, err)
+				t.Errorf("a stale read at %s: %q (%v)", n.Name(), item.Value, err)
 			}
 		}
-		if _, err := c.connect(client.Config{Timeout: 5 * time.Second}, c.hosts[3]).Put(t.Context(), "a", nil); err == nil {
+		if _, err := c.Connect(client.Config{Timeout: 5 * time.Second}, c.Nodes[3]).Put(t.Context(), "a", nil); err == nil {
 			t.Error("a write was acknowledged")
 		}
 	})
