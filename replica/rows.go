@@ -85,7 +85,7 @@ func (r *Replica) Recheck(ctx context.Context, query kv.Recheck) (found kv.Reche
 func (r *Replica) rowsOf(view *store.View, query kv.ShardScan) *viewRows {
 	rows := &viewRows{keys: query.Selection, keysOnly: query.KeysOnly, expiresIn: r.controller.ExpiresIn, left: query.Limit, done: query.CountOnly}
 	rows.view.Store(view)
-	rows.reply = r.slow.begin(&slowReply{view: view, drop: func() { rows.view.Store(nil) }})
+	rows.reply = r.slow.beginListing(view, func() { rows.view.Store(nil) })
 	return rows
 }
 

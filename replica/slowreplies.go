@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -15,9 +16,11 @@ import (
 // share their rows with the store and are not counted.
 //
 // The replies in progress are checked every checkInterval. Listings and batches read from views:
-// together they keep what was replaced since the oldest of these views. Its size is taken from the
-// budget; if it does not fit, the oldest views are taken away from their replies. A single value is
-// taken from the budget as a whole; if it does not fit, the connection is closed.
+// a listing keeps the rows of its view that the next newer view lacks. A batch also has values of
+// later views, so the batches keep at most what was replaced since the oldest of their views. The
+// sum is taken from the budget; if it does not fit, the oldest views are taken away from their
+// replies. A single value is taken from the budget as a whole; if it does not fit, the connection
+// is closed.
 type slowReplies struct {
 	present func() *store.View
 	budget  *budget.Budget
@@ -41,6 +44,8 @@ type slowReply struct {
 	// of a listing or batch
 	view *store.View // the view with its rows; nil: it was taken away
 	drop func()      // makes the reply forget the view and its rows
+	// oldRows measures the view of a listing, and is nil for a batch. Only check calls its method.
+	oldRows *store.OldRows
 
 	// of a single value
 	w      kv.Connection  // nil: this is a listing or batch
@@ -69,6 +74,11 @@ func (s *slowReplies) begin(r *slowReply) *slowReply {
 	return r
 }
 
+// beginListing registers a reply that reads only from this view. end must follow.
+func (s *slowReplies) beginListing(view *store.View, drop func()) *slowReply {
+	return s.begin(&slowReply{view: view, drop: drop, oldRows: store.NewOldRows(view)})
+}
+
 // trackValue registers the reply to a get, whose value of size bytes is sent to w.
 func (s *slowReplies) trackValue(w kv.Connection, size int64) (sent func()) {
 	return s.begin(&slowReply{w: w, size: size}).end
@@ -95,32 +105,59 @@ func (r *slowReply) end() {
 
 // check runs every checkInterval while there are replies in progress.
 func (s *slowReplies) check() {
+	ofListings := s.measureListings()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.compact()
-	now := s.present() // called under mu, so it is newer than the views of all replies
-	kept := int64(0)
-	for _, r := range s.mu.replies {
+	now := s.present()          // called under mu, so it is newer than the views of all replies
+	var listings, batches int64 // bytes that the newer replies keep
+	for _, r := range slices.Backward(s.mu.replies) {
 		if r.w != nil {
 			r.checkValue()
 		}
 		if r.view == nil {
 			continue
 		}
-		need := int64(now.KeptBy(r.view))
-		more := need - s.mu.views.Held()
+		needForListings, needForBatches := listings+ofListings[r], batches
+		if r.oldRows == nil {
+			needForBatches = max(batches, int64(now.KeptBy(r.view)))
+		}
+		more := needForListings + needForBatches - s.mu.views.Held()
 		if more > 0 && !s.mu.views.Take(more) {
 			r.drop()
-			r.view = nil
+			r.view, r.oldRows = nil, nil
 			continue
 		}
-		kept = max(kept, need)
+		listings, batches = needForListings, needForBatches
 	}
-	s.mu.views.Give(s.mu.views.Held() - kept)
+	s.mu.views.Give(s.mu.views.Held() - listings - batches)
 	s.mu.scheduled = len(s.mu.replies) > 0
 	if s.mu.scheduled {
 		time.AfterFunc(checkInterval, s.check)
 	}
+}
+
+// measureListings returns how many bytes each listing keeps in addition to the newer listings. It
+// compares the views without mu, because that takes long if much was written.
+func (s *slowReplies) measureListings() map[*slowReply]int64 {
+	type listing struct {
+		reply   *slowReply
+		view    *store.View
+		oldRows *store.OldRows
+	}
+	var listings []listing
+	s.mu.Lock()
+	for _, r := range s.mu.replies {
+		if r != nil && r.oldRows != nil {
+			listings = append(listings, listing{r, r.view, r.oldRows})
+		}
+	}
+	s.mu.Unlock()
+	bytes, newer := map[*slowReply]int64{}, s.present()
+	for _, l := range slices.Backward(listings) {
+		bytes[l.reply], newer = int64(l.oldRows.Bytes(newer)), l.view
+	}
+	return bytes
 }
 
 // compact removes the replies that have ended. The caller holds mu.

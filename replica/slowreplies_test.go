@@ -38,7 +38,7 @@ func rowsOfMachine(t *testing.T, rows, size int) (m *store.StateMachine, put fun
 func openRows(s *slowReplies, view *store.View) *viewRows {
 	rows := &viewRows{left: 1000}
 	rows.view.Store(view)
-	rows.reply = s.begin(&slowReply{view: view, drop: func() { rows.view.Store(nil) }})
+	rows.reply = s.beginListing(view, func() { rows.view.Store(nil) })
 	return rows
 }
 
@@ -156,4 +156,49 @@ type deadlineNoter struct {
 func (w deadlineNoter) SetWriteDeadline(at time.Time) error {
 	*w.at = at
 	return nil
+}
+
+// A view keeps one old value of a key, however often that key is overwritten.
+func TestHotKeyDoesNotEndASlowListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 10 << 10
+		m, put := rowsOfMachine(t, 100, size)
+		b := budget.New(1 << 20)
+		s := newSlowReplies(b, m.View)
+		slow := openRows(s, m.View())
+		defer slow.Close()
+		for range 10 {
+			for range 20 {
+				put("0000")
+			}
+			s.check()
+		}
+		if slow.view.Load() == nil || b.Used() < size || b.Used() >= 2*size {
+			t.Errorf("%d bytes are counted; the view was taken away: %t", b.Used(), slow.view.Load() == nil)
+		}
+	})
+}
+
+// Each listing keeps another value of the same key. A value that they all keep counts once.
+func TestOldValuesOfSeveralListingsAddUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 10 << 10
+		m, put := rowsOfMachine(t, 2, size)
+		b := budget.New(1 << 20)
+		s := newSlowReplies(b, m.View)
+		var listings []*viewRows
+		for range 5 {
+			listings = append(listings, openRows(s, m.View()))
+			put("0000")
+			s.check()
+		}
+		put("0001")
+		for i, want := range []int64{6, 5, 4, 3, 2} {
+			if s.check(); b.Used()/size != want {
+				t.Errorf("%d listings: %d bytes are counted, want %d values", len(listings)-i, b.Used(), want)
+			}
+			listings[len(listings)-1-i].Close()
+		}
+		s.check()
+	})
 }
