@@ -40,6 +40,24 @@ func TestOnlyUnchangedKeysAreSkipped(t *testing.T) {
 	}
 }
 
+// The summary has a bounded size. Above 64 groups of removed keys it joins groups, and so covers
+// keys between them that never changed. A watch of those keys gets a gap, and misses no change.
+func TestManyGroupsOfRemovedKeysCoverOtherKeys(t *testing.T) {
+	for groups, wantCovered := range map[int]bool{64: false, 80: true} {
+		var r removals
+		for i := range 1000 * groups {
+			r.add(fmt.Append([]byte{'g', byte(2 * (i % groups))}, ":", i), Revision(i+1))
+		}
+		isCovered := false
+		for between := 1; between < 2*groups; between += 2 {
+			isCovered = isCovered || r.mayHave(Keys{Start: []byte{'g', byte(between)}, IsPrefix: true}, 0)
+		}
+		if isCovered != wantCovered {
+			t.Errorf("%d groups: a prefix between them is covered: %t", groups, isCovered)
+		}
+	}
+}
+
 func TestRemovedKeyOfADividedSlotIsNotSkipped(t *testing.T) {
 	m, leaving := started(t, identity(LastByte)), PlaceOf([]byte("2a"))
 	do(t, m, 1, put("1a", "x"), put("2a", "x"))
