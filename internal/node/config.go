@@ -91,6 +91,11 @@ const (
 	DefaultSplitAfter = 5 * time.Minute
 )
 
+// valuesInJournal is how many of the largest values fit into a journal of the default size. An
+// entry above an eighth of the journal goes straight to raft.db (rule J6). bbolt then writes up to
+// four neighbouring entries again, and Raft answers no heartbeat meanwhile.
+const valuesInJournal = 16
+
 func (c Config) withDefaults() Config {
 	if c.MaxValueBytes <= 0 {
 		c.MaxValueBytes = wire.MaxValueBytes
@@ -122,6 +127,9 @@ func (c Config) withDefaults() Config {
 	c = c.withMemory(PlanMemory(AvailableMemory()), 1)
 	if c.Connections == nil {
 		c.Connections = newConnectionLimiter(network.OpenFiles(), 1, c.Budget, c.Logger)
+	}
+	if c.Tuning.JournalBytes == controller.DefaultTuning().JournalBytes {
+		c.Tuning.JournalBytes = max(c.Tuning.JournalBytes, valuesInJournal*uint64(c.MaxValueBytes))
 	}
 	return c
 }

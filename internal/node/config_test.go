@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
 	"github.com/kvorum/kvorum/internal/testkit/memnet"
+	"github.com/kvorum/kvorum/replica/controller"
 )
 
 func TestDevWithoutTuningTakesWrites(t *testing.T) {
@@ -58,6 +59,20 @@ func TestOnlyWindowsIsRefused(t *testing.T) {
 	for goos, isRefused := range map[string]bool{"linux": false, "darwin": false, "wasip1": false, "windows": true} {
 		if err := checkSystem(goos); (err != nil) != isRefused {
 			t.Errorf("%s: %v", goos, err)
+		}
+	}
+}
+
+// Otherwise each large put blocks Raft while it is written to raft.db, and the leader changes.
+func TestLargestValueFitsIntoTheDefaultJournal(t *testing.T) {
+	for maxValueBytes, want := range map[int64]uint64{0: 64 << 20, 4 << 20: 64 << 20, 16 << 20: 256 << 20} {
+		cfg := Config{MaxValueBytes: maxValueBytes, Tuning: controller.DefaultTuning()}
+		if got := cfg.withDefaults().Tuning.JournalBytes; got != want {
+			t.Errorf("values of %d bytes: the journal has %d bytes, want %d", maxValueBytes, got, want)
+		}
+		cfg.Tuning.JournalBytes = 1 << 20
+		if got := cfg.withDefaults().Tuning.JournalBytes; got != 1<<20 {
+			t.Errorf("a journal of 1 MiB was configured, and it has %d bytes", got)
 		}
 	}
 }
