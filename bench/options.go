@@ -21,7 +21,7 @@ const allSystems = "etcd,kvorum,secure,baseline,bare,redis"
 type options struct {
 	only, sides, systems          string
 	kvorum, baseline, etcd, redis string // programs
-	bare, haproxy                 string
+	bare                          string
 	kvorumFlags                   string
 	out, work                     string
 	duration                      time.Duration
@@ -49,7 +49,6 @@ func parseOptions(args []string) (*options, error) {
 	f.StringVar(&o.etcd, "etcd", "", "etcd's `program` (default: built from the module in go.mod)")
 	f.IntVar(&o.etcdConnections, "etcd-connections", 1, "connections that the clients of etcd share")
 	f.StringVar(&o.redis, "redis", "redis-server", "Redis's `program`")
-	f.StringVar(&o.haproxy, "haproxy", "haproxy", "HAProxy's `program`")
 	f.BoolVar(&o.profile, "profile", false, "save CPU and heap profiles of kvorum's nodes")
 	f.StringVar(&o.out, "out", time.Now().Format("out/bench-20060102-150405"), "`directory` for the results")
 	f.StringVar(&o.work, "work", os.TempDir(), "`directory` for the servers' data, on a real disk")

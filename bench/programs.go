@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kvorum/kvorum/bench/cluster"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
 // preparePrograms builds the programs that the scenarios need and no flag names. It finds what is
@@ -31,8 +32,8 @@ func (o *options) preparePrograms(ctx context.Context, scenarios []scenario) (er
 	if _, err := exec.LookPath(o.redis); err != nil && needed["redis"] {
 		return fmt.Errorf("install the package redis-server, or leave redis out of --systems: %w", err)
 	}
-	if _, err := exec.LookPath(o.haproxy); err != nil && needed["haproxy"] {
-		return fmt.Errorf("install the package haproxy, or name its program with --haproxy: %w", err)
+	if _, err := process.FindHAProxy(); err != nil && needed["haproxy"] {
+		return fmt.Errorf("install the package haproxy, or name its program in the variable HAPROXY: %w", err)
 	}
 	if o.kvorum == "" && (needed["kvorum"] || needed["secure"]) {
 		// In its own module, so that it has its own versions of the libraries that etcd uses too.

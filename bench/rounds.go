@@ -88,7 +88,7 @@ func (o *options) startRunners(ctx context.Context, s scenario) (runners []*runn
 	owners := map[setup]*runner{}
 	var starting errgroup.Group
 	for _, d := range s.sides {
-		r := &runner{side: d, haproxy: o.haproxy, data: load.NewData(d.keys, d.valueBytes)}
+		r := &runner{side: d, data: load.NewData(d.keys, d.valueBytes)}
 		runners = append(runners, r)
 		if owners[d.setup] == nil {
 			owners[d.setup] = r

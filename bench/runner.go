@@ -18,7 +18,6 @@ import (
 // runner measures the rounds of one side.
 type runner struct {
 	side
-	haproxy  string // its program
 	cluster  *cluster.Cluster
 	data     *load.Data
 	leaders  []string // when the pool was opened
@@ -61,7 +60,7 @@ func (r *runner) connect(ctx context.Context, target driver.Target) (err error) 
 	case follower:
 		target = r.cluster.AnyOf(r.follower())
 	case haproxy:
-		if target, err = r.cluster.ThroughHAProxy(ctx, r.haproxy); err != nil {
+		if target, err = r.cluster.ThroughHAProxy(ctx); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
@@ -68,16 +69,16 @@ func expectedRow(slot int) string { return fmt.Sprintf("s%d:1", slot%3) }
 // mapIsInUse checks that HAProxy lists the map file as one that it uses, with all rows. Function
 // judge checks in the log that HAProxy also follows them.
 func mapIsInUse(ctx context.Context, t *testing.T, h *cluster.HAProxy) {
-	list, err := h.Command(ctx, "show map", "")
+	list, err := h.Ask(ctx, "show map", "")
 	check(t, err)
-	if !strings.Contains(list, "("+cluster.SlotMap+") pattern loaded from file '"+cluster.SlotMap+"' used by map") {
-		t.Errorf("show map does not list %s: %s", cluster.SlotMap, list)
+	if !strings.Contains(list, "("+process.SlotMap+") pattern loaded from file '"+process.SlotMap+"' used by map") {
+		t.Errorf("show map does not list %s: %s", process.SlotMap, list)
 	}
 	check(t, checkMap(ctx, h))
 }
 
 func checkMap(ctx context.Context, h *cluster.HAProxy) error {
-	text, err := h.Command(ctx, "show map "+cluster.SlotMap, "")
+	text, err := h.Ask(ctx, "show map "+process.SlotMap, "")
 	if err != nil {
 		return err
 	}
@@ -96,9 +97,9 @@ func checkMap(ctx context.Context, h *cluster.HAProxy) error {
 // setMap replaces the slots in HAProxy's map, and keeps the shards. It leaves out empty rows.
 func setMap(ctx context.Context, t *testing.T, h *cluster.HAProxy, row func(slot int) string) {
 	t.Helper()
-	now, err := h.Command(ctx, "show map "+cluster.SlotMap, "")
+	now, err := h.Ask(ctx, "show map "+process.SlotMap, "")
 	check(t, err)
-	reply, err := h.Command(ctx, "prepare map "+cluster.SlotMap, "")
+	reply, err := h.Ask(ctx, "prepare map "+process.SlotMap, "")
 	check(t, err)
 	version := strings.TrimPrefix(strings.TrimSpace(reply), "New version created: ")
 	var rows bytes.Buffer
@@ -112,8 +113,8 @@ func setMap(ctx context.Context, t *testing.T, h *cluster.HAProxy, row func(slot
 			fmt.Fprintf(&rows, "%d %s\n", slot, text)
 		}
 	}
-	for _, step := range []struct{ line, payload string }{{"add map @" + version + " " + cluster.SlotMap, rows.String()}, {"commit map @" + version + " " + cluster.SlotMap, ""}} {
-		reply, err := h.Command(ctx, step.line, step.payload)
+	for _, step := range []struct{ line, payload string }{{"add map @" + version + " " + process.SlotMap, rows.String()}, {"commit map @" + version + " " + process.SlotMap, ""}} {
+		reply, err := h.Ask(ctx, step.line, step.payload)
 		check(t, err)
 		if strings.TrimSpace(reply) != "" {
 			t.Fatalf("%s: %s", step.line, reply)
@@ -125,7 +126,7 @@ func setMap(ctx context.Context, t *testing.T, h *cluster.HAProxy, row func(slot
 // request. This includes the backend for slots without a row.
 func onlyReadsReuseConnections(ctx context.Context, t *testing.T, h *cluster.HAProxy) {
 	t.Helper()
-	text, err := h.Command(ctx, "show servers conn", "")
+	text, err := h.Ask(ctx, "show servers conn", "")
 	check(t, err)
 	var column int
 	kept := map[string]int{} // by backend

@@ -6,10 +6,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
@@ -21,9 +22,10 @@ func TestHAProxyAvoidsAnotherCluster(t *testing.T) {
 	gone := p.Nodes[2]
 	check(t, gone.Kill())
 	check(t, p.WaitReady(ctx))
-	other := exec.Command(binary, "serve", "--cluster=test", "--name=other", "--shards=1", "--data="+t.TempDir(), "--listen="+gone.API, "--peer-listen="+gone.Peer)
+	other := process.Process{Name: "other", LogFile: filepath.Join(t.TempDir(), "log")}
+	other.Command = []string{binary, "serve", "--cluster=test", "--name=other", "--shards=1", "--data=" + t.TempDir(), "--listen=" + gone.API, "--peer-listen=" + gone.Peer}
 	check(t, other.Start())
-	defer func() { _, _ = other.Process.Kill(), other.Wait() }()
+	defer func() { check(t, other.Close()) }()
 	check(t, cluster.WaitFor(ctx, "the other cluster", func(ctx context.Context) error { return gone.Health(ctx, "ready") }))
 	_, err := gone.Put(ctx, "owner", "other")
 	check(t, err)

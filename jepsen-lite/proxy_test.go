@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 )
 
@@ -23,7 +24,7 @@ func newHAProxy(t *testing.T, c *cluster.Cluster) *cluster.HAProxy {
 	t.Helper()
 	h, err := c.NewHAProxy(haproxyDirectory)
 	check(t, err)
-	closeFrontProcess(t, &h.FrontProcess)
+	closeFrontProcess(t, &h.Process)
 	return h
 }
 
@@ -32,11 +33,11 @@ func newRouter(t *testing.T, c *cluster.Cluster, h *cluster.HAProxy) *cluster.Ro
 	t.Helper()
 	r, err := c.NewRouter(h)
 	check(t, err)
-	closeFrontProcess(t, &r.FrontProcess)
+	closeFrontProcess(t, &r.Process)
 	return r
 }
 
-func closeFrontProcess(t *testing.T, s *cluster.FrontProcess) {
+func closeFrontProcess(t *testing.T, s *process.Process) {
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Error(err)

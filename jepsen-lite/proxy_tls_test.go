@@ -14,8 +14,8 @@ import (
 
 	"github.com/kvorum/kvorum/client"
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/testkit/browsertest"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/internal/testkit/testcert"
 )
 
@@ -25,7 +25,11 @@ func TestHAProxyTerminatesTLS(t *testing.T) {
 	ctx := within(t, 3*time.Minute)
 	p := newHAProxyCluster(t, "--anonymous=none")
 	file, authority := certificateFor(t, "localhost")
-	address := freeAddress(ctx, t)
+	var block process.PortBlock
+	defer block.Close()
+	ports, err := block.Take(1)
+	check(t, err)
+	address := process.Loopback(ports[0])
 	p.h.SetEnv("KVORUM_LB_CERT="+file, "KVORUM_LB_TLS="+address)
 	p.start(ctx, t)
 	_, port, _ := net.SplitHostPort(address)
@@ -71,15 +75,6 @@ func useConsole(ctx context.Context, t *testing.T, url, token string, app *clien
 	if got, err := app.Get(ctx, "app:a"); err != nil || string(got.Value) != "2" {
 		t.Errorf("the key is %q (%v), want 2", got.Value, err)
 	}
-}
-
-// freeAddress returns an address on which nobody listens.
-func freeAddress(ctx context.Context, t *testing.T) string {
-	t.Helper()
-	l, err := network.Listen(ctx, "127.0.0.1:0")
-	check(t, err)
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // certificateFor makes a certificate for a host. The file has it and its key, as HAProxy wants it.

@@ -17,7 +17,7 @@ func (c *Cluster) LimitCPU() error {
 		return nil
 	}
 	for i, n := range c.Nodes {
-		if err := c.limitCPU(fmt.Sprintf("%s-n%d", filepath.Base(c.directory), i), n.process.Pid); err != nil {
+		if err := c.limitCPU(fmt.Sprintf("%s-n%d", filepath.Base(c.directory), i), n.Pid()); err != nil {
 			return fmt.Errorf("limiting the CPU time of a node needs root and the cgroup controller cpu: %w", err)
 		}
 	}

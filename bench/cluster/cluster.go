@@ -11,12 +11,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/bench/driver"
 	"github.com/kvorum/kvorum/bench/load"
 	"github.com/kvorum/kvorum/client"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
 const (
@@ -45,6 +45,8 @@ type Cluster struct {
 	peers                []string         // addresses at which the nodes reach each other
 	balancer             []*Node          // HAProxy and its router, if they were started
 	cgroups              []string         // their directories
+	ports                process.PortBlock
+	portsErr             error // of freeAddresses
 	// ready fails until clients can use each node.
 	ready func(context.Context) error
 	// leaders returns the Addresses of a driver.Target.
@@ -62,7 +64,8 @@ func Start(ctx context.Context, system System, layout Layout, work, logPrefix st
 		return nil, err
 	}
 	c := &Cluster{layout: layout, directory: directory, logPrefix: logPrefix}
-	if err = system(ctx, c); err == nil {
+	err = system(ctx, c)
+	if err = errors.Join(err, c.portsErr); err == nil {
 		err = c.StartNodes(ctx)
 	}
 	if err != nil {
@@ -72,8 +75,13 @@ func Start(ctx context.Context, system System, layout Layout, work, logPrefix st
 	return c, nil
 }
 
+func (c *Cluster) newNode(name, address string, command ...string) *Node {
+	log := c.logPrefix + "-" + name + ".log"
+	return &Node{Address: address, Process: &process.Process{Name: name, Command: command, LogFile: log}}
+}
+
 func (c *Cluster) add(address string, command ...string) *Node {
-	n := &Node{Address: address, command: command, log: fmt.Sprintf("%s-n%d.log", c.logPrefix, len(c.Nodes))}
+	n := c.newNode(fmt.Sprint("n", len(c.Nodes)), address, command...)
 	c.Nodes = append(c.Nodes, n)
 	return n
 }
@@ -106,7 +114,7 @@ func (c *Cluster) Close() {
 	for _, proxy := range c.proxies {
 		_ = proxy.Close()
 	}
-	err := os.RemoveAll(c.directory)
+	err := errors.Join(os.RemoveAll(c.directory), c.ports.Close())
 	for _, cgroup := range c.cgroups {
 		err = errors.Join(err, os.Remove(cgroup))
 	}
@@ -120,7 +128,9 @@ func (c *Cluster) processes() []*Node { return slices.Concat(c.Nodes, c.balancer
 // CheckAlive fails if a node has ended by itself. Two nodes would be faster than three.
 func (c *Cluster) CheckAlive() (err error) {
 	for _, n := range c.processes() {
-		err = errors.Join(err, n.checkAlive())
+		if n.Running() {
+			err = errors.Join(err, n.Alive())
+		}
 	}
 	return err
 }
@@ -128,7 +138,7 @@ func (c *Cluster) CheckAlive() (err error) {
 // CPU returns the CPU time of all running nodes together, and of HAProxy.
 func (c *Cluster) CPU() (sum time.Duration) {
 	for _, n := range c.processes() {
-		if n.process != nil {
+		if n.Running() {
 			sum += n.CPU()
 		}
 	}
@@ -219,20 +229,13 @@ func (c *Cluster) fetch(ctx context.Context, method, url, body string) ([]byte, 
 	return content, err
 }
 
-var portsTried atomic.Int64
-
-// freeAddresses stays below the ports that the kernel gives to clients, so that a node finds its
-// port free after a restart. If no port is free, the node that gets the address will say so.
-func freeAddresses(count int) (addresses []string) {
-	const first, ports = 10_000, 20_000
-	for tries := 0; len(addresses) < count; tries++ {
-		address := fmt.Sprint("127.0.0.1:", first+(int64(os.Getpid())*997+portsTried.Add(1))%ports)
-		if listener, err := net.Listen("tcp", address); err == nil {
-			_ = listener.Close()
-		} else if tries < ports {
-			continue
-		}
-		addresses = append(addresses, address)
+// freeAddresses returns addresses for the nodes. If there are too few, Start fails.
+func (c *Cluster) freeAddresses(count int) []string {
+	ports, err := c.ports.Take(count)
+	c.portsErr = errors.Join(c.portsErr, err)
+	addresses := make([]string, count)
+	for i, port := range ports {
+		addresses[i] = process.Loopback(port)
 	}
 	return addresses
 }

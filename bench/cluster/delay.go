@@ -9,7 +9,7 @@ import (
 // placePeers returns where the nodes listen for each other, and sets where they reach each other.
 // With a round trip, these are proxies that delay each byte by half of it.
 func (c *Cluster) placePeers() (listen []string, err error) {
-	listen = freeAddresses(c.layout.Nodes)
+	listen = c.freeAddresses(c.layout.Nodes)
 	if c.layout.RoundTrip == 0 {
 		c.peers = listen
 		return listen, nil

@@ -21,14 +21,15 @@ func Kvorum(program string, flags []string) System {
 		if err != nil {
 			return err
 		}
-		for i, address := range freeAddresses(len(listen)) {
+		for i, address := range c.freeAddresses(len(listen)) {
 			name := fmt.Sprint("n", i)
 			n := c.add(address, append([]string{program, "serve", "--name", name, "--data", filepath.Join(c.directory, name),
 				"--listen", address, "--peer-listen", listen[i], "--advertise-peer", c.peers[i],
 				"--join", strings.Join(c.peers, ",")}, flags...)...)
-			n.profiler = freeAddresses(1)[0]
+			n.profiler = c.freeAddresses(1)[0]
+			n.Env = []string{"BENCH_PROFILER=" + n.profiler}
 			if c.layout.CPUPercent > 0 {
-				n.env = []string{"GOMAXPROCS=1"} // as on a small machine
+				n.Env = append(n.Env, "GOMAXPROCS=1") // as on a small machine
 			}
 			admin, err := driver.NewKvorumClient(c.AnyOf(n))
 			if err != nil {

@@ -4,76 +4,38 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
 // Node is one server process.
 type Node struct {
-	Address     string // for clients
-	profiler    string // address of what testdata/profiler.go adds to kvorum
-	command     []string
-	env         []string // more variables
-	log         string
-	isTalkative bool        // its standard output is not kept
-	process     *os.Process // nil while the node is meant to be down
-	exited      chan struct{}
+	Address  string // for clients
+	profiler string // address of what testdata/profiler.go adds to kvorum
+	*process.Process
 }
 
 // Start starts the process and does not wait until it is ready. It is killed when ctx ends, and by
 // the kernel if this program dies.
 func (n *Node) Start(ctx context.Context) error {
-	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
+	if err := n.Process.Start(); err != nil {
 		return err
 	}
-	defer log.Close()
-	command := exec.CommandContext(ctx, n.command[0], n.command[1:]...)
-	command.Stdout, command.Stderr = log, log
-	if n.isTalkative {
-		command.Stdout = nil
-	}
-	command.Env = append(append(os.Environ(), "BENCH_PROFILER="+n.profiler), n.env...)
-	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
-	if err := command.Start(); err != nil {
-		return err
-	}
-	n.process, n.exited = command.Process, make(chan struct{})
-	go func() {
-		_ = command.Wait() // its log says why it ended
-		close(n.exited)
-	}()
+	context.AfterFunc(ctx, n.Kill)
 	return nil
 }
 
 // Kill sends SIGKILL and waits for the end of the process, if there is one.
-func (n *Node) Kill() {
-	if n.process != nil {
-		_ = n.process.Kill() // fails if it has ended already
-		<-n.exited
-		n.process = nil
-	}
-}
-
-func (n *Node) checkAlive() error {
-	select {
-	case <-n.exited:
-		if n.process != nil {
-			return fmt.Errorf("a server has ended by itself: see %s", n.log)
-		}
-	default:
-	}
-	return nil
-}
+func (n *Node) Kill() { _ = n.Close() } // CheckAlive reports a process that has ended by itself
 
 // ResidentBytes returns the memory of the running process, and the part of it that is pages of
 // mapped files. The kernel takes these back when it needs memory.
 func (n *Node) ResidentBytes() (all, files int, err error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Pid()))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -83,12 +45,12 @@ func (n *Node) ResidentBytes() (all, files int, err error) {
 
 // OpenFiles counts the files and connections of the running process.
 func (n *Node) OpenFiles() (int, error) {
-	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.process.Pid))
+	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
 	return len(files), err
 }
 
 // CPU returns the CPU time of the running process.
-func (n *Node) CPU() time.Duration { return ProcessCPU(n.process.Pid) }
+func (n *Node) CPU() time.Duration { return ProcessCPU(n.Pid()) }
 
 // ProcessCPU returns the CPU time of a process, in the kernel too; 0 if it has ended.
 func ProcessCPU(pid int) time.Duration {

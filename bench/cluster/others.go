@@ -26,7 +26,7 @@ func Etcd(program string, connections int) System {
 		for i, peer := range c.peers {
 			members = append(members, fmt.Sprintf("n%d=http://%s", i, peer))
 		}
-		for i, address := range freeAddresses(len(listen)) {
+		for i, address := range c.freeAddresses(len(listen)) {
 			name := fmt.Sprint("n", i)
 			c.add(address, program, "--name", name, "--data-dir", filepath.Join(c.directory, name),
 				"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
@@ -65,7 +65,7 @@ func (c *Cluster) etcdLeader(ctx context.Context) ([]string, error) {
 // Redis is one process without a disk. Only its memory is compared.
 func Redis(program string) System {
 	return func(_ context.Context, c *Cluster) error {
-		address := freeAddresses(1)[0]
+		address := c.freeAddresses(1)[0]
 		host, port, _ := strings.Cut(address, ":")
 		// Protected mode would refuse clients from 127.0.0.2.
 		c.add(address, program, "--bind", host, "--port", port, "--save", "", "--dir", c.directory, "--protected-mode", "no")
@@ -77,7 +77,7 @@ func Redis(program string) System {
 // BareHTTP is one process of the program bare: gorilla/mux on a map.
 func BareHTTP(program string) System {
 	return func(_ context.Context, c *Cluster) error {
-		address := freeAddresses(1)[0]
+		address := c.freeAddresses(1)[0]
 		c.add(address, program, address)
 		c.servesAt(driver.HTTP, address)
 		return nil

@@ -71,7 +71,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/nodedisk":  {[]string{"client/wire"}, []string{"github.com/hashicorp/go-msgpack/v2", "go.etcd.io/bbolt"}},
 		"internal/testkit/commitlog": {[]string{"linearizability", "internal/testkit/model", "store", "client/wire"}, none},
 		// network: to find free ports; nothing of the simulator
-		"jepsen-lite":                  {[]string{"internal/await", "internal/access", "client", "internal/testkit/traceviewer", "linearizability", "internal/testkit/workload", "client/wire", "internal/network", "internal/testkit/testrun", "internal/testkit/nodedisk", "internal/testkit/commitlog", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/netns", "jepsen-lite/internal/dockernet"}, none},
+		"jepsen-lite":                  {[]string{"internal/testkit/process", "internal/await", "internal/access", "client", "internal/testkit/traceviewer", "linearizability", "internal/testkit/workload", "client/wire", "internal/network", "internal/testkit/testrun", "internal/testkit/nodedisk", "internal/testkit/commitlog", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/netns", "jepsen-lite/internal/dockernet"}, none},
 		"jepsen-lite/internal/faultfs": {none, []string{"github.com/hanwen/go-fuse/v2"}},
 		// network: to dial across a cut; sys: to do so in another namespace
 		"jepsen-lite/internal/netns":     {[]string{"internal/network"}, []string{"golang.org/x/sys"}},
@@ -82,7 +82,7 @@ func importRules() map[string]importRule {
 		"sim/internal/protocol":          {none, none},
 		"cmd/kvsim":                      {[]string{"sim/kvsim"}, none},
 		"cmd/jepsen-lite":                {[]string{"jepsen-lite/command"}, none},
-		"jepsen-lite/command":            {[]string{"internal/testkit/traceviewer", "jepsen-lite/internal/cluster", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/growth", "jepsen-lite/internal/nemesis", "jepsen-lite/internal/trial", "internal/cli", "internal/testkit/testrun"}, none},
+		"jepsen-lite/command":            {[]string{"internal/testkit/process", "internal/testkit/traceviewer", "jepsen-lite/internal/cluster", "jepsen-lite/internal/faultfs", "jepsen-lite/internal/growth", "jepsen-lite/internal/nemesis", "jepsen-lite/internal/trial", "internal/cli", "internal/testkit/testrun"}, none},
 		"internal/testkit/patch":         {[]string{"internal/testkit/wasmbuild/wasm"}, none},
 		// what sim and jepsen-lite share: the directory of a run holds a history
 		"internal/testkit/testrun":     {[]string{"linearizability", "client/wire"}, none},
@@ -97,6 +97,7 @@ func importRules() map[string]importRule {
 		"internal/testkit/browsertest": {none, []string{"github.com/chromedp"}},
 		"shardrouter/txn":              {[]string{"internal/await", "internal/kv", "store", "client/wire"}, none},
 		"internal/testkit/testcluster": {[]string{"client", "internal/testkit/memdir", "internal/testkit/memnet", "internal/network", "internal/node"}, none},
+		"internal/testkit/process":     {[]string{"client/wire", "internal/network"}, none},
 		"internal/testkit/testcert":    {none, none},
 		"internal/testkit/memdir":      {none, none},
 		"internal/testkit/memnet":      {none, none},

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/cli"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/internal/testkit/testrun"
 	"github.com/kvorum/kvorum/internal/testkit/traceviewer"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
@@ -116,7 +117,7 @@ func (c *runCmd) fillDefaults() {
 	}
 	if c.Through == "" {
 		c.Through = trial.ThroughNodes
-		if _, err := cluster.FindHAProxy(); err == nil {
+		if _, err := process.FindHAProxy(); err == nil {
 			c.Through = trial.ThroughHAProxy
 		}
 	}

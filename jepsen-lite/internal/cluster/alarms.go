@@ -15,27 +15,10 @@ const unreadableLog = "cannot be read ("
 // EndedByReadError reports whether the node has ended because its log could not be read. That is
 // not an alarm, and the node can be started again.
 func (n *Node) EndedByReadError() (ended bool, err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	p := n.running
-	if p == nil {
-		return false, nil
+	if ended, err = n.AcceptEnd(1, unreadableLog); ended {
+		n.http.CloseIdleConnections()
 	}
-	select {
-	case <-p.ended:
-	default:
-		return false, nil
-	}
-	text, err := os.ReadFile(n.LogFile)
-	if err != nil {
-		return false, err
-	}
-	if p.cmd.ProcessState.ExitCode() != 1 || !bytes.Contains(text[n.logStart:], []byte(unreadableLog)) {
-		return false, fmt.Errorf("%s ended unasked, and not by a read error: %v, see %s", n.Name, p.err, n.LogFile)
-	}
-	n.running, n.paused = nil, false
-	n.http.CloseIdleConnections()
-	return true, nil
+	return ended, err
 }
 
 // Alarms returns messages that no node may ever write to its log: panics, including those in

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
 // Build compiles cmd/kvorum into dir and returns the path of the program. With race, it includes
@@ -48,7 +50,7 @@ func command(ctx context.Context, program string, arguments ...string) *exec.Cmd
 	cmd := exec.CommandContext(ctx, program, arguments...)
 	cmd.WaitDelay = 2 * time.Second
 	cmd.Cancel = func() error {
-		others := descendants(cmd.Process.Pid)
+		others := process.Descendants(cmd.Process.Pid)
 		err := cmd.Process.Signal(syscall.SIGTERM) // lets scripts remove their temporary files
 		for _, pid := range others {
 			_ = syscall.Kill(pid, syscall.SIGTERM) // fails if it has ended

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/internal/access"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
 // Options of a cluster. Binary and Dir are required.
@@ -56,7 +58,7 @@ func FastRaft() []string {
 type Cluster struct {
 	Nodes  []*Node // n1, n2, ...
 	opt    Options
-	ports  portBlock
+	ports  process.PortBlock
 	secret string // the file of --secret-file
 	token  string // for administration
 	tls    *tls.Config
@@ -120,18 +122,18 @@ func makeSecret(file string) (token string, err error) {
 func (c *Cluster) addNode() error {
 	name := "n" + strconv.Itoa(len(c.Nodes)+1)
 	n := c.withAccess(&Node{
-		Name: name, Data: filepath.Join(c.opt.Dir, name), LogFile: filepath.Join(c.opt.Dir, name+".log"),
-		binary: c.opt.Binary,
+		Process: process.Process{Name: name, LogFile: filepath.Join(c.opt.Dir, name+".log")},
+		Data:    filepath.Join(c.opt.Dir, name), binary: c.opt.Binary,
 	})
 	if c.opt.Zones {
 		n.Zone = []string{"a", "b", "c"}[len(c.Nodes)%3]
 	}
 	if c.opt.Place == nil {
-		ports, err := c.ports.take(2)
+		ports, err := c.ports.Take(2)
 		if err != nil {
 			return err
 		}
-		n.Peer, n.API = loopback(ports[0]), loopback(ports[1])
+		n.Peer, n.API = process.Loopback(ports[0]), process.Loopback(ports[1])
 	} else {
 		at := c.opt.Place(name)
 		n.Peer, n.API, n.commandPrefix = address(at.Host, peerPort), address(at.Host, apiPort), at.Command
@@ -139,6 +141,8 @@ func (c *Cluster) addNode() error {
 	c.Nodes = append(c.Nodes, n)
 	return nil
 }
+
+func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
 // Names returns the names of a cluster's nodes: n1, n2, ...
 func Names(nodes int) (names []string) {
@@ -335,9 +339,9 @@ func (c *Cluster) LeaderAmong(ctx context.Context, shard wire.Shard, nodes []*No
 func (c *Cluster) Close() error {
 	var errs []error
 	for _, n := range c.Nodes {
-		errs = append(errs, n.close())
+		errs = append(errs, n.Close())
 	}
-	errs = append(errs, c.ports.close())
+	errs = append(errs, c.ports.Close())
 	return errors.Join(errs...)
 }
 

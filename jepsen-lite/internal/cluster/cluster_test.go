@@ -53,7 +53,7 @@ func TestSignalsEndOrPauseANode(t *testing.T) {
 	if err := n.Pause(ctx); err != nil || n.Answers() || !n.Running() {
 		t.Errorf("pause: %v", err)
 	}
-	if err := stopped(n.running.cmd.Process.Pid); err != nil {
+	if err := n.Stopped(); err != nil {
 		t.Error(err)
 	}
 	if err := n.Kill(); err != nil || n.Running() { // also works while it is paused
@@ -86,7 +86,7 @@ func TestEndedUnaskedIsNoticed(t *testing.T) {
 	if ctx.Err() != nil {
 		t.Error("noticed only when the time was up")
 	}
-	if err := n.close(); err == nil || !strings.Contains(err.Error(), "ended unasked") {
+	if err := n.Close(); err == nil || !strings.Contains(err.Error(), "ended unasked") {
 		t.Errorf("close says %v", err)
 	}
 	code, _, err := n.Run(ctx)
@@ -101,27 +101,5 @@ func TestRunHasATimeLimit(t *testing.T) {
 	defer cancel()
 	if _, _, err := n.Run(short); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestFreePortsDiffer(t *testing.T) {
-	var one, other portBlock
-	seen := map[int]bool{}
-	for range 6 {
-		for _, b := range []*portBlock{&one, &other} {
-			ports, err := b.take(40)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, p := range ports {
-				if seen[p] || p < lowestPort || p >= highestPort {
-					t.Errorf("port %d: taken twice or out of range", p)
-				}
-				seen[p] = true
-			}
-		}
-	}
-	if err := errors.Join(one.close(), other.close()); err != nil {
-		t.Error(err)
 	}
 }

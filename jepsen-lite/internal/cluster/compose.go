@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/dockernet"
 )
 
@@ -32,7 +33,7 @@ type Compose struct {
 	token     string // for administration; "" before Administer
 	directory string
 	command   []string
-	ports     portBlock // reserved until Close
+	ports     process.PortBlock // reserved until Close
 	// The environment: the two ports that a user sets, the image, and no other variable that
 	// docker-compose.yml reads.
 	env     []string
@@ -49,13 +50,13 @@ func NewCompose(ctx context.Context, directory, project string, nodes int) (*Com
 	if err != nil {
 		return nil, err
 	}
-	var block portBlock
-	ports, err := block.take(3)
+	var block process.PortBlock
+	ports, err := block.Take(3)
 	if err != nil {
 		return nil, err
 	}
 	c := &Compose{
-		Project: project, API: loopback(ports[0]), Ops: loopback(ports[1]), Prometheus: loopback(ports[2]),
+		Project: project, API: process.Loopback(ports[0]), Ops: process.Loopback(ports[1]), Prometheus: process.Loopback(ports[2]),
 		nodes: nodes, directory: directory, command: append(command, "-p", project), ports: block,
 	}
 	c.env = append(withoutSettings(os.Environ()), fmt.Sprintf("KVORUM_PORT=%d", ports[0]), fmt.Sprintf("KVORUM_OPS_PORT=%d", ports[1]), "KVORUM_IMAGE="+c.Image())
@@ -134,7 +135,7 @@ func (c *Compose) URL() string {
 
 // Front returns a Node for requests through HAProxy, with the token of Administer.
 func (c *Compose) Front() *Node {
-	return &Node{Name: "haproxy", API: c.API, http: newHTTPClient(), token: c.token}
+	return &Node{Process: process.Process{Name: "haproxy"}, API: c.API, http: newHTTPClient(), token: c.token}
 }
 
 // Container returns the id of a service's container.
@@ -222,7 +223,7 @@ func (c *Compose) startCleaner() (err error) {
 // Remove kills and removes the containers of the project, and removes its networks, its volumes and
 // the name of its image. Call it once.
 func (c *Compose) Remove() error {
-	if err := errors.Join(c.cleanerInput.Close(), c.cleaner.Wait(), c.ports.close()); err != nil {
+	if err := errors.Join(c.cleanerInput.Close(), c.cleaner.Wait(), c.ports.Close()); err != nil {
 		return fmt.Errorf("remove the deployment %s: %w\n%s", c.Project, err, c.cleaner.Stderr)
 	}
 	return nil

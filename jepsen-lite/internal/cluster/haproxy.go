@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,86 +14,33 @@ import (
 	"syscall"
 
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 )
 
 // HAProxy is a real HAProxy with the project's configuration, in front of a cluster.
 type HAProxy struct {
-	FrontProcess
-	Front     *Node  // for requests through it: Do, Put, Get
-	Ops       string // host:port
-	Socket    string // admin socket
-	Directory string // copy of haproxy/
-	nodes     []*Node
-}
-
-// ErrNoHAProxy is returned if haproxy is not installed.
-var ErrNoHAProxy = errors.New("haproxy is not installed (Debian package haproxy)")
-
-// FindHAProxy returns the path of haproxy. The environment variable HAPROXY overrides it.
-func FindHAProxy() (string, error) {
-	if named := os.Getenv("HAPROXY"); named != "" {
-		if program, err := exec.LookPath(named); err == nil {
-			return program, nil
-		}
-		return "", fmt.Errorf("%w: %s, which HAPROXY names, is no program", ErrNoHAProxy, named)
-	}
-	if program := findProgram("haproxy", "/usr/sbin", "/usr/local/sbin"); program != "" {
-		return program, nil
-	}
-	return "", ErrNoHAProxy
-}
-
-// findProgram searches PATH and then the given directories. Debian installs servers in /usr/sbin,
-// which is not in the PATH of normal users.
-func findProgram(name string, directories ...string) string {
-	candidates := []string{name}
-	for _, directory := range directories {
-		candidates = append(candidates, filepath.Join(directory, name))
-	}
-	for _, candidate := range candidates {
-		if program, err := exec.LookPath(candidate); err == nil {
-			return program
-		}
-	}
-	return ""
+	*process.HAProxy
+	Front *Node // for requests through it: Do, Put, Get
+	nodes []*Node
 }
 
 // NewHAProxy copies the configuration from directory into the cluster's directory and chooses
 // ports. It does not start HAProxy.
 func (c *Cluster) NewHAProxy(directory string) (*HAProxy, error) {
-	program, err := FindHAProxy()
+	started, err := process.NewHAProxy(directory, c.opt.Dir, &c.ports, c.Nodes[0].API)
 	if err != nil {
 		return nil, err
 	}
-	ports, err := c.ports.take(2)
-	if err != nil {
-		return nil, err
-	}
-	dir := filepath.Join(c.opt.Dir, "haproxy")
-	if err := os.CopyFS(dir, os.DirFS(directory)); err != nil {
-		return nil, err
-	}
-	h := &HAProxy{
-		Front: c.withAccess(&Node{Name: "haproxy", API: loopback(ports[0])}),
-		Ops:   loopback(ports[1]), Socket: filepath.Join(dir, "admin.sock"), Directory: dir, nodes: c.Nodes,
-	}
-	h.FrontProcess = FrontProcess{Name: "haproxy", LogFile: filepath.Join(c.opt.Dir, "haproxy.log"), program: program, arguments: []string{"-W", "-db", "-f", h.ConfigFile()}}
-	h.env = []string{"KVORUM_LB_API=" + h.Front.API, "KVORUM_LB_OPS=" + h.Ops, "KVORUM_LB_SOCKET=" + h.Socket, "KVORUM_LB_NODE=" + c.Nodes[0].API}
+	started.Command = append(started.Command, "-W") // with a master, for Reload
+	h := &HAProxy{HAProxy: started, Front: c.withAccess(frontNode("haproxy", started.API)), nodes: c.Nodes}
 	if c.opt.TLS {
 		return h, h.useTLS(c)
 	}
 	return h, nil
 }
 
-// ConfigFile returns the path of the copy of haproxy.cfg that it uses.
-func (h *HAProxy) ConfigFile() string { return filepath.Join(h.Directory, "haproxy.cfg") }
-
-// SlotMap is the name by which HAProxy knows its slot map.
-const SlotMap = "slots.map"
-
 // SetEnv adds environment variables for the next start, as NAME=value.
-func (h *HAProxy) SetEnv(variables ...string) { h.env = append(h.env, variables...) }
+func (h *HAProxy) SetEnv(variables ...string) { h.Env = append(h.Env, variables...) }
 
 // Replace replaces old in the configuration. It returns an error if old is not there.
 func (h *HAProxy) Replace(old, new string) error {
@@ -110,41 +56,17 @@ func (h *HAProxy) Replace(old, new string) error {
 
 // Check checks the configuration with haproxy -c -dW, which treats warnings as errors.
 func (h *HAProxy) Check(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, h.program, "-c", "-dW", "-f", h.ConfigFile())
-	cmd.Env = append(os.Environ(), h.env...)
+	cmd := exec.CommandContext(ctx, h.Command[0], "-c", "-dW", "-f", h.ConfigFile())
+	cmd.Env = append(os.Environ(), h.Env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("haproxy -c -dW: %w\n%s", err, out)
 	}
 	return nil
 }
 
-// Command sends one line to the admin socket. If payload is not empty, it is sent too.
-func (h *HAProxy) Command(ctx context.Context, line, payload string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	conn, err := network.Dial(ctx, "unix:"+h.Socket)
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	if deadline, ok := ctx.Deadline(); ok {
-		if err := conn.SetDeadline(deadline); err != nil {
-			return "", err
-		}
-	}
-	if payload != "" {
-		line += " <<\n" + strings.TrimSuffix(payload, "\n") + "\n" // an empty line ends the payload
-	}
-	if _, err := io.WriteString(conn, line+"\n"); err != nil {
-		return "", err
-	}
-	reply, err := io.ReadAll(conn)
-	return string(reply), err
-}
-
 // Pid returns the process id of the current worker.
 func (h *HAProxy) Pid(ctx context.Context) (string, error) {
-	info, err := h.Command(ctx, "show info", "")
+	info, err := h.Ask(ctx, "show info", "")
 	_, after, found := strings.Cut(info, "\nPid: ")
 	pid, _, _ := strings.Cut(after, "\n")
 	if err == nil && !found {
@@ -156,53 +78,19 @@ func (h *HAProxy) Pid(ctx context.Context) (string, error) {
 // WaitUp waits until the router has told HAProxy of all nodes and leaders, and n nodes are up.
 func (h *HAProxy) WaitUp(ctx context.Context, shards uint32, n int) error {
 	return WaitFor(ctx, "HAProxy to see all nodes", func(ctx context.Context) error {
-		if err := h.Alive(); err != nil {
-			return err
-		}
-		for _, backend := range []string{"reads", "writes"} {
-			servers, err := h.servers(ctx, backend)
-			if err != nil || len(servers) != n {
-				return errors.Join(err, fmt.Errorf("up in %s: %v", backend, servers))
-			}
-		}
-		for shard := range shards {
-			if leader, err := h.Leader(ctx, wire.Shard(shard)); err != nil || leader == "" {
-				return errors.Join(err, fmt.Errorf("no leader of shard %d", shard))
-			}
-		}
-		return nil
+		return h.CheckUp(ctx, int(shards), n)
 	})
 }
 
 // Leader returns the node to which HAProxy sends a shard's writes, or "" if it knows no leader that
 // is up.
 func (h *HAProxy) Leader(ctx context.Context, shard wire.Shard) (string, error) {
-	reply, err := h.Command(ctx, fmt.Sprintf("get map %s s%d/leader", SlotMap, shard), "")
-	if err != nil {
-		return "", err
-	}
-	_, value, _ := strings.Cut(reply, `value="`)
-	server, _, _ := strings.Cut(value, `"`)
-	servers, err := h.servers(ctx, "writes")
-	return servers[server], err
+	address, err := h.LeaderAddress(ctx, shard)
+	return h.nameOf(address), err
 }
 
-// servers returns the nodes of the servers of a backend that are up, by the server's name.
-func (h *HAProxy) servers(ctx context.Context, backend string) (map[string]string, error) {
-	text, err := h.Command(ctx, "show servers state "+backend, "")
-	if err != nil {
-		return nil, err
-	}
-	up := map[string]string{}
-	for line := range strings.Lines(text) {
-		fields := strings.Fields(line) // be_id be_name srv_id srv_name srv_addr srv_op_state ... srv_port (19th)
-		if len(fields) < 19 || fields[1] != backend || fields[5] != "2" {
-			continue
-		}
-		up[fields[3]] = h.nameOf(fields[4] + ":" + fields[18])
-	}
-	return up, nil
-}
+// frontNode returns a Node that only sends requests to an address.
+func frontNode(name, api string) *Node { return &Node{Process: process.Process{Name: name}, API: api} }
 
 // nameOf returns the name of the node with this API address.
 func (h *HAProxy) nameOf(address string) string {
@@ -216,17 +104,17 @@ func (h *HAProxy) nameOf(address string) string {
 
 // Sessions returns the number of requests that a node currently has from a backend.
 func (h *HAProxy) Sessions(ctx context.Context, backend, node string) (int, error) {
-	servers, err := h.servers(ctx, backend)
+	servers, err := h.Servers(ctx, backend)
 	if err != nil {
 		return 0, err
 	}
-	text, err := h.Command(ctx, "show stat", "")
+	text, err := h.Ask(ctx, "show stat", "")
 	if err != nil {
 		return 0, err
 	}
 	for line := range strings.Lines(text) {
 		fields := strings.Split(line, ",") // pxname,svname,qcur,qmax,scur,...
-		if len(fields) > 4 && fields[0] == backend && servers[fields[1]] == node {
+		if len(fields) > 4 && fields[0] == backend && h.nameOf(servers[fields[1]]) == node {
 			return strconv.Atoi(fields[4])
 		}
 	}
@@ -312,24 +200,24 @@ func accessIn(line string) (a Access, found bool, err error) {
 
 // Router is a standalone router of a cluster.
 type Router struct {
-	FrontProcess
+	process.Process
 	Front *Node // for requests to it
 }
 
 // NewRouter chooses a port for a router. If h is not nil, the router keeps the state of that
 // HAProxy up to date. It does not start the router.
 func (c *Cluster) NewRouter(h *HAProxy) (*Router, error) {
-	ports, err := c.ports.take(1)
+	ports, err := c.ports.Take(1)
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{Front: c.withAccess(&Node{Name: "router", API: loopback(ports[0])})}
-	arguments := []string{"router", "--cluster=" + c.opt.Name, "--seeds=" + c.Peers(), "--listen=" + r.Front.API}
+	r := &Router{Front: c.withAccess(frontNode("router", process.Loopback(ports[0])))}
+	arguments := []string{c.opt.Binary, "router", "--cluster=" + c.opt.Name, "--seeds=" + c.Peers(), "--listen=" + r.Front.API}
 	arguments = append(arguments, c.securityFlags(r.Front)...)
 	if h != nil {
 		arguments = append(arguments, "--haproxy-socket="+h.Socket)
 	}
-	r.FrontProcess = FrontProcess{Name: "router", LogFile: filepath.Join(c.opt.Dir, "router.log"), program: c.opt.Binary, arguments: arguments}
+	r.Name, r.LogFile, r.Command = "router", filepath.Join(c.opt.Dir, "router.log"), arguments
 	return r, nil
 }
 
@@ -338,6 +226,6 @@ func (c *Cluster) NewRouter(h *HAProxy) (*Router, error) {
 // found.
 func MakeHAProxyRepeatWrites(directory string) error {
 	const guard, mode = "    http-request disable-l7-retry unless read\n", "    option http-server-close\n"
-	h := HAProxy{Directory: directory}
+	h := HAProxy{HAProxy: &process.HAProxy{Directory: directory}}
 	return errors.Join(h.Replace(guard, ""), h.Replace(mode, mode+"    retry-on all-retryable-errors\n"))
 }

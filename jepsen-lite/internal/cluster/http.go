@@ -149,10 +149,7 @@ func (n *Node) waitFor(ctx context.Context, what string, condition func(context.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	return WaitFor(ctx, what, func(ctx context.Context) error {
-		n.mu.Lock()
-		_, err := n.alive()
-		n.mu.Unlock()
-		if err != nil {
+		if err := n.Alive(); err != nil {
 			cancel(err)
 			return err
 		}

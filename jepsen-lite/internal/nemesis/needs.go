@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/dockernet"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/faultfs"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/netns"
@@ -100,7 +100,7 @@ func (p Environment) Missing(n Requirement) string {
 			return "needs a file system of our own: " + err.Error()
 		}
 	case HAProxy:
-		if _, err := cluster.FindHAProxy(); err != nil {
+		if _, err := process.FindHAProxy(); err != nil {
 			return "needs HAProxy: " + err.Error()
 		}
 		if !p.ThroughProxy {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/testkit/process"
 	"github.com/kvorum/kvorum/internal/testkit/workload"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/cluster"
 	"github.com/kvorum/kvorum/jepsen-lite/internal/faultfs"
@@ -91,7 +92,7 @@ func (p *processes) start(ctx context.Context) error {
 	if err := p.Start(ctx); err != nil || p.haproxy == nil {
 		return err
 	}
-	if err := errors.Join(p.haproxy.FrontProcess.Start(), p.router.FrontProcess.Start()); err != nil {
+	if err := errors.Join(p.haproxy.Process.Start(), p.router.Process.Start()); err != nil {
 		return err
 	}
 	return errors.Join(p.target.Router.Ready(ctx), p.haproxy.WaitUp(ctx, uint32(p.Shards()), len(p.Nodes)))
@@ -159,12 +160,12 @@ func (p *processes) watchEndpoints() []string {
 }
 
 // frontProcesses returns the processes in front of the nodes.
-func (p *processes) frontProcesses() (all []*cluster.FrontProcess) {
+func (p *processes) frontProcesses() (all []*process.Process) {
 	if p.haproxy != nil {
-		all = append(all, &p.haproxy.FrontProcess)
+		all = append(all, &p.haproxy.Process)
 	}
 	if p.router != nil {
-		all = append(all, &p.router.FrontProcess)
+		all = append(all, &p.router.Process)
 	}
 	return all
 }
@@ -252,7 +253,7 @@ func (n node) Terminate(ctx context.Context) (string, error) {
 }
 
 // killFront kills HAProxy or the router.
-func killFront(s *cluster.FrontProcess) (string, error) {
+func killFront(s *process.Process) (string, error) {
 	pid := s.Pid()
 	return fmt.Sprintf("process %d of %s ended by SIGKILL", pid, s.Name), s.Kill()
 }
@@ -263,10 +264,10 @@ type proxy struct{ *cluster.HAProxy }
 func (p proxy) ID() string { return p.Name }
 
 func (p proxy) Kill(context.Context) (string, error) {
-	return killFront(&p.FrontProcess)
+	return killFront(&p.Process)
 }
 
-func (p proxy) Start(context.Context) error { return p.FrontProcess.Start() }
+func (p proxy) Start(context.Context) error { return p.Process.Start() }
 
 // Ready waits until HAProxy forwards requests. It does not check whether the nodes are healthy.
 func (p proxy) Ready(ctx context.Context) error {
@@ -292,10 +293,10 @@ type router struct{ *cluster.Router }
 func (r router) ID() string { return r.Name }
 
 func (r router) Kill(context.Context) (string, error) {
-	return killFront(&r.FrontProcess)
+	return killFront(&r.Process)
 }
 
-func (r router) Start(context.Context) error { return r.FrontProcess.Start() }
+func (r router) Start(context.Context) error { return r.Process.Start() }
 
 func (r router) Ready(ctx context.Context) error {
 	return cluster.WaitFor(ctx, "the router to be ready", func(ctx context.Context) error {

@@ -1,11 +1,10 @@
-package cluster
+package process
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -23,22 +22,21 @@ const (
 	blocks       = (highestPort - lowestPort) / portsOfBlock
 )
 
-func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+// Loopback returns the address of a port on 127.0.0.1.
+func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
-func loopback(port int) string { return address("127.0.0.1", port) }
-
-// portBlock is the part of the range that belongs to one cluster. A free port may belong to a node
+// PortBlock is the part of the range that belongs to one cluster. A free port may belong to a node
 // that is not started yet or is down. So each port is used only once until all others of the block
 // were used. A lock on the block keeps it from other clusters, in this process and others, until it
 // is closed or the process ends.
-type portBlock struct {
+type PortBlock struct {
 	held *os.File // locked; nil before the first port is taken
 	base int
 	next int // number of ports checked so far
 }
 
-// take returns n different ports on which nobody listens.
-func (b *portBlock) take(n int) (ports []int, err error) {
+// Take returns n different ports on which nobody listens.
+func (b *PortBlock) Take(n int) (ports []int, err error) {
 	if b.held == nil {
 		if err := b.hold(); err != nil {
 			return nil, err
@@ -47,7 +45,7 @@ func (b *portBlock) take(n int) (ports []int, err error) {
 	for range portsOfBlock {
 		port := b.base + b.next%portsOfBlock
 		b.next++
-		l, err := network.Listen(context.Background(), loopback(port))
+		l, err := network.Listen(context.Background(), Loopback(port))
 		if err != nil {
 			continue // used by another program
 		}
@@ -61,8 +59,8 @@ func (b *portBlock) take(n int) (ports []int, err error) {
 	return nil, fmt.Errorf("found only %d of %d free ports between %d and %d", len(ports), n, b.base, b.base+portsOfBlock)
 }
 
-// close releases the block.
-func (b *portBlock) close() error {
+// Close releases the block.
+func (b *PortBlock) Close() error {
 	if b.held == nil {
 		return nil
 	}
@@ -72,7 +70,7 @@ func (b *portBlock) close() error {
 }
 
 // hold locks a free block.
-func (b *portBlock) hold() error {
+func (b *PortBlock) hold() error {
 	var last error
 	for _, i := range rand.Perm(blocks) {
 		file, err := lockFile(filepath.Join(os.TempDir(), fmt.Sprintf("kvorum-ports-%d", i)))

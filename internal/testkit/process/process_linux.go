@@ -1,11 +1,10 @@
-package cluster
+package process
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -13,11 +12,11 @@ import (
 	"time"
 )
 
-// killWithParent makes the kernel kill the process when this one dies, so that a test leaves no
+// KilledWithParent makes the kernel kill the process when this one dies, so that a test leaves no
 // nodes behind. It also puts the process into its own group, so that Ctrl-C in the terminal does
 // not send it an additional SIGINT.
-func killWithParent(cmd *exec.Cmd) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+func KilledWithParent() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
 // stopped returns nil if all threads of a process are stopped, else the reason.
@@ -66,8 +65,8 @@ func resources(pid int) (memory int64, used time.Duration, err error) {
 	return resident * int64(os.Getpagesize()), time.Duration(user+system) * time.Second / ticksPerSecond, errors.Join(err, err1, err2)
 }
 
-// descendants returns the children of a process, their children, and so on.
-func descendants(pid int) []int {
+// Descendants returns the children of a process, their children, and so on.
+func Descendants(pid int) []int {
 	children := map[int][]int{}
 	files, _ := filepath.Glob("/proc/[0-9]*/stat") // fails only for a malformed pattern
 	for _, file := range files {
