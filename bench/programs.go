@@ -93,7 +93,7 @@ func (o *options) start(ctx context.Context, s scenario, d side) (*cluster.Clust
 	if err != nil {
 		return nil, err
 	}
-	if err := c.KeepShards(ctx); err != nil && d.system != "baseline" { // an older program never splits
+	if err := c.KeepShards(ctx); err != nil {
 		c.Close()
 		return nil, err
 	}

@@ -34,12 +34,8 @@ type cursorScope struct {
 	keys    uint32
 }
 
-// checksumOf returns cursorScope.keys for a listing. For a prefix alone it is what older nodes
-// expect, so that their cursors work during an upgrade.
+// checksumOf returns cursorScope.keys for a listing.
 func checksumOf(s store.Selection) uint32 {
-	if len(s.Start)+len(s.End)+len(s.Delimiter) == 0 && !s.Reverse {
-		return crc32.ChecksumIEEE(s.Prefix)
-	}
 	return crc32.ChecksumIEEE(fmt.Appendf(nil, "%x %x %x %x %t", s.Prefix, s.Start, s.End, s.Delimiter, s.Reverse))
 }
 
@@ -73,7 +69,7 @@ func (s cursorScope) parseCursor(given string) ([]byte, error) {
 	case given == "":
 		return nil, nil
 	case !ok || len(key) == 0:
-		return nil, wire.Invalid("cursor was cut or changed, or is of an older version: pass on the last line's cursor as it is, or leave it out to start over")
+		return nil, wire.Invalid("cursor was cut or changed: pass on the last line's cursor as it is, or leave it out to start over")
 	case !s.cluster.Matches(of.cluster):
 		return nil, wire.Invalid("cursor is of another cluster: leave it out to start over")
 	case s.keys != of.keys:

@@ -18,9 +18,6 @@ const (
 	CommandDeletePrefix CommandKind = 21 // remove many rows; see deleteprefix.go
 	CommandGet          CommandKind = 22 // in transactions only: read a row
 
-	// restoreWithDeadline is how an entry stores a CommandRestore that has a Deadline.
-	restoreWithDeadline CommandKind = 23
-
 	// The commands of transactions; see transaction.go.
 	CommandTransact CommandKind = 48
 	CommandPrepare  CommandKind = 49

@@ -90,13 +90,9 @@ func (h *hasher) fingerprint(c *Command) uint64 {
 	b := append(h.head[:0], hashRequest, byte(kind), byte(c.Condition))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.Revision))
 	b = appendBytes(b, c.Key)
-	if c.TTL != 0 || c.Step != 0 {
-		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, c.TTL), uint64(c.Step))
-	}
-	if c.Deadline != 0 {
-		b[2] |= flagDeadline // or the deadline could be the start of a value
-		b = binary.BigEndian.AppendUint64(b, c.Deadline)
-	}
+	b = binary.BigEndian.AppendUint64(b, c.TTL)
+	b = binary.BigEndian.AppendUint64(b, c.Deadline)
+	b = binary.BigEndian.AppendUint64(b, uint64(c.Step))
 	if c.Bounds != nil {
 		b[2] |= flagBounded
 		b = appendBounds(b, c.Bounds)

@@ -13,13 +13,12 @@ import (
 // by a newer program. The caller must stop serving, because no entry may be skipped.
 var ErrEntry = errors.New("log entry cannot be decoded")
 
-// An entry consists of: version (1 byte), time, term and elapsed time of the stopwatch, in version
-// 6 the expiry limit, number of commands, commands, CRC-32C of everything before (4 bytes,
+// An entry consists of: version (1 byte), time, term and elapsed time of the stopwatch, the
+// expiry limit, number of commands, commands, CRC-32C of everything before (4 bytes,
 // big-endian). Numbers are unsigned varints; strings have their length in front. The checksum is
 // necessary because neither raft nor bbolt checks what it reads from the disk.
 const (
-	entryVersion   = 5
-	limitedVersion = 6 // of entries with an expiry limit, and only of those
+	entryVersion   = 7
 	checksumBytes  = 4
 	minCommandSize = 1 // the kind
 )
@@ -34,10 +33,7 @@ func AppendEntry(dst []byte, e Entry) []byte {
 	dst = binary.AppendUvarint(dst, e.Time)
 	dst = binary.AppendUvarint(dst, e.Stopwatch.Term)
 	dst = binary.AppendUvarint(dst, e.Stopwatch.Elapsed)
-	if e.ExpiryLimit > 0 {
-		dst[start] = limitedVersion
-		dst = binary.AppendUvarint(dst, e.ExpiryLimit)
-	}
+	dst = binary.AppendUvarint(dst, e.ExpiryLimit)
 	dst = binary.AppendUvarint(dst, uint64(len(e.Commands)))
 	for i := range e.Commands {
 		dst = appendCommand(dst, &e.Commands[i])
@@ -145,15 +141,12 @@ func (c *Command) flags() (flags byte) {
 	return flags
 }
 
-// appendRestore appends the fields of a CommandRestore to dst, which ends with its kind.
+// appendRestore appends the fields of a CommandRestore to dst.
 func appendRestore(dst []byte, c *Command) []byte {
-	if c.Deadline > 0 {
-		dst[len(dst)-1] = byte(restoreWithDeadline)
-		dst = binary.AppendUvarint(dst, c.Deadline)
-	}
 	dst = binary.AppendUvarint(dst, uint64(c.Revision))
 	dst = binary.AppendUvarint(dst, uint64(c.BaseRevision))
 	dst = binary.AppendUvarint(dst, c.TTL)
+	dst = binary.AppendUvarint(dst, c.Deadline)
 	return appendBytes(appendBytes(dst, c.Key), c.Value)
 }
 
@@ -252,15 +245,11 @@ func decodeEntry(b []byte, scratch []Command) (Entry, error) {
 func decodeBody(body []byte, scratch []Command) (Entry, error) {
 	c := cursor{b: body}
 	version := c.byte()
-	if version != entryVersion && version != limitedVersion {
-		return Entry{}, fmt.Errorf("%w: version %d is unknown, this program reads %d and %d", ErrEntry, version, entryVersion, limitedVersion)
+	if version != entryVersion {
+		return Entry{}, fmt.Errorf("%w: version %d is unknown, this program reads %d", ErrEntry, version, entryVersion)
 	}
 	e := Entry{Time: c.uvarint(), Stopwatch: Reading{Term: c.uvarint(), Elapsed: c.uvarint()}, Commands: scratch}
-	if version == limitedVersion {
-		if e.ExpiryLimit = c.uvarint(); e.ExpiryLimit == 0 {
-			c.fail()
-		}
-	}
+	e.ExpiryLimit = c.uvarint()
 	n := c.count(minCommandSize)
 	if e.Commands == nil && n > 0 {
 		e.Commands = make([]Command, 0, n)
@@ -298,7 +287,7 @@ func decodeCommand(c *cursor, cmd *Command) {
 	case CommandTransact, CommandPrepare, CommandDecide, CommandFinish, CommandForget, CommandCommit:
 		cmd.IdempotencyKey, cmd.Key, cmd.Value = c.string(), c.bytes(), c.bytes()
 		cmd.Transaction = decodeTransaction(c, cmd.Kind)
-	case CommandRestore, restoreWithDeadline:
+	case CommandRestore:
 		decodeRestore(c, cmd)
 	case CommandRegisterShard, CommandRegisterReadReplicas:
 		cmd.Shard = wire.Shard(c.uvarint32())
@@ -324,12 +313,8 @@ func decodeCommand(c *cursor, cmd *Command) {
 }
 
 func decodeRestore(c *cursor, cmd *Command) {
-	if cmd.Kind == restoreWithDeadline {
-		if cmd.Kind, cmd.Deadline = CommandRestore, c.uvarint(); cmd.Deadline == 0 {
-			c.fail()
-		}
-	}
 	cmd.Revision, cmd.BaseRevision, cmd.TTL = Revision(c.uvarint()), Revision(c.uvarint()), c.uvarint()
+	cmd.Deadline = c.uvarint()
 	cmd.Key, cmd.Value = c.bytes(), c.bytes()
 }
 

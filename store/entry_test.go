@@ -96,7 +96,7 @@ func TestEntryFormat(t *testing.T) {
 			t.Errorf("got  %+v, %v\nwant %+v", again, err, e)
 		}
 	}
-	const head = "05" + "ac02" + "07" + "c801"
+	const head = "07" + "ac02" + "07" + "c801" + "00"
 	check(head + "07" +
 		"01" + "0474657374" + "00" + "01" + "02" + "8080808004" +
 		"02" + "016e" +
@@ -104,7 +104,7 @@ func TestEntryFormat(t *testing.T) {
 		"11" + "01" + "00" + "016b" +
 		"20" + "01" + "01" + "0161" + "0162" + "0163" +
 		"21" + "c801" +
-		"12" + "c801" + "c901" + "00" + "016b" + "0176")
+		"12" + "c801" + "c901" + "00" + "00" + "016b" + "0176")
 	e.Commands = []Command{put("k", "v").under("i").in(201, 200), del("k").under("i")}
 	e.Commands[1].Batched = true
 	check(head + "02" + "10" + "08" + "c901" + "c801" + "0169" + "016b" + "0176" + "11" + "04" + "0169" + "016b")
@@ -141,7 +141,7 @@ func TestEntryFormat(t *testing.T) {
 		"02" + "05" + "016b" + "03" + "06" + "016b" + "04" +
 		"01" + "13" + "40" + "01" + "c801" + "00" + "016b" + "03" + "00" + "00")
 	e.Commands, e.ExpiryLimit = []Command{{Kind: CommandTick}}, 200
-	check("06" + head[2:] + "c801" + "01" + "03")
+	check(head[:len(head)-2] + "c801" + "01" + "03")
 }
 
 func TestDamagedEntries(t *testing.T) {
@@ -160,19 +160,18 @@ func TestDamagedEntries(t *testing.T) {
 			damaged[i] ^= 1 << bit
 		}
 	}
-	const head = "05" + "00" + "00" + "00"
+	const head = "07" + "00" + "00" + "00" + "00"
 	bodies := map[string]string{
-		"newer version":          "07" + "00" + "00" + "00" + "01" + "00",
-		"expiry limit of 0":      "06" + "00" + "00" + "00" + "00" + "00",
-		"older version":          "04" + "00" + "00" + "00" + "00",
+		"newer version":          "08" + head[2:] + "00",
+		"older version":          "06" + head[2:] + "00",
 		"unknown flag":           head + "01" + "11" + "10" + "00" + "00",
 		"bounds of a put":        head + "01" + "10" + "40" + "0000" + "00" + "00" + "00",
 		"sequenced 0":            head + "01" + "11" + "08" + "00" + "00" + "00" + "00",
 		"unknown command":        head + "01" + "0500",
 		"bytes behind":           head + "00" + "00",
 		"more than there is":     head + "ffffffff0f",
-		"no minimal number":      "05" + "8000" + "00" + "00" + "00",
-		"number too large":       "05" + "ffffffffffffffffff02" + "00" + "00" + "00",
+		"no minimal number":      "07" + "8000" + "00" + "00" + "00" + "00",
+		"number too large":       "07" + "ffffffffffffffffff02" + "00" + "00" + "00" + "00",
 		"shard too large":        head + "01" + "20" + "8080808010" + "00",
 		"members than there is":  head + "01" + "20" + "00" + "ffff03",
 		"key than there is":      head + "01" + "11" + "00" + "00" + "05" + "61",
@@ -196,7 +195,7 @@ func TestDamagedEntries(t *testing.T) {
 
 // A short entry with large numbers in it must not cause a large allocation.
 func TestDecodeEntryLimitsMemory(t *testing.T) {
-	for _, body := range []string{"03000000ffffffff0f", "030000000120" + "00" + "ffffffff0f", "030000000110000000" + "ffffffff0f"} {
+	for _, body := range []string{"0700000000ffffffff0f", "07000000000120" + "00" + "ffffffff0f", "07000000000110000000" + "ffffffff0f"} {
 		b, err := hex.DecodeString(body)
 		if err != nil {
 			t.Fatal(err)
@@ -216,7 +215,7 @@ func TestDecodeEntryLimitsMemory(t *testing.T) {
 
 // TestCancelledDrainIsDecoded: data directories have this entry, so its encoding must not change.
 func TestCancelledDrainIsDecoded(t *testing.T) {
-	e, err := DecodeEntry(sealEntry([]byte("\x05\x00\x00\x00\x01\x27\x02n3\x01d\x00\x00\x00\x00")))
+	e, err := DecodeEntry(sealEntry([]byte("\x07\x00\x00\x00\x00\x01\x27\x02n3\x01d\x00\x00\x00\x00")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -221,3 +221,12 @@ func TestFloodsLeaveSpace(t *testing.T) {
 		})
 	}
 }
+
+// The bytes of a time to live must not be taken for the start of a value.
+func TestFingerprintSeparatesTimeToLiveFromValue(t *testing.T) {
+	expiring := Command{Kind: CommandPut, Key: []byte("k"), Value: []byte("v"), TTL: 1}
+	lasting := Command{Kind: CommandPut, Key: []byte("k"), Value: append([]byte{7: 1, 15: 0}, 'v')}
+	if h := newHasher(); h.fingerprint(&expiring) == h.fingerprint(&lasting) {
+		t.Error("two different requests have the same fingerprint")
+	}
+}

@@ -18,7 +18,7 @@ const (
 	NotFound           Code = 5 // delete of an absent key
 	PreconditionFailed Code = 6 // the condition did not hold
 	NotOwner           Code = 7 // this shard does not own the key, or does not have the slot table
-	Uninitialised      Code = 9 // a command before the first init; 8 is no longer used
+	Uninitialised      Code = 9 // a command before the first init
 	// IdentityMismatch: init with another or an invalid identity, or register of a shard that does
 	// not exist
 	IdentityMismatch    Code = 10

@@ -11,7 +11,7 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // big-endian). The frames are, in this order:
 //
 //	header      once: version, position, stopwatch, identity, epoch, inherited, revisions, ownership, configuration, totals,
-//	            sum of all digests, number of slots and of split snapshots that follow; hiddenUpTo unless it is 0
+//	            sum of all digests, number of slots and of split snapshots that follow, hiddenUpTo
 //	table       once, at shard 0 only
 //	slot        once for each slot in use, ascending: revision, numbers of rows, idempotency rows, locks and decisions,
 //	            digest, removals
@@ -27,7 +27,7 @@ var ErrSnapshot = errors.New("snapshot cannot be restored")
 // as in entries. So each state has exactly one encoding (S4), and the reader refuses all others.
 const (
 	snapshotMagic   = "kvorum snapshot\n"
-	snapshotVersion = 5
+	snapshotVersion = 6
 	frameBytes      = 64 << 10
 	frameHead       = 5 // kind and length
 )

@@ -119,10 +119,8 @@ func (b *builder) readHeader() error {
 	}
 	b.header.totals = totals{keys: c.uvarint(), dataBytes: c.uvarint(), idempotencyRows: c.uvarint(), locks: c.uvarint()}
 	b.header.digest, b.header.slots, b.header.splitSnapshots = c.sum(), c.uvarint(), c.uvarint()
-	if len(c.b) > 0 {
-		if st.hiddenUpTo = c.uvarint(); st.hiddenUpTo == 0 || st.hiddenUpTo > maxTime {
-			c.fail()
-		}
+	if st.hiddenUpTo = c.uvarint(); st.hiddenUpTo > maxTime {
+		c.fail()
 	}
 	if err := c.finish("header"); err != nil {
 		return err

@@ -3,11 +3,8 @@ package store
 import "bytes"
 
 // appendTableOptions appends the last part of the frame of a table: its settings, and the read
-// replicas of each shard. A table with the default settings and no read replicas has no such part.
+// replicas of each shard.
 func appendTableOptions(dst []byte, t *Table) []byte {
-	if t.Settings == DefaultSettings() && len(t.ReadReplicas) == 0 {
-		return dst
-	}
 	dst = appendSettings(dst, t.Settings.AsChange())
 	for s := range t.next() {
 		dst = appendMembers(dst, t.ReadReplicas[s])
@@ -17,10 +14,7 @@ func appendTableOptions(dst []byte, t *Table) []byte {
 
 func decodeTableOptions(c *cursor, t *Table) {
 	encoded := c.b
-	if t.Settings = DefaultSettings(); len(encoded) == 0 {
-		return
-	}
-	t.Settings = t.Settings.with(decodeSettings(c))
+	t.Settings = DefaultSettings().with(decodeSettings(c))
 	for s := range t.next() {
 		t.addReadReplicas(s, decodeMembers(c))
 	}

@@ -103,10 +103,7 @@ func (f *frameWriter) header(v *View) {
 	f.numbers(v.keys, v.dataBytes, v.idempotencyRows, v.locks)
 	d := v.Digest()
 	f.b = append(f.b, d[:]...)
-	f.numbers(v.slotsInUse(), uint64(len(v.splitSnapshots)))
-	if v.hiddenUpTo > 0 {
-		f.numbers(v.hiddenUpTo)
-	}
+	f.numbers(v.slotsInUse(), uint64(len(v.splitSnapshots)), v.hiddenUpTo)
 	f.end()
 }
 

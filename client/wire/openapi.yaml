@@ -530,7 +530,7 @@ paths:
         nor atomicity among different keys. A bad line fails only itself. The header `Kvorum-Outcome: applied` says that the
         batch was carried out; each operation has its own outcome.
       parameters:
-        - name: packed
+        - name: auto
           in: query
           description: |
             For client libraries: the operations are calls on one shard that were made at the same time. They have no order and
@@ -1592,12 +1592,12 @@ components:
         value: {type: string, description: 'Of a get; of an increment the sum'}
         value_base64: {type: string, format: byte}
         problem: {$ref: '#/components/schemas/Problem'}
-        ttl_ms: {type: integer, minimum: 1, description: 'With packed: how long the key still lives'}
-        expires_at: {type: string, format: date-time, description: 'With packed: the deadline of the key, in place of ttl_ms'}
-        replayed: {type: boolean, description: 'With packed: as the header Kvorum-Replayed'}
+        ttl_ms: {type: integer, minimum: 1, description: 'With auto=true: how long the key still lives'}
+        expires_at: {type: string, format: date-time, description: 'With auto=true: the deadline of the key, in place of ttl_ms'}
+        replayed: {type: boolean, description: 'With auto=true: as the header Kvorum-Replayed'}
         receipt:
           type: object
-          description: 'With packed: as the headers Kvorum-Node to Kvorum-Consistency'
+          description: 'With auto=true: as the headers Kvorum-Node to Kvorum-Consistency'
           additionalProperties: false
           required: [node, shard, epoch, term, index, consistency]
           properties:

@@ -229,7 +229,7 @@ func TestBadRequestsAreNotApplied(t *testing.T) {
 		{request{method: "GET", path: "/v1/operations/"}, 400, "1 to 255"},
 		{request{method: "GET", path: "/v1/operations/a%20b"}, 400, "1 to 255"},
 		{request{method: "GET", path: "/v1/operations/k?slot=256"}, 400, "255"},
-		{request{method: "POST", path: "/v1/batch?x=1", body: []byte("{}")}, 400, "takes packed"},
+		{request{method: "POST", path: "/v1/batch?x=1", body: []byte("{}")}, 400, "takes auto"},
 		{request{method: "POST", path: "/v1/cluster/settings"}, 400, "name a setting"},
 		{request{method: "POST", path: "/v1/cluster/settings", body: []byte(`{"replicas":2}`)}, 400, "1, 3, 5 or 7"},
 		{request{method: "POST", path: "/v1/cluster/settings", body: []byte(`{"replicas":-1}`)}, 400, "whole number"},

@@ -167,10 +167,10 @@ func batchCondition(op wire.BatchOperation, req *kv.Request) error {
 
 // isAutoBatch reads the query string of a batch: see wire.AutoBatchQuery. Errors are *wire.Error.
 func isAutoBatch(rawQuery string) (bool, error) {
-	query, err := httpio.ParseQuery(rawQuery, "a batch", "packed")
-	packed := query.Get("packed")
-	if query.Has("packed") && packed != "true" && packed != "false" {
-		err = wire.Invalid("packed is %s: use true or false", kv.Quote(packed))
+	query, err := httpio.ParseQuery(rawQuery, "a batch", "auto")
+	auto := query.Get("auto")
+	if query.Has("auto") && auto != "true" && auto != "false" {
+		err = wire.Invalid("auto is %s: use true or false", kv.Quote(auto))
 	}
-	return packed == "true", err
+	return auto == "true", err
 }

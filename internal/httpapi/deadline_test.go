@@ -68,7 +68,7 @@ func testNoRequestSeesAKeyPastItsDeadline(t *testing.T) {
 			{request{method: "GET", path: path}, 404},
 			{request{method: "GET", path: "/v1/kv"}, 200},
 			{request{method: "POST", path: "/v1/batch", body: get}, 200},
-			{request{method: "POST", path: "/v1/batch?packed=true", body: get}, 200},
+			{request{method: "POST", path: "/v1/batch?auto=true", body: get}, 200},
 			{request{method: "POST", path: "/v1/txn", body: fmt.Appendf(nil, `{"then":[%s]}`, get)}, 200},
 			{request{method: "PUT", path: path, header: map[string]string{"If-None-Match": "*"}}, 201},
 			{request{method: "POST", path: path + "/increment"}, 200},

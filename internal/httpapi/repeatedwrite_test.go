@@ -48,7 +48,7 @@ func TestRefusedRepetitionIsUnknown(t *testing.T) {
 					{method: "POST", path: "/v1/kv/b/increment", header: header},
 					{method: "POST", path: "/v1/txn", header: header, body: []byte(incrementBoth)},
 					{method: "POST", path: "/v1/batch", body: []byte(line)},
-					{method: "POST", path: "/v1/batch?packed=true", body: []byte(line)},
+					{method: "POST", path: "/v1/batch?auto=true", body: []byte(line)},
 				} {
 					q.base = base
 					r, err := (&cluster{}).try(q)

@@ -1,9 +1,6 @@
 package membership
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,8 +32,7 @@ type record struct {
 	Replicas []Replica `json:"replicas,omitempty"`
 	// Table is the last slot table that the node has seen: where the others are when it starts
 	// again, also if all of them do.
-	Table    *wire.Table `json:"table,omitempty"`
-	Checksum string      `json:"checksum"` // of all other fields
+	Table *wire.Table `json:"table,omitempty"`
 }
 
 // Replica is a replica that the node has made. Until it is removed its data directory must exist:
@@ -59,27 +55,12 @@ type Replica struct {
 	Independent bool `json:"independent,omitempty"`
 }
 
-// sum is the SHA-256 of all fields but Checksum, in hexadecimal.
-func (r record) sum() (string, error) {
-	r.Checksum = ""
-	raw, err := json.Marshal(r)
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.Sum256(raw)
-	return hex.EncodeToString(sum[:]), nil
-}
-
 func (r record) save(directory string) error {
-	var err error
-	if r.Checksum, err = r.sum(); err != nil {
-		return err
-	}
-	raw, err := json.MarshalIndent(r, "", "  ")
+	raw, err := raftstore.EncodeChecked(r)
 	if err != nil {
 		return err
 	}
-	if err := raftstore.ReplaceFile(filepath.Join(directory, recordFile), append(raw, '\n')); err != nil {
+	if err := raftstore.ReplaceFile(filepath.Join(directory, recordFile), raw); err != nil {
 		return fmt.Errorf("data directory %s cannot be written: %w", directory, err)
 	}
 	return nil
@@ -139,7 +120,6 @@ func newRecord(cfg Config) (record, error) {
 
 // decodeRecord reports false if the record is damaged or of another version.
 func decodeRecord(raw []byte) (r record, ok bool) {
-	err := json.Unmarshal(raw, &r)
-	sum, bad := r.sum()
-	return r, err == nil && bad == nil && r.Version == recordVersion && r.Checksum == sum
+	ok = raftstore.DecodeChecked(raw, &r) && r.Version == recordVersion
+	return r, ok
 }

@@ -26,7 +26,7 @@ func FuzzNarrowToken(f *testing.F) {
 	}
 	for _, key := range []string{"app:1", "conf:1", "app"} {
 		f.Add("POST", "/v1/txn", "", `{"compare":[{"key":"app:9","value":"1"}],"then":[{"op":"delete","key":"app:2"}],"else":[{"op":"get","key":"`+key+`"}]}`)
-		f.Add("POST", "/v1/batch?packed=true", "", `{"op":"get","key":"`+key+`"}`+"\n"+`{"op":"expiry","key":"`+key+`","ttl_ms":1}`)
+		f.Add("POST", "/v1/batch?auto=true", "", `{"op":"get","key":"`+key+`"}`+"\n"+`{"op":"expiry","key":"`+key+`","ttl_ms":1}`)
 		f.Add("DELETE", "/v1/kv?prefix="+key, "Kvorum-Shard: 0", "")
 		f.Add("GET", "/v1/watch?previous=true&prefix="+key, "Accept: text/event-stream", "")
 	}

@@ -45,7 +45,7 @@ const (
 //
 //	kind                     1 byte
 //	id                       8 bytes
-//	answer, term, index      8 bytes each; in a request of kind controlConfirm: term, answer, index
+//	answer, term, index      8 bytes each
 type controlFrame struct {
 	kind   controlKind
 	id     uint64 // chosen by the sender of the request; its reply has the same
@@ -58,9 +58,6 @@ const controlFrameBytes = 1 + 4*8
 
 // numbers returns all fields but the kind, in the order in which they are sent.
 func (f *controlFrame) numbers() [4]*uint64 {
-	if f.kind == controlConfirm {
-		return [4]*uint64{&f.id, &f.term, &f.answer, &f.index}
-	}
 	return [4]*uint64{&f.id, &f.answer, &f.term, &f.index}
 }
 

@@ -142,8 +142,8 @@ func othersMay(t *testing.T, directory string) (open []string) {
 	return open
 }
 
-// openToOthers gives everybody access to the directory and all in it, as earlier versions and a
-// directory made by mkdir did.
+// openToOthers gives everybody access to the directory and all in it, as a careless copy of
+// the directory would.
 func openToOthers(t *testing.T, directory string) {
 	t.Helper()
 	must(t, filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {

@@ -3,7 +3,6 @@ package raftstore
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -156,13 +155,9 @@ func (d *Directory) setJournal(journal, stream uint64) error {
 }
 
 func (d *Directory) save(id Identity) error {
-	var err error
-	if id.Checksum, err = id.sum(); err != nil {
-		return err
-	}
-	raw, err := json.MarshalIndent(id, "", "  ")
+	raw, err := EncodeChecked(id)
 	if err != nil {
 		return err
 	}
-	return ReplaceFile(filepath.Join(d.path, IdentityFile), append(raw, '\n'))
+	return ReplaceFile(filepath.Join(d.path, IdentityFile), raw)
 }

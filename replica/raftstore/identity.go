@@ -1,10 +1,6 @@
 package raftstore
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -33,8 +29,6 @@ type Identity struct {
 	// The id of the node's journal, and the random id of this log in it; 0 until the first Open.
 	Journal uint64 `json:"journal,omitempty,string"`
 	Stream  uint64 `json:"stream,omitempty,string"`
-	// of all other fields
-	Checksum string `json:"checksum"`
 }
 
 // identityVersion is the version of the whole directory.
@@ -49,34 +43,16 @@ func readIdentity(directory string) (Identity, error) {
 	return id, err
 }
 
-// decodeIdentity reads an identity file. ok is false if it is damaged or of a later version.
+// decodeIdentity reads an identity file. ok is false if it is damaged or of another version. A
+// single wrong bit in the disk id of a peer would make this node refuse that peer for ever.
 func decodeIdentity(raw []byte) (id Identity, ok bool) {
-	// a Decoder, unlike Unmarshal, accepts what may stand behind the object
-	if err := json.NewDecoder(bytes.NewReader(raw)).Decode(&id); err != nil || !id.isValid() {
+	if !DecodeChecked(raw, &id) || id.Version != identityVersion {
 		return Identity{}, false
 	}
 	if id.Peers == nil {
 		id.Peers = map[string]string{}
 	}
 	return id, true
-}
-
-// sum is the SHA-256 of all fields but Checksum, in hexadecimal.
-func (have Identity) sum() (string, error) {
-	have.Checksum = ""
-	raw, err := json.Marshal(have)
-	if err != nil {
-		return "", err
-	}
-	sum := sha256.Sum256(raw)
-	return hex.EncodeToString(sum[:]), nil
-}
-
-// isValid reports whether the identity is as it was written. A single wrong bit in the disk id of a
-// peer would make this node refuse that peer for ever.
-func (have Identity) isValid() bool {
-	sum, err := have.sum()
-	return err == nil && have.Version == identityVersion && sum == have.Checksum
 }
 
 // checkFlags returns an error if the directory is not the one that the node wants there.

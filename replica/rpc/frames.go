@@ -33,20 +33,13 @@ func (c *codec) request(id *uint64, r *kv.Request) {
 	number(c, &r.Step)
 	text(c, &r.IdempotencyKey)
 	number(c, &r.IdempotencyNumber)
-	if r.Operation == kv.Increment {
-		c.bounds(&r.Bounds)
-	}
+	c.bounds(&r.Bounds)
 }
 
-// bounds take the place of the value, which an increment does not have. So a node that does not
-// know them refuses the request, and understands increments without them.
 func (c *codec) bounds(field **store.Bounds) {
-	if c.decoding && len(c.data) > 0 {
-		*field = new(store.Bounds)
-	}
-	if b := *field; b != nil {
-		number(c, &b.Min)
-		number(c, &b.Max)
+	if optional(c, field) {
+		number(c, &(*field).Min)
+		number(c, &(*field).Max)
 	}
 }
 

@@ -52,12 +52,7 @@ func TestRequestsSurviveARoundTrip(t *testing.T) {
 		want := kv.Request{Operation: kv.Operation(rapid.IntRange(0, int(kv.Operations)-1).Draw(t, "operation")), Consistency: wire.Linearizable}
 		unused := "Consistency MaxStale AttemptTimeout ReadConditions"
 		if want.Operation.Reads() {
-			unused = "Condition Revision BaseRevision TTL ExpiresAt Step IdempotencyKey IdempotencyNumber"
-		}
-		if want.Operation == kv.Increment {
-			unused, want.Value = unused+" Value", []byte{}
-		} else {
-			unused += " Bounds"
+			unused = "Condition Revision BaseRevision TTL ExpiresAt Step Bounds IdempotencyKey IdempotencyNumber"
 		}
 		fill(t, reflect.ValueOf(&want).Elem(), strings.Fields("Operation "+unused)...)
 		content, _, _ := cutFrame(append(appendRequest(nil, 300, &want), want.Value...))

@@ -148,12 +148,6 @@ func (r record) request(q *Request) record {
 
 func fingerprint(c *store.Command) [sha256.Size]byte {
 	r := record{'q', byte(requestKind(c)), byte(c.Condition)}.fixed(8, uint64(c.Revision)).sized(c.Key)
-	if c.TTL != 0 || c.Step != 0 {
-		r = r.fixed(8, c.TTL, uint64(c.Step))
-	}
-	if c.Deadline != 0 {
-		r[2] |= hasDeadline
-		r = r.fixed(8, c.Deadline)
-	}
+	r = r.fixed(8, c.TTL, c.Deadline, uint64(c.Step))
 	return sha256.Sum256(append(r.bounds(2, c.Bounds), c.Value...))
 }

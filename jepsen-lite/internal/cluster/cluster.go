@@ -267,15 +267,14 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return c.WaitReady(ctx)
 }
 
-// init does what 'kvorum cluster init' does. The program that an upgrade begins with may lack the
-// path, and then needs no init.
+// init does what 'kvorum cluster init' does.
 func (c *Cluster) init(ctx context.Context) error {
 	if c.isCreated {
 		return nil
 	}
 	return c.Nodes[0].waitFor(ctx, "the cluster to be created", func(ctx context.Context) error {
 		reply, err := c.Nodes[0].Do(ctx, http.MethodPost, "/v1/cluster/init", nil)
-		if err == nil && reply.Status != http.StatusOK && reply.Status != http.StatusNotFound {
+		if err == nil && reply.Status != http.StatusOK {
 			err = errors.New(reply.String())
 		}
 		c.isCreated = err == nil

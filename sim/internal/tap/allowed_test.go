@@ -114,7 +114,7 @@ func allowedRuns() map[string]func(p *play) {
 			p.elect("b", "c", "d", 3, 4, 2)
 			p.send("b", "c", 3, 4, 2, 4, 3)
 			p.control("f", "a", controlReadIndex, [3]uint64{0, 2, 1}, [3]uint64{answerWitness, 2, 4})
-			p.control("f", "e", controlConfirm, [3]uint64{2}, [3]uint64{answerYes, 2})
+			p.control("f", "e", controlConfirm, [3]uint64{0, 2}, [3]uint64{answerYes, 2})
 		},
 		"refused, denied, transferred": func(p *play) {
 			p.send("a", "b", 2, 9, 2, 4)

@@ -37,9 +37,6 @@ func (c *connection) controlRequest(b []byte) int {
 	}
 	known := c.shards.get(c.greeting.shard).known
 	q := readQuestion{controlNumber(b, 2), controlNumber(b, 3), known.node(c.greeting.to).repliedTerm, known.highest}
-	if b[0] == controlConfirm {
-		q.term = controlNumber(b, 1)
-	}
 	c.questions[controlNumber(b, 0)] = q
 	return length
 }

@@ -135,7 +135,7 @@ func violations() map[string]func(p *play) {
 		"raft-commit: where its entry is of term 1": func(p *play) { p.readIndex("a", "b", 2, 1) },
 		"read-witness: had replied with 3": func(p *play) {
 			p.vote("c", "b", 3, 4, 2)
-			p.control("a", "b", controlConfirm, [3]uint64{2}, [3]uint64{answerYes, 3})
+			p.control("a", "b", controlConfirm, [3]uint64{0, 2}, [3]uint64{answerYes, 3})
 		},
 		"read-witness: term 3 had a leader": func(p *play) {
 			p.elect("b", "c", "d", 3, 4, 2)
