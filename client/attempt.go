@@ -47,7 +47,7 @@ type request struct {
 type reply struct {
 	status  int
 	body    []byte
-	receipt Receipt
+	receipt wire.Receipt
 	cut     error // of a write that is done: why its body did not arrive
 
 	// of operations on a key

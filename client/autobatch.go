@@ -152,9 +152,9 @@ func (call *batchedCall) cancelled() *Error {
 // answer turns the call's result into what the reply to a single request gives.
 func (call *batchedCall) answer() (*reply, *Error) {
 	r, result, problem := call.request, &call.result, call.result.Problem
-	var receipt Receipt
+	var receipt wire.Receipt
 	if result.Receipt != nil {
-		receipt = Receipt(*result.Receipt)
+		receipt = *result.Receipt
 	}
 	switch {
 	case problem == nil && result.Outcome == wire.Applied:

@@ -42,7 +42,7 @@ type Error struct {
 	Status    int           // HTTP status of the last reply, 0 without one
 	Detail    string        // what happened and what to do
 	Problem   *wire.Problem // body of the last reply, nil without one
-	Receipt   Receipt       // of the last reply, zero without one
+	Receipt   wire.Receipt  // of the last reply, zero without one
 	Attempts  int           // how many were made
 	Err       error         // the cause, such as a connection error or the context's
 

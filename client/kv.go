@@ -16,9 +16,9 @@ type Item struct {
 	Revision uint64
 	// ExpiresIn is about how long the key still lives; 0: it does not expire.
 	ExpiresIn time.Duration
-	ExpiresAt time.Time // its deadline; zero if it has none, or ExpiresIn is 0
-	Receipt   Receipt   // zero in listings
-	IsPrefix  bool      // Key is a common prefix, and all else is zero: see ListOptions.Delimiter
+	ExpiresAt time.Time    // its deadline; zero if it has none, or ExpiresIn is 0
+	Receipt   wire.Receipt // zero in listings
+	IsPrefix  bool         // Key is a common prefix, and all else is zero: see ListOptions.Delimiter
 }
 
 // Written is the result of a write.
@@ -29,7 +29,7 @@ type Written struct {
 	// ExpiresIn is how long the key lives; 0: it does not expire, or Replayed is set.
 	ExpiresIn time.Duration
 	ExpiresAt time.Time // its deadline; zero if it has none, or ExpiresIn is 0
-	Receipt   Receipt
+	Receipt   wire.Receipt
 }
 
 // Get reads a key. A key that is absent gives ErrNotFound, with outcome applied and a receipt.

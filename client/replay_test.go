@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -59,7 +60,7 @@ func (s *rawServer) talk(conn net.Conn, answer func(n int) string) {
 				return
 			}
 			if name, text, _ := strings.Cut(h, ":"); strings.EqualFold(name, "Content-Length") {
-				length = int(parseNumber(strings.TrimSpace(text), 32))
+				length, _ = strconv.Atoi(strings.TrimSpace(text))
 			}
 		}
 		if _, err := io.CopyN(io.Discard, in, int64(length)); err != nil {

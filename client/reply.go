@@ -20,14 +20,14 @@ import (
 func newReply(response *http.Response) *reply {
 	h := response.Header
 	revision, _ := parseETag(h.Get("ETag"))
-	return &reply{status: response.StatusCode, receipt: parseReceipt(h), revision: revision,
+	return &reply{status: response.StatusCode, receipt: wire.ParseReceipt(h), revision: revision,
 		expiresIn: parseExpiresIn(h), expiresAt: parseExpiresAt(h), replayed: h.Get(wire.HeaderReplayed) == "true"}
 }
 
 // problem reads an error reply. A write counts as not applied only if the server says so, or for
 // statuses that servers and proxies send before they pass a request on.
 func (r *request) problem(response *http.Response, endpoint *url.URL) *Error {
-	e := &Error{Operation: r.operation, Key: r.key, write: r.write, Status: response.StatusCode, Receipt: parseReceipt(response.Header), endpoint: endpoint.Host}
+	e := &Error{Operation: r.operation, Key: r.key, write: r.write, Status: response.StatusCode, Receipt: wire.ParseReceipt(response.Header), endpoint: endpoint.Host}
 	said := wire.Outcome(response.Header.Get(wire.HeaderOutcome))
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxProblem))
 	if err != nil { // the code is lost, so another attempt has to get it

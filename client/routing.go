@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,7 +108,7 @@ func (rs *routes) freshTable(ctx context.Context) *wire.Table {
 
 // answered learns from a reply which endpoint works, who leads, and whether the table is out of
 // date.
-func (rs *routes) answered(r *request, endpoint *url.URL, receipt Receipt) {
+func (rs *routes) answered(r *request, endpoint *url.URL, receipt wire.Receipt) {
 	for i, e := range rs.endpoints {
 		if e == endpoint {
 			rs.preferred.Store(uint32(i))
@@ -118,7 +117,7 @@ func (rs *routes) answered(r *request, endpoint *url.URL, receipt Receipt) {
 	if receipt.Node == "" {
 		return
 	}
-	if rs.config.DirectRouting && (r.write || strings.HasSuffix(receipt.Consistency, "; leader")) {
+	if rs.config.DirectRouting && (r.write || receipt.AtLeader) {
 		if known, _ := rs.leaders.Load(receipt.Shard); known != receipt.Node {
 			rs.leaders.Store(receipt.Shard, receipt.Node)
 		}

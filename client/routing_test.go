@@ -102,7 +102,7 @@ func TestKeyOfADividedSlotGoesStraightToItsShard(t *testing.T) {
 func TestReceiptIsReadFromHeaders(t *testing.T) {
 	c, _ := serve(t, nil, value("v"))
 	item, err := c.Get(testContext(t), "k")
-	want := Receipt{Node: "n1", Shard: 2, Epoch: 3, Term: 4, Index: 5, Consistency: "linearizable; leader"}
+	want := wire.Receipt{Node: "n1", Shard: 2, Epoch: 3, Term: 4, Index: 5, Consistency: wire.Linearizable, AtLeader: true}
 	if err != nil || item.Receipt != want || item.Revision != 7 {
 		t.Fatalf("%+v, %v", item, err)
 	}

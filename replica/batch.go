@@ -106,7 +106,7 @@ func (b *batchRun) runAtOnce(ctx context.Context) error {
 }
 
 // answerAtOnce answers a request from the view, unless that would delay the others.
-func (b *batchRun) answerAtOnce(at int, view *store.View, read controller.ReadReceipt) {
+func (b *batchRun) answerAtOnce(at int, view *store.View, read wire.Receipt) {
 	req := b.requests[at]
 	_, locked := view.LockedBy(req.Key)
 	switch {
@@ -255,7 +255,7 @@ func (b *batchRun) runGets(ctx context.Context) {
 }
 
 // answerFromView answers a get or a no-op. It reports false for a write that has an effect.
-func (b *batchRun) answerFromView(at int, view *store.View, read controller.ReadReceipt) bool {
+func (b *batchRun) answerFromView(at int, view *store.View, read wire.Receipt) bool {
 	r, req, result := b.replica, b.requests[at], &b.results[at]
 	if req.Operation.Reads() {
 		result.Reply, result.Err = r.answerRead(req, view, read)

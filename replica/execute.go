@@ -32,7 +32,7 @@ func (r *Replica) read(ctx context.Context, req *kv.Request) (kv.Reply, error) {
 // If a linearizable read finds one past its deadline, it reads again after the leader has written
 // its time to the log. This replica must not leave out the row by itself: another one, with a
 // slower clock, could show it again.
-func (r *Replica) readUnexpired(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool, keys ...[]byte) (*store.View, controller.ReadReceipt, error) {
+func (r *Replica) readUnexpired(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool, keys ...[]byte) (*store.View, wire.Receipt, error) {
 	view, read, err := r.readUnlocked(ctx, o, isOfInterest)
 	if err != nil || o.Consistency == wire.Stale || o.Consistency == wire.Bounded {
 		return view, read, err
@@ -46,12 +46,12 @@ func (r *Replica) readUnexpired(ctx context.Context, o controller.ReadOptions, i
 	return r.readUnlocked(ctx, o, isOfInterest)
 }
 
-func (r *Replica) answerRead(req *kv.Request, view *store.View, read controller.ReadReceipt) (kv.Reply, error) {
+func (r *Replica) answerRead(req *kv.Request, view *store.View, read wire.Receipt) (kv.Reply, error) {
 	if err := r.readable(view, req.Key); err != nil {
 		return kv.Reply{}, err
 	}
 	row, found := view.Get(req.Key)
-	reply := kv.ReadReply(req, row, found, r.readReceipt(view, read))
+	reply := kv.ReadReply(req, row, found, read)
 	r.setExpiry(&reply, row.Expires, row.Deadline)
 	reply.TrackValue = r.trackValue
 	return reply, nil
@@ -96,7 +96,7 @@ func notOwner(shard wire.Shard, view *store.View, slot store.Slot, movedTo wire.
 // write waits for all that a write may need: a read if it is a no-op, the log, and the end of a
 // transaction that holds its key.
 func (r *Replica) write(ctx context.Context, req *kv.Request, command store.Command) (kv.Reply, error) {
-	applied, err := r.controller.Propose(ctx, command)
+	applied, err := r.proposeUntilUnlocked(ctx, command, kv.WaitForLocks)
 	if err != nil {
 		return kv.Reply{}, err
 	}
@@ -132,14 +132,14 @@ func (w pendingWrite) Wait(ctx context.Context) (kv.Reply, error) {
 
 // answerWrite turns the state machine's result into a reply, or into an error if this shard may not
 // write the key.
-func (r *Replica) answerWrite(req *kv.Request, applied controller.Applied) (kv.Reply, error) {
+func (r *Replica) answerWrite(req *kv.Request, applied kv.Applied) (kv.Reply, error) {
 	result := applied.Result
 	if err := r.notForShard(result); err != nil {
 		return kv.Reply{}, err
 	}
 	r.traffic.count(req.Key)
 	reply := kv.WriteReply(req, result)
-	reply.Receipt = r.writeReceipt(applied)
+	reply.Receipt = applied.Receipt
 	r.setExpiry(&reply, result.Expires, result.Deadline)
 	return reply, nil
 }
@@ -154,22 +154,6 @@ func (r *Replica) notForShard(result store.Result) error {
 		return wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	return nil
-}
-
-const writeConsistency = "linearizable; leader"
-
-func (r *Replica) readReceipt(view *store.View, read controller.ReadReceipt) kv.Receipt {
-	return kv.Receipt{Node: read.Node, Shard: r.shard, Epoch: view.Epoch(), Term: read.Term, Index: read.Index, Consistency: read.Consistency}
-}
-
-// writeReceipt says where the write was applied. For a repeated write that is where the first one
-// was; for a repeated increment that entry is not known, and the receipt names the later entry.
-func (r *Replica) writeReceipt(applied controller.Applied) kv.Receipt {
-	receipt := kv.Receipt{Node: applied.Node, Shard: r.shard, Epoch: applied.Result.Epoch, Term: applied.Term, Index: applied.Index, Consistency: writeConsistency}
-	if applied.Result.Replayed && applied.Result.ReplayIndex > 0 {
-		receipt.Term, receipt.Index = applied.Result.ReplayTerm, applied.Result.ReplayIndex
-	}
-	return receipt
 }
 
 // Leads reports whether this replica takes itself for the leader. It may be wrong for a moment:

@@ -21,7 +21,7 @@ func (r *Replica) Inspect(ctx context.Context, part *store.Transaction, since *s
 	if err != nil {
 		return kv.Inspected{}, err
 	}
-	found := kv.Inspected{Result: part.Inspect(view), Receipt: r.readReceipt(view, read), Revision: view.Revision()}
+	found := kv.Inspected{Result: part.Inspect(view), Receipt: read, Revision: view.Revision()}
 	if err := r.notForShard(found.Result); err != nil {
 		return kv.Inspected{}, err
 	}

@@ -42,7 +42,7 @@ func (r *Replica) unlocked(ctx context.Context, view *store.View, isOfInterest f
 // readUnlocked reads a view in which no key of interest may have been changed by a transaction that
 // was answered before. Only a stale read does not need that. For a bounded read
 // it is stricter than needed, but a lock does not say when the client got its reply.
-func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool) (*store.View, controller.ReadReceipt, error) {
+func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, isOfInterest func(key []byte) bool) (*store.View, wire.Receipt, error) {
 	view, read, err := r.controller.Read(ctx, o)
 	if err != nil || o.Consistency == wire.Stale || !view.HasLocks() {
 		return view, read, err
@@ -55,6 +55,6 @@ func (r *Replica) readUnlocked(ctx context.Context, o controller.ReadOptions, is
 	if view, err = r.unlocked(ctx, view, isOfInterest); err != nil {
 		return nil, read, err
 	}
-	read.Index = view.Index()
+	read.Index, read.Epoch = view.Index(), uint64(view.Epoch())
 	return view, read, nil
 }

@@ -19,7 +19,7 @@ func (r *Replica) Operations(ctx context.Context, key string) (found []kv.Operat
 		return nil, owned, wire.Errorf(wire.CodeNotReady, "shard %d is being set up: try again", r.shard)
 	}
 	for _, row := range view.IdempotencyRows(key) {
-		found = append(found, kv.OperationRecord{IdempotencyRow: row, Receipt: r.readReceipt(view, read)})
+		found = append(found, kv.OperationRecord{IdempotencyRow: row, Receipt: read})
 	}
 	return found, view.Places(), nil
 }

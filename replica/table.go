@@ -130,7 +130,7 @@ func (a *Admin) Register(ctx context.Context, registration kv.Registration) erro
 	return registered(applied, registration.Shard)
 }
 
-func registered(applied controller.Applied, shard wire.Shard) error {
+func registered(applied kv.Applied, shard wire.Shard) error {
 	switch applied.Result.Code {
 	case store.OK:
 		return nil

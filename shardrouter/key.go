@@ -33,7 +33,7 @@ func (r *Router) executeIn(ctx context.Context, shard wire.Shard, req *kv.Reques
 	try := func(ctx context.Context, to kv.Target) (err error) {
 		if reply, err = to.Replica.Execute(ctx, req); !to.IsLocal() {
 			r.metrics.countForward(err)
-			r.dir.noteEpoch(uint64(reply.Receipt.Epoch))
+			r.dir.noteEpoch(reply.Receipt.Epoch)
 		}
 		return err
 	}

@@ -202,6 +202,10 @@ func (v *View) Blocks(c *Command) (blocks bool) {
 	return blocks
 }
 
+// SpansShards reports whether the command belongs to a transaction that may hold keys in other
+// shards while the command waits for its own keys.
+func (c *Command) SpansShards() bool { return c.Kind == CommandPrepare || c.Kind == CommandCommit }
+
 // Locks returns all locks of this shard, by slot.
 func (v *View) Locks() (found []Lock) {
 	v.eachOf(func(s *slotContent) *rowTree { return &s.locks }, func(r row) {

@@ -7,13 +7,3 @@ const AutoBatchQuery = "auto=true"
 // MaxAutoBatchValueBytes bounds a value that is read in an auto-batch. A larger one would delay the
 // others.
 const MaxAutoBatchValueBytes = 16 << 10
-
-// Receipt has what the headers Kvorum-Node to Kvorum-Consistency say of a single request.
-type Receipt struct {
-	Node        string `json:"node"`
-	Shard       Shard  `json:"shard"`
-	Epoch       uint64 `json:"epoch"`
-	Term        uint64 `json:"term"`
-	Index       uint64 `json:"index"`
-	Consistency string `json:"consistency"`
-}

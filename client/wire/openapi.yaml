@@ -1599,14 +1599,15 @@ components:
           type: object
           description: 'With auto=true: as the headers Kvorum-Node to Kvorum-Consistency'
           additionalProperties: false
-          required: [node, shard, epoch, term, index, consistency]
+          required: [node, shard, epoch, term, index, consistency, at_leader]
           properties:
             node: {type: string}
             shard: {type: integer, minimum: 0}
             epoch: {type: integer, minimum: 0}
             term: {type: integer, minimum: 0}
             index: {type: integer, minimum: 0}
-            consistency: {type: string}
+            consistency: {type: string, description: 'linearizable, bounded or stale'}
+            at_leader: {type: boolean, description: The replica led its shard}
     Operation:
       type: object
       additionalProperties: false

@@ -115,7 +115,7 @@ func (c *getCmd) Run(p *program) error {
 		item.Receipt = failure.Receipt // that there is no such key has a receipt too
 	}
 	if r := item.Receipt; c.Receipt && r.Node != "" {
-		fmt.Fprintf(p.stderr, "revision %d, shard %d, node %s, epoch %d, term %d, index %d, %s\n", item.Revision, r.Shard, r.Node, r.Epoch, r.Term, r.Index, r.Consistency)
+		fmt.Fprintf(p.stderr, "revision %d, shard %d, node %s, epoch %d, term %d, index %d, %s\n", item.Revision, r.Shard, r.Node, r.Epoch, r.Term, r.Index, r.ConsistencyHeader())
 		if !item.ExpiresAt.IsZero() {
 			fmt.Fprintf(p.stderr, "expires at %s\n", wire.FormatDeadline(item.ExpiresAt))
 		} else if item.ExpiresIn > 0 {

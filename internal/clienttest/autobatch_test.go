@@ -22,7 +22,7 @@ import (
 func describeCalls(t *testing.T, c *client.Client, key string, deadline time.Time, prepare func()) (told []string) {
 	ctx := t.Context()
 	prepare()
-	note := func(result any, ttl time.Duration, r client.Receipt, err error) {
+	note := func(result any, ttl time.Duration, r wire.Receipt, err error) {
 		if e, ok := errors.AsType[*client.Error](err); ok && e.Problem != nil {
 			result, r = fmt.Sprint(e.Operation, e.Key == key, e.Outcome, e.Code, e.Status, e.Detail, e.Problem.Revision, e.Problem.Request != ""), e.Receipt
 		} else if err != nil {

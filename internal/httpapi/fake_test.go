@@ -156,7 +156,7 @@ func (f fakeReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, er
 		return kv.Reply{}, &wire.Error{Code: p.Code, Detail: p.Detail, Leader: answer.Header().Get(wire.HeaderLeader)}
 	}
 	reply := kv.Reply{Outcome: wire.Applied, Revision: 3, Body: io.NopCloser(answer.Body), Size: max(0, answer.Result().ContentLength),
-		Receipt: kv.Receipt{Node: n.id, Shard: n.shard, Epoch: 1, Term: 1, Index: 7, Consistency: "linearizable; leader"}}
+		Receipt: wire.Receipt{Node: n.id, Shard: n.shard, Epoch: 1, Term: 1, Index: 7, Consistency: wire.Linearizable, AtLeader: true}}
 	if reply.Size <= int64(answer.Body.Len()) { // else it stands for a value that is cut
 		reply.Value, reply.Body = answer.Body.Bytes()[:reply.Size], nil
 	}

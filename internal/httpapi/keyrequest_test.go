@@ -132,7 +132,7 @@ func uintText(v uint64) string {
 // appending to one does not change another.
 func TestHeaderValuesAreIndependent(t *testing.T) {
 	w := httptest.NewRecorder()
-	reply := kv.Reply{Outcome: wire.Applied, Revision: 12, Size: httpio.BufferedBytes + 1, Receipt: kv.Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: "linearizable; leader"}}
+	reply := kv.Reply{Outcome: wire.Applied, Revision: 12, Size: httpio.BufferedBytes + 1, Receipt: wire.Receipt{Node: "n", Shard: 1, Epoch: 2, Term: 3, Index: 4, Consistency: wire.Linearizable, AtLeader: true}}
 	writeSuccess(w.Header(), &reply, &kv.Request{})
 	want := map[string]string{wire.HeaderNode: "n", wire.HeaderShard: "1", wire.HeaderEpoch: "2", wire.HeaderTerm: "3", wire.HeaderIndex: "4",
 		wire.HeaderConsistency: "linearizable; leader", "Etag": `"12"`, "Content-Length": strconv.Itoa(httpio.BufferedBytes + 1), "Content-Type": "application/octet-stream"}

@@ -134,10 +134,8 @@ func (l *resultLines) next(i int, req *kv.Request, results kv.Results) (line wir
 
 // addHeaders adds what the reply to a single request has in its headers.
 func (l *resultLines) addHeaders(line *wire.BatchResult, reply *kv.Reply) {
-	of := &reply.Receipt
-	receipt := wire.Receipt{Node: of.Node, Shard: of.Shard, Epoch: uint64(of.Epoch), Term: of.Term, Index: of.Index, Consistency: of.Consistency}
-	if l.receipt == nil || *l.receipt != receipt {
-		l.receipt = new(receipt)
+	if l.receipt == nil || *l.receipt != reply.Receipt {
+		l.receipt = new(reply.Receipt)
 	}
 	line.Receipt, line.Replayed = l.receipt, reply.Replayed
 	if line.ExpiresAt = reply.ExpiresAt; line.ExpiresAt.IsZero() {

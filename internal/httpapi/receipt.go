@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/client/wire"
-	"github.com/kvorum/kvorum/internal/kv"
 )
 
 // headerValues formats several header values into one text, which costs two allocations for all of
@@ -44,7 +43,7 @@ func (f *headerValues) values(text []byte, extra int) []string {
 func single(values []string, i int) []string { return values[i : i+1 : i+1] }
 
 // writeReceipt sets the receipt's headers.
-func writeReceipt(w http.ResponseWriter, c kv.Receipt) {
+func writeReceipt(w http.ResponseWriter, c wire.Receipt) {
 	var scratch [160]byte
 	var f headerValues
 	text := formatReceipt(c, scratch[:0], &f)
@@ -53,21 +52,21 @@ func writeReceipt(w http.ResponseWriter, c kv.Receipt) {
 
 const receiptValues = 4
 
-func formatReceipt(c kv.Receipt, text []byte, f *headerValues) []byte {
+func formatReceipt(c wire.Receipt, text []byte, f *headerValues) []byte {
 	text = f.uint(text, uint64(c.Shard))
-	text = f.uint(text, uint64(c.Epoch))
+	text = f.uint(text, c.Epoch)
 	text = f.uint(text, c.Term)
 	return f.uint(text, c.Index)
 }
 
 // setReceipt sets the headers from the values of formatReceipt. values has capacity for two more.
-func setReceipt(h http.Header, c kv.Receipt, values []string) {
+func setReceipt(h http.Header, c wire.Receipt, values []string) {
 	h[wire.HeaderShard] = single(values, 0)
 	h[wire.HeaderEpoch] = single(values, 1)
 	h[wire.HeaderTerm] = single(values, 2)
 	h[wire.HeaderIndex] = single(values, 3)
 	last := len(values) - 2
-	values[last], values[last+1] = c.Node, c.Consistency
+	values[last], values[last+1] = c.Node, c.ConsistencyHeader()
 	h[wire.HeaderNode] = single(values, last)
 	h[wire.HeaderConsistency] = single(values, last+1)
 }

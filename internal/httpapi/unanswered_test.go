@@ -59,7 +59,7 @@ func testOperationLookUpNeedsAllShards(t *testing.T) {
 			n.role, n.table = "leader", fakeTable(1, half, shards)
 			n.other = map[string]http.HandlerFunc{"/v1/shard/operations": func(w http.ResponseWriter, r *http.Request) {
 				row := store.IdempotencyRow{Slot: store.Slot(n.shard), Result: store.Result{Code: store.Created, Revision: 1}}
-				receipt := kv.Receipt{Node: "n", Shard: n.shard, Epoch: 1, Term: 1, Index: 1, Consistency: "linearizable; leader"}
+				receipt := wire.Receipt{Node: "n", Shard: n.shard, Epoch: 1, Term: 1, Index: 1, Consistency: wire.Linearizable, AtLeader: true}
 				_ = json.NewEncoder(w).Encode(map[string][]kv.OperationRecord{"Found": {{IdempotencyRow: row, Receipt: receipt}}})
 			}}
 		})

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"github.com/kvorum/kvorum/client/wire"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -13,5 +14,5 @@ type OperationQuery struct {
 // OperationRecord is what a shard remembers of a request under an idempotency key.
 type OperationRecord struct {
 	store.IdempotencyRow
-	Receipt Receipt // of the read that found it
+	Receipt wire.Receipt // of the read that found it
 }

@@ -39,7 +39,7 @@ type Reply struct {
 	ExpiresIn time.Duration
 	ExpiresAt time.Time // its deadline, if it has one
 	Replayed  bool
-	Receipt   Receipt
+	Receipt   wire.Receipt
 
 	// TrackValue, if not nil, is called before a large value is sent, and what it returns
 	// afterwards.
@@ -78,19 +78,9 @@ type Connection interface {
 	SetWriteDeadline(time.Time) error
 }
 
-// Receipt says which replica carried out an operation, and at which log index. It becomes the
-// headers Kvorum-Node to Kvorum-Consistency.
-type Receipt struct {
-	Node        string
-	Shard       wire.Shard
-	Epoch       store.Epoch
-	Term, Index uint64
-	Consistency string
-}
-
 // ReadReply evaluates the conditions of a read. "Not found" and "not modified" are answers, too,
 // with outcome applied.
-func ReadReply(req *Request, row store.Row, found bool, receipt Receipt) Reply {
+func ReadReply(req *Request, row store.Row, found bool, receipt wire.Receipt) Reply {
 	reply := Reply{Outcome: wire.Applied, Revision: row.Revision, Receipt: receipt}
 	switch {
 	case !req.ReadConditions.MatchHolds(row.Revision):

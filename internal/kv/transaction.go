@@ -63,10 +63,14 @@ const (
 	WaitForLocks LockPolicy = true  // only after it has waited for 0.5 s
 )
 
-// Applied is the result of Replica.Propose.
+// Applied is the result of a command that the state machine has executed, or of a command that
+// would have changed nothing.
 type Applied struct {
 	Result  store.Result
-	Receipt Receipt
+	Receipt wire.Receipt
+
+	// Only Replica.Propose sets the fields below.
+
 	// CommitDeadline is the store.Transaction.Deadline for transactions that begin later.
 	CommitDeadline uint64
 	// WallClock is the time of the leader after it has applied the command, in ms since 1970.
@@ -76,7 +80,7 @@ type Applied struct {
 // Inspected is the result of Replica.Inspect.
 type Inspected struct {
 	Result   store.Result // see store.Transaction.Inspect
-	Receipt  Receipt
+	Receipt  wire.Receipt
 	Revision store.Revision // of the last change in the view
 	Changed  bool           // a key may have been stored or removed after the revision in the call
 	// Locked says that a transaction has locked one of the keys while the call waited. That
@@ -101,7 +105,7 @@ func OperationReply(req *Request, o *store.OperationResult) Reply {
 		if o.Row != nil {
 			row = *o.Row
 		}
-		return ReadReply(req, row, o.Row != nil, Receipt{})
+		return ReadReply(req, row, o.Row != nil, wire.Receipt{})
 	}
 	return WriteReply(req, o.Result)
 }

@@ -21,7 +21,7 @@ func (c *Controller) Start(command store.Command) *Proposal { return c.proposer.
 // Read returns a view that is fresh enough, for any number of keys. A linearizable read waits for
 // the answers of a majority, and until this replica has applied what was committed when the read
 // began. It takes no lock and waits for no writer. Errors are of type *Error.
-func (c *Controller) Read(ctx context.Context, o ReadOptions) (*store.View, ReadReceipt, error) {
+func (c *Controller) Read(ctx context.Context, o ReadOptions) (*store.View, wire.Receipt, error) {
 	return c.reads.read(ctx, o)
 }
 

@@ -67,8 +67,8 @@ func TestIdleLeaderWritesNothingWithoutNeed(t *testing.T) {
 		}
 		gone := func() bool { _, there := s.nodes[0].View().Get([]byte("soon")); return !there }
 		eventually(t, "the other row to expire", gone)
-		if now := s.nodes[0].View().Index(); now > applied.Index+2 {
-			t.Errorf("%d entries were written, want the put and one that removes its row", now-applied.Index)
+		if now := s.nodes[0].View().Index(); now > applied.Receipt.Index+2 {
+			t.Errorf("%d entries were written, want the put and one that removes its row", now-applied.Receipt.Index)
 		}
 		if _, there := s.nodes[0].View().Get([]byte("k")); !there {
 			t.Error("the row that lives for an hour is gone")
@@ -301,7 +301,7 @@ func TestIdleLeaderWritesOneEntryAtADeadline(t *testing.T) {
 		applied, err := c.Propose(t.Context(), putUntil("k", deadline))
 		must(t, err)
 		eventually(t, "the row to be removed", func() bool { return c.View().Keys() == 0 })
-		if late, entries := time.Since(deadline), c.View().Index()-applied.Index; late.Abs() > 10*time.Millisecond || entries != 1 {
+		if late, entries := time.Since(deadline), c.View().Index()-applied.Receipt.Index; late.Abs() > 10*time.Millisecond || entries != 1 {
 			t.Errorf("removed %s after the deadline, with %d entries", late, entries)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/network"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/internal/testkit/memdir"
@@ -180,9 +181,9 @@ func put(key, value string) store.Command {
 
 // mustPut writes through whoever leads. It tries again whatever the outcome: the same put twice is
 // one more revision.
-func (s *testShard) mustPut(key, value string) Applied {
+func (s *testShard) mustPut(key, value string) kv.Applied {
 	s.t.Helper()
-	var out Applied
+	var out kv.Applied
 	eventually(s.t, "a put of "+key, func() bool {
 		for _, c := range s.nodes {
 			if c == nil || !c.Leading() {

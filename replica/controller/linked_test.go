@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/internal/peer"
 	"github.com/kvorum/kvorum/replica/raftguard"
 )
@@ -118,9 +119,9 @@ func (s *testShard) electFirst(i int) {
 }
 
 // mustPutAt is mustPut through node i.
-func (s *testShard) mustPutAt(i int, key, value string) Applied {
+func (s *testShard) mustPutAt(i int, key, value string) kv.Applied {
 	s.t.Helper()
-	var a Applied
+	var a kv.Applied
 	eventually(s.t, "a put of "+key+" at "+s.members[i].ID, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

@@ -95,7 +95,7 @@ func testDamageBeforeApply(t *testing.T, damage logDamage) {
 			neverElects(cfg)
 		}
 	})
-	index := s.mustPut("k", damagedValue).Index
+	index := s.mustPut("k", damagedValue).Receipt.Index
 	s.mustPut("later", "1")
 	s.allSee("later", "1")
 	for i := range s.nodes {
@@ -127,7 +127,7 @@ func testLeaderWithDamagedEntry(t *testing.T) {
 	for n := range 4 {
 		s.mustPut(fmt.Sprint("before", n), "v")
 	}
-	index := s.mustPut("k", damagedValue).Index
+	index := s.mustPut("k", damagedValue).Receipt.Index
 	s.mustPut("later", "1")
 	s.allSee("later", "1")
 	s.damageLog(0, index, flipValue)

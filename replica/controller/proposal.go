@@ -6,16 +6,9 @@ import (
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 )
-
-// Applied is the result of a write that was applied.
-type Applied struct {
-	Result store.Result
-	Index  uint64
-	Term   uint64
-	Node   string
-}
 
 // Proposal is one write under way. Only the proposer takes it out of the state queued, with one
 // exception: its waiter may cancel it there. A cancelled write is never proposed, which proves that
@@ -28,7 +21,7 @@ type Proposal struct {
 	reserved uint64 // bytes, see reserve; only the proposer changes it after the write was proposed
 	state    atomic.Int32
 	done     chan struct{} // gets one token once applied or err is set
-	applied  Applied
+	applied  kv.Applied
 	err      *Error
 }
 
@@ -40,7 +33,7 @@ const (
 
 // Wait returns the result of the write. If ctx ends first, the write is not applied if it had not
 // been proposed, and its outcome is unknown otherwise.
-func (p *Proposal) Wait(ctx context.Context) (Applied, error) {
+func (p *Proposal) Wait(ctx context.Context) (kv.Applied, error) {
 	if ctx.Done() == nil { // a plain receive is faster than a select
 		<-p.done
 		return p.ended()
@@ -50,12 +43,12 @@ func (p *Proposal) Wait(ctx context.Context) (Applied, error) {
 	case <-ctx.Done():
 		if p.state.CompareAndSwap(proposalQueued, proposalCancelled) {
 			p.quota.release(p)
-			return Applied{}, newError(wire.CodeOverloaded, "the request's time was up before the write was proposed: try again, or give it more time")
+			return kv.Applied{}, newError(wire.CodeOverloaded, "the request's time was up before the write was proposed: try again, or give it more time")
 		}
 		select { // it may have ended at the same moment
 		case <-p.done:
 		default:
-			return Applied{}, newError(wire.CodeUnknownOutcome, "the request's time was up while the write was under way: read the key, or repeat the write under its Idempotency-Key")
+			return kv.Applied{}, newError(wire.CodeUnknownOutcome, "the request's time was up while the write was under way: read the key, or repeat the write under its Idempotency-Key")
 		}
 	}
 	return p.ended()
@@ -65,11 +58,11 @@ func (p *Proposal) Wait(ctx context.Context) (Applied, error) {
 func (p *Proposal) HasEnded() bool { return len(p.done) > 0 }
 
 // ended returns the result of a proposal that has one.
-func (p *Proposal) ended() (Applied, error) {
+func (p *Proposal) ended() (kv.Applied, error) {
 	applied, err := p.applied, p.err
 	p.recycle()
 	if err != nil {
-		return Applied{}, err
+		return kv.Applied{}, err
 	}
 	return applied, nil
 }
@@ -77,12 +70,12 @@ func (p *Proposal) ended() (Applied, error) {
 // recycle returns a proposal to the pool. One whose waiter gave up is not used again: the proposer
 // may still hold it.
 func (p *Proposal) recycle() {
-	p.command, p.applied, p.err = store.Command{}, Applied{}, nil
+	p.command, p.applied, p.err = store.Command{}, kv.Applied{}, nil
 	p.state.Store(proposalQueued)
 	p.pool.Put(p)
 }
 
-func (p *Proposal) finish(a Applied, err *Error) {
+func (p *Proposal) finish(a kv.Applied, err *Error) {
 	p.quota.release(p)
 	p.applied, p.err = a, err
 	p.done <- struct{}{}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/client/wire"
+	"github.com/kvorum/kvorum/internal/kv"
 	"github.com/kvorum/kvorum/store"
 )
 
@@ -14,39 +15,24 @@ import (
 // condition does not hold, gets no log entry; otherwise a client could fill the disks with them. It
 // is answered by a linearizable read instead: the reason was true at some moment between call and
 // return, and that is the place of the command in the order of operations.
-func (c *Controller) Propose(ctx context.Context, command store.Command) (Applied, error) {
+//
+// Propose makes one attempt. If a transaction holds a key, the result is store.Locked.
+func (c *Controller) Propose(ctx context.Context, command store.Command) (kv.Applied, error) {
 	if command.Kind == store.CommandSplit { // see ChangeMember
 		c.membership.changing.Lock()
 		defer c.membership.changing.Unlock()
 	}
-	// These must not wait: their transaction may hold keys in other shards.
-	failsAtLocks := command.Kind == store.CommandPrepare || command.Kind == store.CommandCommit
-	mayBeRepeated := failsAtLocks && command.IdempotencyKey != "" && c.View().Remembers(&command)
-	if failsAtLocks && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() { // another node may know better
-		return Applied{Result: store.Result{Code: store.Locked}, Node: c.cfg.Node}, nil
+	spansShards := command.SpansShards()
+	mayBeRepeated := spansShards && command.IdempotencyKey != "" && c.View().Remembers(&command)
+	if spansShards && !mayBeRepeated && c.View().Blocks(&command) && c.Leading() { // another node may know better
+		return c.applied(store.Result{Code: store.Locked}, 0, 0), nil
 	}
-	for {
-		applied, err := c.proposeOnce(ctx, command)
-		if err != nil || applied.Result.Code != store.Locked || failsAtLocks {
-			return applied, err
-		}
-		// a transaction holds the key for a moment
-		if _, err := c.WaitView(ctx, func(v *store.View) bool { return !v.Blocks(&command) }); err != nil {
-			return Applied{}, newError(wire.CodeLocked, "a transaction held the key all the time, and nothing was written: try again")
-		}
-	}
-}
-
-// PrepareSplit is store.StateMachine.PrepareSplit.
-func (c *Controller) PrepareSplit(leaving store.PlaceSet) { c.fsm.machine.PrepareSplit(leaving) }
-
-func (c *Controller) proposeOnce(ctx context.Context, command store.Command) (Applied, error) {
 	if !c.IsNoOp(&command) {
 		return c.Start(command).Wait(ctx)
 	}
 	view, receipt, err := c.Read(ctx, ReadOptions{Consistency: wire.Linearizable})
 	if err != nil {
-		return Applied{}, notDecided(ctx, err)
+		return kv.Applied{}, notDecided(ctx, err)
 	}
 	if applied, isNoOp := c.ConfirmNoOp(view, receipt, command); isNoOp {
 		return applied, nil
@@ -54,10 +40,26 @@ func (c *Controller) proposeOnce(ctx context.Context, command store.Command) (Ap
 	return c.Start(command).Wait(ctx) // another write came first
 }
 
+// applied adds the receipt to the result of a command. term and index say where in the log the
+// command was executed. The receipt of a repeated write names the entry of the first write instead,
+// except for an increment, whose first entry is not known.
+func (e *env) applied(result store.Result, term, index uint64) kv.Applied {
+	if result.Replayed && result.ReplayIndex > 0 {
+		term, index = result.ReplayTerm, result.ReplayIndex
+	}
+	return kv.Applied{Result: result, Receipt: wire.Receipt{
+		Node: e.cfg.Node, Shard: e.cfg.Shard, Epoch: uint64(result.Epoch), Term: term, Index: index,
+		Consistency: wire.Linearizable, AtLeader: true,
+	}}
+}
+
+// PrepareSplit is store.StateMachine.PrepareSplit.
+func (c *Controller) PrepareSplit(leaving store.PlaceSet) { c.fsm.machine.PrepareSplit(leaving) }
+
 // ConfirmNoOp answers a command from the view of a linearizable read, if it would change nothing.
-func (c *Controller) ConfirmNoOp(view *store.View, read ReadReceipt, command store.Command) (applied Applied, isNoOp bool) {
+func (c *Controller) ConfirmNoOp(view *store.View, read wire.Receipt, command store.Command) (applied kv.Applied, isNoOp bool) {
 	result, isNoOp := c.dryRun(view, &command)
-	return Applied{Result: result, Index: read.Index, Term: read.Term, Node: read.Node}, isNoOp
+	return c.applied(result, read.Term, read.Index), isNoOp
 }
 
 // IsNoOp reports whether the command would change nothing as far as this node knows, and this

@@ -37,7 +37,7 @@ func TestWriteWithoutEffectIsNotLogged(t *testing.T) {
 		} {
 			applied, err := c.Propose(context.Background(), test.command)
 			must(t, err)
-			if applied.Result.Code != test.code || applied.Result.Revision != test.revision || applied.Index < before || applied.Node != c.Node() {
+			if applied.Result.Code != test.code || applied.Result.Revision != test.revision || applied.Receipt.Index < before || applied.Receipt.Node != c.Node() {
 				t.Errorf("%+v: %+v", test.command, applied)
 			}
 		}

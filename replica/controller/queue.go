@@ -77,12 +77,12 @@ func (q *proposalQueue) enqueue(p *Proposal) {
 	switch {
 	case q.mu.closed:
 		q.mu.Unlock()
-		p.finish(Applied{}, newError(wire.CodeDraining, "node "+q.cfg.Node+" is shutting down: ask another node"))
+		p.finish(kv.Applied{}, newError(wire.CodeDraining, "node "+q.cfg.Node+" is shutting down: ask another node"))
 		return
 	case len(q.mu.queue) >= t.QueueOperations, q.mu.bytes+p.size > t.QueueBytes && len(q.mu.queue) > 0:
 		q.mu.Unlock()
 		q.metrics.refused.Inc()
-		p.finish(Applied{}, newError(wire.CodeOverloaded, "too many writes are waiting: slow down and try again"))
+		p.finish(kv.Applied{}, newError(wire.CodeOverloaded, "too many writes are waiting: slow down and try again"))
 		return
 	}
 	if q.isUrgent(p) {
@@ -186,7 +186,7 @@ func (q *proposalQueue) close() {
 	q.mu.Unlock()
 	for _, p := range queue {
 		if p.state.CompareAndSwap(proposalQueued, proposalCancelled) {
-			p.finish(Applied{}, newError(wire.CodeDraining, "node "+q.cfg.Node+" is shutting down: ask another node"))
+			p.finish(kv.Applied{}, newError(wire.CodeDraining, "node "+q.cfg.Node+" is shutting down: ask another node"))
 		}
 	}
 }

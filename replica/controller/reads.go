@@ -24,13 +24,6 @@ type ReadOptions struct {
 	AfterTick bool
 }
 
-// ReadReceipt says from where a read was answered.
-type ReadReceipt struct {
-	Node        string
-	Index, Term uint64
-	Consistency string // the header's value: "linearizable; leader", ...
-}
-
 // reads finds a view that is fresh enough for a read.
 type reads struct {
 	*env
@@ -43,17 +36,17 @@ type reads struct {
 	renewal renewal
 }
 
-func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadReceipt, error) {
+func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, wire.Receipt, error) {
 	rd.metrics.operations.Add(1)
 	if failed := rd.life.failed(); failed != nil {
-		return nil, ReadReceipt{}, rd.failedError(failed)
+		return nil, wire.Receipt{}, rd.failedError(failed)
 	}
 	consistency := o.Consistency
 	if consistency != wire.Stale && consistency != wire.Bounded {
 		consistency = wire.Linearizable
 	}
 	if consistency != wire.Linearizable && !rd.life.caughtUp.Load() {
-		return nil, ReadReceipt{}, newError(wire.CodeNotReady, "node "+rd.cfg.Node+" has not caught up since its start: ask another node")
+		return nil, wire.Receipt{}, newError(wire.CodeNotReady, "node "+rd.cfg.Node+" has not caught up since its start: ask another node")
 	}
 	var end time.Time
 	if o.Timeout > 0 {
@@ -61,7 +54,7 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadRece
 	}
 	if o.AfterTick {
 		if err := rd.expiry.awaitTick(ctx, end); err != nil {
-			return nil, ReadReceipt{}, err
+			return nil, wire.Receipt{}, err
 		}
 	}
 	if consistency == wire.Bounded {
@@ -72,7 +65,7 @@ func (rd *reads) read(ctx context.Context, o ReadOptions) (*store.View, ReadRece
 	}
 	v, term, err := rd.confirmedView(ctx, end)
 	if err != nil {
-		return nil, ReadReceipt{}, err
+		return nil, wire.Receipt{}, err
 	}
 	return rd.receipt(v, term, consistency)
 }
@@ -92,30 +85,18 @@ func (rd *reads) confirmedView(ctx context.Context, end time.Time) (*store.View,
 }
 
 // receipt completes a read.
-func (rd *reads) receipt(v *store.View, term uint64, consistency wire.Consistency) (*store.View, ReadReceipt, error) {
+func (rd *reads) receipt(v *store.View, term uint64, consistency wire.Consistency) (*store.View, wire.Receipt, error) {
 	if failed := rd.life.failed(); failed != nil { // while the read waited
-		return nil, ReadReceipt{}, rd.failedError(failed)
+		return nil, wire.Receipt{}, rd.failedError(failed)
 	}
 	r := rd.guard.Raft()
 	if term == 0 {
 		term = v.Term()
 	}
-	served := consistencyServed(consistency, r != nil && r.State() == raft.Leader)
-	return v, ReadReceipt{Node: rd.cfg.Node, Index: v.Index(), Term: term, Consistency: served}, nil
-}
-
-// consistencyServed is the value of the header Kvorum-Consistency. The most frequent values are
-// constants.
-func consistencyServed(consistency wire.Consistency, leader bool) string {
-	switch {
-	case leader && consistency == wire.Linearizable:
-		return string(wire.Linearizable) + "; leader"
-	case leader:
-		return string(consistency) + "; leader"
-	case consistency == wire.Linearizable:
-		return string(wire.Linearizable) + "; follower"
-	}
-	return string(consistency) + "; follower"
+	return v, wire.Receipt{
+		Node: rd.cfg.Node, Shard: rd.cfg.Shard, Epoch: uint64(v.Epoch()), Term: term, Index: v.Index(),
+		Consistency: consistency, AtLeader: r != nil && r.State() == raft.Leader,
+	}, nil
 }
 
 // until is ctx with a deadline; the zero time: ctx.

@@ -130,6 +130,7 @@ func (c *codec) reply(f *replyFrame) {
 	number(c, &p.Receipt.Term)
 	number(c, &p.Receipt.Index)
 	text(c, &p.Receipt.Consistency)
+	c.flag(&p.Receipt.AtLeader)
 }
 
 // maxDetailBytes keeps an error within maxFrameBytes.

@@ -48,7 +48,7 @@ func (r keyReplica) Execute(ctx context.Context, req *kv.Request) (kv.Reply, err
 		if r.link.read != nil {
 			r.link.read(req)
 		}
-		return kv.ReadReply(req, store.Row{Value: r.link.value, Revision: 1}, true, kv.Receipt{}), nil
+		return kv.ReadReply(req, store.Row{Value: r.link.value, Revision: 1}, true, wire.Receipt{}), nil
 	}
 	if r.link.writes.Add(1); r.link.write != nil {
 		if err := r.link.write(ctx, req); err != nil {

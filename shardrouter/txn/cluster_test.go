@@ -172,7 +172,7 @@ func (s *shard) Propose(_ context.Context, c store.Command, _ kv.LockPolicy) (kv
 		return kv.Applied{}, err
 	}
 	applied := kv.Applied{Result: s.apply(c), CommitDeadline: s.View().CommitDeadline(), WallClock: s.wallClock()}
-	applied.Receipt = kv.Receipt{Shard: wire.Shard(s.number), Index: s.View().Index()}
+	applied.Receipt = wire.Receipt{Shard: wire.Shard(s.number), Index: s.View().Index()}
 	return applied, (*s.hook)(step{c, s.number, false})
 }
 

@@ -99,7 +99,7 @@ func batchLine(o *lin.Operation) wire.BatchOperation {
 // recordLine enters a result of a batch into the operation of the history.
 func recordLine(o *lin.Operation, result wire.BatchResult) {
 	if problem := result.Problem; problem != nil {
-		recordOutcome(o, client.Receipt{}, &client.Error{Outcome: result.Outcome, Code: problem.Code, Status: result.Status, Problem: problem})
+		recordOutcome(o, wire.Receipt{}, &client.Error{Outcome: result.Outcome, Code: problem.Code, Status: result.Status, Problem: problem})
 		return
 	}
 	o.Outcome = lin.Outcome(result.Outcome)

@@ -14,15 +14,15 @@ import (
 const MaxStale = 2 * time.Second
 
 // do sends o and enters the reply into it.
-func (w *worker) do(ctx context.Context, o *lin.Operation) (client.Receipt, error) {
+func (w *worker) do(ctx context.Context, o *lin.Operation) (wire.Receipt, error) {
 	switch o.Kind {
 	case lin.Get:
 		return w.get(ctx, o)
 	case lin.List:
 		if o.Listing.Snapshot {
-			return client.Receipt{}, w.backup(ctx, o)
+			return wire.Receipt{}, w.backup(ctx, o)
 		}
-		return client.Receipt{}, w.list(ctx, o)
+		return wire.Receipt{}, w.list(ctx, o)
 	}
 	list := underIdempotencyKey(o.Input.IdempotencyKey)
 	if o.Kind == lin.Delete && o.Input.Revision != 0 {
@@ -50,7 +50,7 @@ func (w *worker) write(ctx context.Context, o *lin.Operation, list []client.Opti
 	return w.client.Put(ctx, o.Key, value, list...)
 }
 
-func (w *worker) get(ctx context.Context, o *lin.Operation) (client.Receipt, error) {
+func (w *worker) get(ctx context.Context, o *lin.Operation) (wire.Receipt, error) {
 	var list []client.Option
 	switch wire.Consistency(o.Input.Consistency) {
 	case wire.Stale:
@@ -113,12 +113,12 @@ func (c readCondition) unmet(revision uint64) bool {
 }
 
 // notModified reports whether the reply says that the key has not changed.
-func notModified(err error) (bool, client.Receipt) {
+func notModified(err error) (bool, wire.Receipt) {
 	var e *client.Error
 	if errors.Is(err, client.ErrNotModified) && errors.As(err, &e) {
 		return true, e.Receipt
 	}
-	return false, client.Receipt{}
+	return false, wire.Receipt{}
 }
 
 func (w *worker) list(ctx context.Context, o *lin.Operation) error {
@@ -152,7 +152,7 @@ func isUnexpectedCode(code wire.Code) bool {
 }
 
 // recordOutcome enters the result of the client package into the operation of the history.
-func recordOutcome(o *lin.Operation, receipt client.Receipt, err error) {
+func recordOutcome(o *lin.Operation, receipt wire.Receipt, err error) {
 	o.Outcome = lin.Outcome(client.OutcomeOf(err))
 	var e *client.Error
 	if errors.As(err, &e) {
@@ -171,7 +171,7 @@ func recordOutcome(o *lin.Operation, receipt client.Receipt, err error) {
 	}
 	o.Node = receipt.Node
 	if receipt.Node != "" {
-		o.Receipt = &lin.Receipt{Shard: uint32(receipt.Shard), Epoch: receipt.Epoch, Term: receipt.Term, Index: receipt.Index, Consistency: receipt.Consistency}
+		o.Receipt = &lin.Receipt{Shard: uint32(receipt.Shard), Epoch: receipt.Epoch, Term: receipt.Term, Index: receipt.Index, Consistency: receipt.ConsistencyHeader()}
 	}
 }
 
