@@ -17,7 +17,7 @@ import (
 func TestDevWithoutTuningTakesWrites(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		on := new(memnet.Network)
-		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: memdir.New(t), Shards: 1, Nodes: 3, Network: on})
+		d, err := OpenDev(t.Context(), DevConfig{Listen: "127.0.0.1:8080", DataDir: memdir.New(t), Shards: 1, Nodes: 3, Limits: Config{Network: on}})
 		if err != nil {
 			t.Fatal(err)
 		}

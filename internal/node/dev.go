@@ -34,7 +34,6 @@ type DevConfig struct {
 	Limits  Config
 	Logger  *slog.Logger
 	Version string
-	Network Network // default: sockets
 }
 
 // Network is where nodes and routers listen and dial. Its methods are like the
@@ -78,14 +77,13 @@ func OpenDev(ctx context.Context, cfg DevConfig) (*Dev, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	cfg.Network = orSockets(cfg.Network)
-	cfg.Limits.Network = cfg.Network
+	cfg.Limits.Network = orSockets(cfg.Limits.Network)
 	nodes := cfg.Nodes + 1 // and the router
 	if err := errors.Join(checkHosts(cfg.Limits.AllowedHosts), checkMaxValueBytes(cfg.Limits.MaxValueBytes), checkOpenFiles(network.OpenFiles(), nodes)); err != nil {
 		return nil, err
 	}
 	// before anything is written: most failed starts end here
-	front, err := cfg.Network.Listen(ctx, cfg.Listen)
+	front, err := cfg.Limits.Network.Listen(ctx, cfg.Listen)
 	if err != nil {
 		return nil, portError("listen", cfg.Listen, err)
 	}
@@ -126,7 +124,7 @@ func (d *Dev) openNodes(ctx context.Context, cfg DevConfig) error {
 	addresses := map[string]wire.Member{}
 	var join []string
 	for i := range cfg.Nodes {
-		l, err := listenTwoOn(ctx, cfg.Network)
+		l, err := listenTwoOn(ctx, cfg.Limits.Network)
 		if err != nil {
 			return err
 		}
