@@ -74,7 +74,9 @@ func TestClientKnowsWhichIdempotencyKeysAreNew(t *testing.T) {
 			check := func(want wire.Outcome, key string, options ...client.Option) {
 				t.Helper()
 				results, _ := kv.Batch(t.Context(), []wire.BatchOperation{{Op: "delete", Key: []byte("b"), IdempotencyKey: key}}, options...)
-				options = append(options, client.IdempotencyKey(key))
+				if key != "" {
+					options = append(options, client.IdempotencyKey(key))
+				}
 				_, put := kv.Put(t.Context(), "b", nil, options...)
 				_, txn := kv.Transact(t.Context(), wire.TransactionRequest{Then: []wire.BatchOperation{{Op: "delete", Key: []byte("b")}}}, options...)
 				if client.OutcomeOf(put) != want || client.OutcomeOf(txn) != want || results[0].Outcome != want || errors.Is(put, client.ErrStorageFull) != (endpoint == base) {
