@@ -100,7 +100,6 @@ var Codes = map[Code]CodeRow{
 	CodeDiskFull:            {http.StatusInsufficientStorage, NotApplied, "The disk is full", 0},
 	CodeForeignPage:         {http.StatusForbidden, NotApplied, "Web pages from elsewhere may not do this", 0},
 	CodeForeignHost:         {http.StatusForbidden, NotApplied, "This server does not answer under that name", 0},
-	// a read: says applied
 	CodeContent:           {http.StatusUnsupportedMediaType, NotApplied, "Content of this kind is not taken", 0},
 	CodeLengthRequired:    {http.StatusLengthRequired, NotApplied, "The length of the body is missing", 0},
 	CodeNotImplemented:    {http.StatusNotImplemented, NotApplied, "There is no such method", 0},
